@@ -154,7 +154,7 @@ internal sealed class SmallWorld
     {
         AckStatement statement = new(_signed[claim.Batch].Reference, new Sequence((ulong)claim.Base));
         MerkleTree tree = new([statement.LeafHash(Committee.Cluster, Committee.Epoch)]);
-        AckRootStatement root = new(Committee.Cluster, Committee.Epoch, new WitnessIndex(witness), new Protocol.Model.Run(1), new Mark(1), 1, tree.Root);
+        AckRootStatement root = new(Committee.Cluster, Committee.Epoch, new WitnessIndex(witness), new Protocol.Model.Run(1), new Mark(0), 1, tree.Root);
         AckVerifier verifier = new(Committee, SmallSignatures.Instance, rememberedRootsMax: 1);
         AckBundle bundle = new(root, root.Sign(SmallSignatures.SignerOf(witness)), [new AckLeaf(statement, 0, tree.PathOf(0))]);
         return verifier.TryVerify(bundle, out VerifiedAck[]? acks, out RejectReason reason) ? acks[0] : throw new InvalidOperationException($"An ack of our own was refused: {reason}.");

@@ -80,7 +80,7 @@ public sealed class WitnessRole
     public int UnknownAckCount => _unknownAcks.Count;
 
     /// <summary>The last commit known durable.</summary>
-    public Mark DurableMark { get; private set; }
+    public Mark DurableMark => _recall.DurableMark;
 
     /// <summary>W9: it waits for its peers' answers; it acks nothing yet.</summary>
     public bool IsAsking => _recall.IsAsking;
@@ -253,7 +253,7 @@ public sealed class WitnessRole
     public void OnDurable(Mark mark, WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        DurableMark = mark;
+        _recall.DurableMark = mark;
         while (_sealed.TryPeek(out (Mark Mark, CommitGroup Group) next) && next.Mark <= mark)
         {
             _sealed.Dequeue();

@@ -178,7 +178,7 @@ public sealed class RecallTests : IDisposable
     {
         TestWitness witness = new(_cluster);
         VerifiedAck low = _cluster.Ack(2, _stream[0].Reference);
-        VerifiedAck high = _cluster.Ack(2, _stream[1].Reference);
+        VerifiedAck high = _cluster.Verify(_cluster.Bundle(2, new Run(1), new Mark(1), new AckStatement(_stream[1].Reference, Sequence.Zero)))[0];
         witness.OnAcks(high, low);
         witness.OnTicks(1);
         witness.Flush();
@@ -503,6 +503,26 @@ public sealed class RecallTests : IDisposable
         witness.Answer(4);
         Tick(witness, 1_000_001);
         Assert.False(witness.Role.IsAsking);
+    }
+
+    [Fact]
+    public void W9_a_root_of_this_run_above_its_last_commit_shows_a_snapshot_that_was_put_back_with_its_memory()
+    {
+        TestWitness witness = new(_cluster);
+        witness.OnBatch(_stream[0]);
+        witness.Flush();
+        AckRootStatement last = Assert.Single(witness.Out.PeerAcks).Root;
+        witness.OnAcks(Mine(last.Run.Value, last.Mark.Value));
+        Assert.False(witness.Role.IsSilenced);
+        witness.Forget();
+
+        witness.Do((role, effects) => role.OnRecall(new WitnessIndex(1), Mine(last.Run.Value, last.Mark.Value + 1), null, null, effects));
+        witness.OnBatch(_stream[1]);
+        witness.Flush();
+
+        Assert.True(witness.Role.IsSilenced);
+        Assert.Empty(witness.Out.PeerAcks);
+        Assert.Single(witness.Journal.OfType<LostMemoryRecord>());
     }
 
     private VerifiedCertificate CertifiedWithAForgottenAck(BatchRef batch)

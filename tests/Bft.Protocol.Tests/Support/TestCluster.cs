@@ -9,7 +9,6 @@ namespace Bft.Protocol.Tests.Support;
 public sealed class TestCluster : IDisposable
 {
     private readonly Ed25519Signer[] _witnesses;
-    private ulong _mark;
 
     public TestCluster(int witnesses = 4, ClusterLimits? limits = null, string name = "test")
     {
@@ -51,8 +50,8 @@ public sealed class TestCluster : IDisposable
     public VerifiedBatch WithOwner(VerifiedBatch batch, IDisposable owner) =>
         Batches.TryVerifyBody(batch.Statement, batch.Body, owner, out VerifiedBatch? owned, out RejectReason reason) ? owned : throw new InvalidOperationException($"Refused: {reason}.");
 
-    /// <summary>An unverified bundle: one root over these leaves, under a mark of its own.</summary>
-    public AckBundle Bundle(int witness, params AckStatement[] leaves) => Bundle(witness, new Run(1), new Mark(++_mark), leaves);
+    /// <summary>An unverified bundle: one root over these leaves, under a mark that no witness takes for one that it has forgotten (W9).</summary>
+    public AckBundle Bundle(int witness, params AckStatement[] leaves) => Bundle(witness, new Run(1), new Mark(0), leaves);
 
     public AckBundle Bundle(int witness, Run run, Mark mark, params AckStatement[] leaves)
     {

@@ -36,6 +36,9 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     /// <summary>The one that goes on.</summary>
     public Run Run { get; private set; }
 
+    /// <summary>The last commit of this run that is known durable: no root was signed under a higher mark.</summary>
+    public Mark DurableMark { get; set; }
+
     /// <summary>Nothing that acks may be said yet.</summary>
     public bool IsAsking { get; private set; }
 
@@ -215,13 +218,16 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
         effects.LostMemory = Lost;
     }
 
-    /// <summary>A forgotten run has a higher name: nothing is acked before the next start, which asks again, whatever else is shown.</summary>
+    /// <summary>A forgotten run has this name or a higher one: nothing is acked before the next start, which asks again, whatever else is shown.</summary>
     private bool IsOver => Run < Lost?.Before;
 
-    /// <summary>A root of mine is from this run; from one that was replayed, and no later than its last mark; or from the time that is known to be forgotten.</summary>
-    /// <remarks>An earlier run that acked where nothing can be forgotten still goes on, perhaps on the machine that was given up.</remarks>
+    /// <summary>A root of mine is from this run or one that was replayed, and no later than its last mark; or from the time that is known to be forgotten.</summary>
+    /// <remarks>
+    /// This run has signed above its last mark when a virtual machine was put back to a snapshot with its memory.
+    /// An earlier run that acked where nothing can be forgotten still goes on, perhaps on the machine that was given up.
+    /// </remarks>
     private bool IsRemembered(Run run, Mark mark, StreamHeader? header) =>
-        IsOver || run == Run || (run < Lost?.Before && !(header?.Incarnation.Counter > Lost.Until)) || (_runs.TryGetValue(run.Value, out Mark last) && mark <= last);
+        IsOver || (run == Run && mark <= DurableMark) || (run < Lost?.Before && !(header?.Incarnation.Counter > Lost.Until)) || (_runs.TryGetValue(run.Value, out Mark last) && mark <= last);
 
     private void See(HeldRoot root)
     {
