@@ -49,9 +49,10 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <param name="arguments">What it is told.</param>
     /// <param name="environment">Added to ours.</param>
     /// <param name="log">A file for what it says.</param>
-    public static ServerProcess Start(string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string> environment, string log)
+    /// <param name="folder">Where it runs; by default where we do.</param>
+    public static ServerProcess Start(string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string> environment, string log, string folder = "")
     {
-        ProcessStartInfo start = new("setsid", ["sh", "-c", Script, "sh", log, program, .. arguments]) { UseShellExecute = false, RedirectStandardInput = true };
+        ProcessStartInfo start = new("setsid", ["sh", "-c", Script, "sh", log, program, .. arguments]) { UseShellExecute = false, RedirectStandardInput = true, WorkingDirectory = folder };
         foreach ((string name, string value) in environment)
         {
             start.Environment[name] = value;
@@ -67,10 +68,16 @@ internal sealed class ServerProcess : IAsyncDisposable
 
     /// <summary>Completes when it takes connections.</summary>
     /// <exception cref="PeerFailedException">It ended, or took none in that time.</exception>
-    public async Task WhenListeningAsync(int port, TimeSpan limit, CancellationToken cancellationToken)
+    public async Task WhenListeningAsync(int port, TimeSpan limit, CancellationToken cancellationToken) =>
+        (await ConnectAsync(port, limit, cancellationToken)).Dispose();
+
+    /// <summary>The first connection that it takes.</summary>
+    /// <exception cref="PeerFailedException">It ended, or took none in that time.</exception>
+    public async Task<TcpClient> ConnectAsync(int port, TimeSpan limit, CancellationToken cancellationToken)
     {
         long begin = Environment.TickCount64;
-        while (!await IsListeningAsync(port, cancellationToken))
+        TcpClient? client;
+        while ((client = await TryConnectAsync(port, cancellationToken)) is null)
         {
             if (_shell.HasExited || Environment.TickCount64 - begin > limit.TotalMilliseconds)
             {
@@ -79,6 +86,8 @@ internal sealed class ServerProcess : IAsyncDisposable
 
             await Task.Delay(Look, cancellationToken);
         }
+
+        return client;
     }
 
     /// <summary>SIGKILL to all of it: its data goes too, so there is nothing to save.</summary>
@@ -106,17 +115,19 @@ internal sealed class ServerProcess : IAsyncDisposable
         _shell.Dispose();
     }
 
-    private static async Task<bool> IsListeningAsync(int port, CancellationToken cancellationToken)
+    private static async Task<TcpClient?> TryConnectAsync(int port, CancellationToken cancellationToken)
     {
+        TcpClient client = new() { NoDelay = true };
         try
         {
-            using TcpClient client = new();
             await client.ConnectAsync(IPAddress.Loopback, port, cancellationToken);
-            return true;
+            return client;
         }
-        catch (SocketException)
+        catch (Exception error) when (error is SocketException or OperationCanceledException)
         {
-            return false;
+            client.Dispose();
+            cancellationToken.ThrowIfCancellationRequested();
+            return null;
         }
     }
 
