@@ -13,7 +13,7 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
     public static Peer Bft(int witnesses) => new("bft", "Bft", MayFail: false, (payloads, cancellationToken) => BftContender.StartAsync(witnesses, payloads, cancellationToken));
 
     /// <summary>Those that are installed. Says what each is, and names those that are not.</summary>
-    public static async Task<IReadOnlyList<Peer>> FindAsync(IBenchOutput output, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyList<Peer>> FindAsync(SmartBuild? smart, IBenchOutput output, CancellationToken cancellationToken)
     {
         List<Peer> found = [];
         if (NatsServers.Program is null)
@@ -40,6 +40,18 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
         {
             output.Noted($"rabbitmq is {RabbitNodes.Version}: a quorum queue on 3 nodes, publisher confirms, no TLS. Acked: a majority has flushed the message.");
             found.Add(new Peer("rabbitmq", "Rabbitmq", MayFail: true, RabbitContender.StartAsync));
+        }
+
+        if (smart is null)
+        {
+            output.Noted("bft-smart is left out: --bft-smart DIR names a build of it.");
+        }
+        else
+        {
+            output.Noted("bft-smart is BFT-SMaRt: 4 replicas, TLS between them, an unsigned ordered request for each message, at most 2,048 in flight. Acked: it is ordered and 2 replicas have it in memory. "
+                + "bft-smart-flushed is the same with a log on disk, flushed before a reply.");
+            found.Add(new Peer("bft-smart", "BftSmart", MayFail: true, (payloads, token) => SmartContender.StartAsync(smart, isFlushed: false, payloads, token)));
+            found.Add(new Peer("bft-smart-flushed", "BftSmartFlushed", MayFail: true, (payloads, token) => SmartContender.StartAsync(smart, isFlushed: true, payloads, token)));
         }
 
         return found;

@@ -25,9 +25,13 @@ internal abstract class TalliedContender(Payloads payloads) : IContender
     /// <summary>Of the message that is sent.</summary>
     protected byte[] Payload { get; } = new byte[payloads.Size];
 
+    /// <summary>No more messages are in flight, whatever the window allows.</summary>
+    protected virtual int WindowMax => int.MaxValue;
+
     public Task SendAsync(int window, CancellationToken cancellationToken) => Task.Factory.StartNew(
         () =>
         {
+            window = Math.Min(window, WindowMax);
             while (!cancellationToken.IsCancellationRequested && !Failed.IsCompleted)
             {
                 if (Tally.HasRoom(window))

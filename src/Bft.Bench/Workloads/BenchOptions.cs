@@ -1,3 +1,5 @@
+using Bft.Bench.Peers;
+
 namespace Bft.Bench;
 
 /// <summary>What to measure, and for how long.</summary>
@@ -41,6 +43,9 @@ public sealed record BenchOptions
 
     /// <summary>Whether <c>throughput</c> and <c>latency</c> also go through NATS JetStream and RabbitMQ, where they are installed, in turn with Bft; no other workload does. <value>Default false.</value></summary>
     public bool HasPeers { get; init; }
+
+    /// <summary>With <see cref="HasPeers"/>: one more peer. <value>Default null: BFT-SMaRt is left out.</value></summary>
+    public SmartBuild? BftSmart { get; init; }
 
     /// <summary>Chooses the messages' bytes. <value>Default 1.</value></summary>
     public int Seed { get; init; } = 1;

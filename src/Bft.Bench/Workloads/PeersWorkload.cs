@@ -21,7 +21,7 @@ internal static class PeersWorkload
 
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
-        Peer[] peers = [.. await Peer.FindAsync(output, cancellationToken)];
+        Peer[] peers = [.. await Peer.FindAsync(options.BftSmart, output, cancellationToken)];
         Peer bft = Peer.Bft(options.Witnesses);
         foreach (int size in options.Sizes.Count > 0 ? options.Sizes : UsualSizes)
         {

@@ -4,6 +4,7 @@ using Bft.Bench;
 using Bft.Bench.Faults;
 using Bft.Bench.Floors;
 using Bft.Bench.Load;
+using Bft.Bench.Peers;
 using Bft.Bench.Results;
 using Bft.Cli.Output;
 
@@ -25,6 +26,13 @@ internal static class BenchCommand
     private static readonly Option<bool> Peers = new("--peers")
     {
         Description = "throughput, latency: the same messages also through NATS JetStream (three replicas) and RabbitMQ (quorum queue on three nodes), where they are installed, in turn; says how many times as fast each is.",
+    };
+
+    private static readonly Option<SmartBuild?> BftSmart = new("--bft-smart")
+    {
+        HelpName = "DIR",
+        Description = "--peers: also through BFT-SMaRt 2.0 (four replicas). DIR is a build of it, with lib and config; needs a JDK.",
+        CustomParser = result => new SmartBuild(result.Tokens[0].Value),
     };
 
     private static readonly Option<int[]> Size = new("--size")
@@ -124,11 +132,12 @@ internal static class BenchCommand
         Workloads.AcceptOnlyFromAmong([.. BenchRun.Workloads]);
         Fault.AcceptOnlyFromAmong([.. BenchRun.Faults]);
         Payload.AcceptOnlyFromAmong("random", "json");
-        Command command = new("bench", "Measure how fast it is on this machine.") { Workloads, Peers, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, Compare };
+        Command command = new("bench", "Measure how fast it is on this machine.") { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, Compare };
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
             $"--peers is for {string.Join(" and ", BenchRun.WorkloadsOfPeers)}.");
+        Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart is for --peers.");
         HelpWithExamples.Add(command, """
             Examples:
               bft bench                                             throughput and latency, some ten minutes
@@ -140,13 +149,14 @@ internal static class BenchCommand
               bft bench faulty --fault dead --rounds 5 --json
               bft bench catching-up
               bft bench --peers                                     beside NATS and RabbitMQ, some twenty minutes
+              bft bench --peers --bft-smart build/install/library   and beside BFT-SMaRt
 
             Witnesses run as processes of their own on free ports of 127.0.0.1, with TLS, and flush before they
             ack; publisher and receiver are in this process. The receiver checks every byte of every message, and
             a run that loses, doubles or changes one fails. In an open loop messages go on a fixed schedule, 1 ms
             apart or together, and latency counts from when a message was due, whether or not it could be sent
-            then. Peers run on free ports, too, without TLS and with their usual durability. docs/cli.md has the
-            workloads and JSON fields. Nothing is left behind.
+            then. Peers run on free ports, too, with their usual durability, and again flushing where that is a
+            choice. docs/cli.md has the workloads and JSON fields. Nothing is left behind.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -192,10 +202,16 @@ internal static class BenchCommand
 
     private static async Task<ExitCode> RunAsync(Session session)
     {
+        if (session.Get(BftSmart)?.Problem is { } problem)
+        {
+            throw new CommandException(ExitCode.Usage, problem);
+        }
+
         bool hasPeers = session.Get(Peers);
         BenchOptions options = new()
         {
             HasPeers = hasPeers,
+            BftSmart = session.Get(BftSmart),
             Workloads = session.Get(Workloads),
             Witnesses = session.Get(Witnesses),
             Sizes = session.Get(Size) ?? [],

@@ -19,6 +19,12 @@ public sealed class ContenderTests
     [PeerFact("rabbitmq-server")]
     public async Task Rabbitmq_acks_and_delivers_every_message() => await CheckAsync(await RabbitContender.StartAsync(_payloads, _deadline.Token));
 
+    [SmartFact]
+    public async Task Bft_smart_acks_and_delivers_every_message() => await CheckAsync(await SmartContender.StartAsync(SmartFactAttribute.Build!, isFlushed: false, _payloads, _deadline.Token));
+
+    [SmartFact]
+    public async Task Bft_smart_does_so_with_a_flushed_log() => await CheckAsync(await SmartContender.StartAsync(SmartFactAttribute.Build!, isFlushed: true, _payloads, _deadline.Token));
+
     private async Task CheckAsync(IContender contender)
     {
         int[] servers;

@@ -25,6 +25,7 @@ public sealed class PeersWorkloadTests : IBenchOutput
         await BenchRun.RunAsync(options, this, _deadline.Token);
 
         Assert.All(_cases, one => Assert.Equal("peers, 100 B", one.Workload));
+        Assert.Single(_notes, note => note.StartsWith("bft-smart is left out: --bft-smart", StringComparison.Ordinal));
         BenchCase bft = Assert.Single(_cases, one => one.Name == "bft");
         foreach ((string name, string id, bool isInstalled) in new[] { ("nats", "Nats", NatsServers.Program is not null), ("rabbitmq", "Rabbitmq", RabbitNodes.Program is not null) })
         {

@@ -47,6 +47,8 @@ public sealed class UsageTests
     [InlineData("bench faulty --fault mood", "mood")]
     [InlineData("bench --compare /nowhere/figures.json", "cannot be compared with")]
     [InlineData("bench faulty --peers", "--peers is for throughput and latency")]
+    [InlineData("bench --bft-smart nowhere", "--bft-smart is for --peers")]
+    [InlineData("bench --peers --bft-smart nowhere", "'nowhere' is no build of BFT-SMaRt")]
     [InlineData("plan --witnesses 65", "from 4 to 64")]
     [InlineData("plan --size 7", "'7' is no size")]
     [InlineData("plan --link moon", "moon")]
