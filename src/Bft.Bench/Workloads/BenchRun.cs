@@ -12,7 +12,7 @@ public static class BenchRun
         ("throughput", ClosedLoopWorkload.ThroughputAsync),
         ("latency", LatencyWorkload.RunAsync),
         ("faulty", FaultyWorkload.RunAsync),
-        ("catching-up", CatchingUpWorkload.RunAsync),
+        ("catchup", CatchUpWorkload.RunAsync),
         ("fanout", ClosedLoopWorkload.FanoutAsync),
         ("publishers", ClosedLoopWorkload.PublishersAsync),
         ("size", ClosedLoopWorkload.SizeAsync),

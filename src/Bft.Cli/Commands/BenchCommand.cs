@@ -147,7 +147,7 @@ internal static class BenchCommand
               bft bench latency --size 1KiB --rate 200000
               bft bench latency --load 0                            one message in flight, and nothing else
               bft bench faulty --fault dead --rounds 5 --json
-              bft bench catching-up
+              bft bench catchup
               bft bench --peers                                     beside NATS and RabbitMQ, some twenty minutes
               bft bench --peers --bft-smart build/install/library   and beside BFT-SMaRt
 

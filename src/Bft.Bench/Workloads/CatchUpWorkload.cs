@@ -6,9 +6,9 @@ using Bft.Bench.Running;
 namespace Bft.Bench;
 
 /// <summary>What is left of the throughput while a witness that was dead catches up.</summary>
-internal static class CatchingUpWorkload
+internal static class CatchUpWorkload
 {
-    private const string Name = "catching-up";
+    private const string Name = "catchup";
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(5);
 
