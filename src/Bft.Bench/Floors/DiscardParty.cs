@@ -2,7 +2,9 @@ using System.Globalization;
 using System.Net;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Bft.Buffers;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -18,7 +20,7 @@ public static class DiscardParty
 
     // What a witness has by default (its EdgeLimits).
     private const int StreamWindowBytes = 1024 * 1024;
-    private const int ConnectionWindowBytes = 2 * 1024 * 1024;
+    private const int ConnectionWindowBytes = 64 * StreamWindowBytes;
     private const int TransportBufferBytes = 256 * 1024;
     private const int ResponseBufferBytes = 512 * 1024;
     private const int BatchBytesMax = 64 * 1024 * 1024;
@@ -63,7 +65,12 @@ public static class DiscardParty
                 options.UseHttps(certificate, https => https.SslProtocols = SslProtocols.Tls13);
             });
         });
-        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = TransportBufferBytes);
+        builder.WebHost.UseSockets(sockets =>
+        {
+            sockets.MaxReadBufferSize = TransportBufferBytes;
+            sockets.WaitForDataBeforeAllocatingBuffer = false;
+        });
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool());
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = BatchBytesMax);
         builder.Services.AddSingleton(service);
         WebApplication app = builder.Build();

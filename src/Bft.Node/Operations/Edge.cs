@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Bft.Buffers;
 using Bft.Health;
 using Bft.Reflection;
 using Bft.Wire;

@@ -3,10 +3,10 @@ using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 
-namespace Bft.Node;
+namespace Bft.Buffers;
 
 /// <summary>Gives Kestrel buffers of 16 KiB for its own of 4 KiB: as much as a TLS record or an HTTP/2 frame holds, so that neither is read or encrypted in four pieces.</summary>
-internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFactory<byte>
+public sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFactory<byte>
 {
     private const int BlockBytes = 16 * 1024;
     private const int FreeMax = 1024; // 16 MiB are kept for the next load; what was more is collected

@@ -1,6 +1,7 @@
 using System.Buffers;
+using Bft.Buffers;
 
-namespace Bft.Node.Tests.Operations;
+namespace Bft.Grpc.Tests.Buffers;
 
 public sealed class BlockPoolTests
 {
