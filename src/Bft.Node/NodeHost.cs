@@ -67,6 +67,7 @@ public static class NodeHost
         WitnessCore core = new(driver, mailbox);
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers);
+        Scavenger scavenger = new(identity.Index, Scavenger.Collect);
         Lobby lobby = new(options.Edge, log);
         Sessions sessions = new(identity, options.Edge, lobby);
         await using WebApplication app = Edge.Build(
@@ -88,6 +89,7 @@ public static class NodeHost
             peers.RunAsync(lifetime.Stopping),
             lifetime.EverySecondAsync(lobby.Sweep),
             lifetime.EverySecondAsync(slowReaders.Relieve),
+            lifetime.EverySecondAsync(_ => scavenger.OnSecond(GC.GetTotalAllocatedBytes())),
             lifetime.EverySecondAsync(_ => ShowHealth(health, driver)),
         ]).Select(lifetime.SeenAsync));
         try

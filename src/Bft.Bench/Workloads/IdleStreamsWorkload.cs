@@ -23,6 +23,9 @@ internal static class IdleStreamsWorkload
     /// <summary>Streams under one key: witnesses keep 65,536 (docs/protocol.md, D50).</summary>
     private const int KeyStreams = 50_000;
 
+    /// <summary>With a second more for each, by then witnesses have given back what the load left behind (docs/operations.md).</summary>
+    private const int RestSeconds = 15;
+
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
         output.Doing(Name);
@@ -34,16 +37,26 @@ internal static class IdleStreamsWorkload
 
         int opened = 0;
         await OpenAsync(warm);
-        long[] before = Resident(cluster);
+        long[] before = await AtRestAsync();
         await OpenAsync(options.Streams);
-        long[] after = Resident(cluster);
+        long[] busy = Resident(cluster);
+        long[] after = await AtRestAsync();
 
         output.Measured(new BenchCase(Name, string.Create(CultureInfo.InvariantCulture, $"{options.Streams} streams"), [
             .. ClosedLoopWorkload.Describe(cluster, options.Size),
             new("streams", "streams", options.Streams),
             new("residentBytesPerStream", "resident bytes per stream, mean of the witnesses", after.Zip(before, (late, early) => late - early).Average() / options.Streams),
             new("residentMebibytes", "resident memory of a witness at the end (MiB, max)", after.Max() / 1024.0 / 1024.0),
+            new("residentMebibytesBeforeRest", "the same before it came to rest", busy.Max() / 1024.0 / 1024.0),
         ]));
+
+        async Task<long[]> AtRestAsync()
+        {
+            TimeSpan rest = options.IsWarmedFirst ? TimeSpan.FromSeconds(RestSeconds + options.Witnesses) : options.WarmUp;
+            output.Doing($"{Name}: coming to rest", rest);
+            await Task.Delay(rest, cancellationToken);
+            return Resident(cluster);
+        }
 
         async Task OpenAsync(int count)
         {
