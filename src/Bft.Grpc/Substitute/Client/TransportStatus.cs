@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Grpc.Core;
 
 namespace Grpc.Net.Client;
@@ -16,7 +17,8 @@ internal static class TransportStatus
         }
 
         // A cancellation that is not the call's own is a time-out of the handler, such as the one for connecting.
-        return failure is HttpRequestException or IOException or OperationCanceledException or ObjectDisposedException
+        // A connection that is reset right after it was accepted can fail as a bare SocketException.
+        return failure is HttpRequestException or IOException or SocketException or OperationCanceledException or ObjectDisposedException
             ? new Status(StatusCode.Unavailable, $"The server could not be reached or the connection was lost: {failure.GetBaseException().Message}", failure)
             : new Status(StatusCode.Internal, $"The call failed in the client: {failure.Message}", failure);
     }
