@@ -1,5 +1,6 @@
 using Bft.Node;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Witnessing;
 
 namespace Bft.Sim;
 
@@ -14,8 +15,13 @@ internal sealed class TwinWitness(SimulatedCluster cluster, int id, string name,
         base.OnStart();
     }
 
-    /// <summary>One run for both halves and for ever: else one would take the other's signatures for its own lost memory (W9).</summary>
-    protected override Protocol.Model.Run NextRun() => new((ulong)Index.Value);
+    /// <summary>One run for both halves and for ever, of which each remembers every mark: else one would take the other's signatures for its own lost memory (W9).</summary>
+    protected override Protocol.Model.Run NextRun(DurableMemory memory)
+    {
+        Protocol.Model.Run run = new((ulong)Index.Value);
+        memory.RestoreRun(run, new Protocol.Model.Mark(ulong.MaxValue), isOver: true);
+        return run;
+    }
 
     /// <summary>Nobody who sees half of the cluster would get the answers that W9 waits for.</summary>
     protected override void OnStarted(Protocol.Model.Run run)

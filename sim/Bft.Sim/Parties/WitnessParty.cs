@@ -107,14 +107,14 @@ internal class WitnessParty : Party, IWitnessOutputs
                 _testimony.OnPerformed(commit);
             },
         };
-        Protocol.Model.Run run = NextRun();
+        Protocol.Model.Run run = NextRun(_role.Memory);
         _driver.Start(run);
         _driver.Tick(ClockMs);
         OnStarted(run);
         SealSoon();
     }
 
-    protected virtual Protocol.Model.Run NextRun() => _role.Memory.NextRun(ClockMs, unchecked((ushort)Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits()));
+    protected virtual Protocol.Model.Run NextRun(DurableMemory memory) => memory.NextRun(ClockMs, unchecked((ushort)Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits()));
 
     /// <summary>The driver runs; it asks its peers (W9).</summary>
     protected virtual void OnStarted(Protocol.Model.Run run)

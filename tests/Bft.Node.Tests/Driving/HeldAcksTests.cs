@@ -13,6 +13,7 @@ public sealed class HeldAcksTests : IDisposable
     private readonly TestStream _stream;
     private readonly StoringWitness _witness;
     private readonly HeldAcks _held;
+    private ulong _mark;
 
     public HeldAcksTests()
     {
@@ -123,5 +124,5 @@ public sealed class HeldAcksTests : IDisposable
         return bundle;
     }
 
-    private AckBundle Bundle(params int[] slots) => _cluster.Bundle(0, [.. slots.Select(slot => new AckStatement(_stream[slot].Reference, Sequence.Zero))]);
+    private AckBundle Bundle(params int[] slots) => _cluster.Bundle(0, new Run(1), new Mark(++_mark), [.. slots.Select(slot => new AckStatement(_stream[slot].Reference, Sequence.Zero))]);
 }

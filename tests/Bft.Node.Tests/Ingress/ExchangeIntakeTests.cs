@@ -20,6 +20,7 @@ public sealed class ExchangeIntakeTests : IDisposable
     private readonly SimulatedDisk _disk = new();
     private readonly StoringWitness _witness;
     private readonly ExchangeIntake _intake;
+    private ulong _mark;
 
     public ExchangeIntakeTests()
     {
@@ -150,7 +151,7 @@ public sealed class ExchangeIntakeTests : IDisposable
     }
 
     private AckBundle Bundle(int witness, params int[] slots) =>
-        _cluster.Bundle(witness, [.. slots.Select(slot => new AckStatement(_stream[slot].Reference, _stream[slot].Sequence))]);
+        _cluster.Bundle(witness, new Run(1), new Mark(++_mark), [.. slots.Select(slot => new AckStatement(_stream[slot].Reference, _stream[slot].Sequence))]);
 
     private static AckBundle Forged(AckBundle bundle)
     {
