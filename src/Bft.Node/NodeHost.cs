@@ -75,7 +75,7 @@ public static class NodeHost
             options.Edge,
             lobby,
             new WitnessService(identity, options.Edge, sessions, store, mailbox, gate, publishers, driver.HandOvers, topics, slowReaders, status, lifetime),
-            new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, lifetime));
+            new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
 
         HealthService health = app.Services.GetRequiredService<HealthService>();
         hangUp.Serve(() => Reload(options, identity, lifetime, lobby, log));

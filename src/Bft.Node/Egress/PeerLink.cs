@@ -36,6 +36,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
     private volatile Outbox<IExchangeRequest>? _outbox;
     private long _heardAt;
+    private long _recorded; // batches that the peer has earned by
     private long _openedAt; // 0 while no session was open
 
     public WitnessIndex Peer { get; } = peer;
@@ -61,6 +62,10 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         Allowance.Earn(Allowance.CostOf(tip));
         _outbox?.PostTip(stream, tip, tip.Certificate.Length);
     }
+
+    /// <summary>W7: a peer may sign a root for each batch, though this witness acks many at once, holds its acks back, or only fetches.</summary>
+    /// <param name="batches">Recorded here so far.</param>
+    public void OnRecorded(long batches) => Allowance.Earn((batches - Interlocked.Exchange(ref _recorded, batches)) * Allowance.Signature);
 
     public void Heard() => Volatile.Write(ref _heardAt, Stopwatch.GetTimestamp());
 

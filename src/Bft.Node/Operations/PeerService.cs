@@ -9,7 +9,7 @@ namespace Bft.Node;
 /// <summary>The call that other witnesses make.</summary>
 internal sealed class PeerService(
     NodeIdentity identity, EdgeLimits limits, Sessions sessions, BatchStore store, CoreMailbox core, ByteBudget input,
-    PeerLinks peers, NodeLifetime lifetime) : PeerServiceBase
+    PeerLinks peers, RecordCounts recorded, NodeLifetime lifetime) : PeerServiceBase
 {
     public override Task Exchange(IAsyncStreamReader<IExchangeRequest> requestStream, IServerStreamWriter<IExchangeReply> responseStream, ServerCallContext context) =>
         lifetime.RunCallAsync(over => ExchangeAsync(requestStream, responseStream, context, over), context.CancellationToken);
@@ -21,6 +21,12 @@ internal sealed class PeerService(
         PeerLink link = peers.Of(session.Peer!.Value) ?? throw new RpcException(new Status(StatusCode.PermissionDenied, "This witness is yourself."));
         ByteBudget budget = new(limits.InputBytesPerCallMax, input);
         ExchangeIntake intake = new(identity.Committee, identity.Index, link.Peer, store, new CountedSignatures(RememberedSignatures.Instance));
-        await new ExchangeCall(intake, core, budget, link.Allowance, link.Heard).ReadAllAsync(requests, over);
+        await new ExchangeCall(intake, core, budget, link.Allowance, Heard).ReadAllAsync(requests, over);
+
+        void Heard()
+        {
+            link.Heard();
+            link.OnRecorded(recorded.Batches);
+        }
     }
 }

@@ -13,7 +13,7 @@ namespace Bft.Wire.Services;
 /// <param name="max">What is saved up at most: what a connection begins with (W8) takes no reason.</param>
 public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long max = Allowance.DefaultMax)
 {
-    /// <summary>A twentieth of a processor: some 600 roots a second that nobody had reason for.</summary>
+    /// <summary>A twentieth of a processor: 10,000 frames a second that nobody had reason for, or 140 roots.</summary>
     public const long DefaultPerSecond = 50_000;
 
     /// <summary>Eight seconds' worth.</summary>
@@ -22,8 +22,8 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
     /// <summary>Transport and parsing of a frame, whatever is in it.</summary>
     public const long Frame = 5;
 
-    /// <summary>A verification.</summary>
-    public const long Signature = 70;
+    /// <summary>A verification, at three times what it takes with all that follows from it: correct parties earn theirs, so the price falls on floods alone.</summary>
+    public const long Signature = 350;
 
     private const long PerKiB = 10; // of leaves and paths, which are hashed
     private const long Gather = 1_000; // nobody is woken for one frame at a time

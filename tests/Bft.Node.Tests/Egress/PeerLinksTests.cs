@@ -52,6 +52,18 @@ public sealed class PeerLinksTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    public void W7_each_batch_that_is_recorded_here_is_worth_one_root_however_many_calls_ask()
+    {
+        PeerLink link = _links.Of(new WitnessIndex(1))!;
+
+        link.OnRecorded(3);
+        link.OnRecorded(3);
+        link.OnRecorded(5);
+
+        AssertEarned(link, 5 * Allowance.Signature);
+    }
+
+    [Fact]
     public void W8_what_is_for_one_peer_goes_to_no_other()
     {
         _links.Post(new WitnessIndex(2), Acks, bytes: 1024);

@@ -36,7 +36,7 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
             limits,
             lobby,
             new WitnessService(_identity, limits, sessions, store, _core, gate, _publishers, _handOvers, new TopicSignals(), new SlowReaders(limits), status: null!, _lifetime),
-            new PeerService(_identity, limits, sessions, store, _core, _input, peers, _lifetime));
+            new PeerService(_identity, limits, sessions, store, _core, _input, peers, new RecordCounts(), _lifetime));
     }
 
     public Task InitializeAsync() => _server.StartAsync();
