@@ -17,8 +17,11 @@ namespace Bft.Client;
 /// <summary>One way to one witness, with connections of its own: TLS to its address, or its Unix socket on this host.</summary>
 internal sealed class Route : IDisposable
 {
-    /// <summary>What a witness may send ahead per call: a batch of the usual size is on its way while another is read.</summary>
-    private const int WindowBytes = 4 * 1024 * 1024;
+    /// <summary>A batch of the usual size is on its way while another is read.</summary>
+    public const int ReceivingWindowBytes = 4 * 1024 * 1024;
+
+    /// <summary>Acks are small, and a hostile witness fills the window of each publisher of the process.</summary>
+    public const int PublishingWindowBytes = 64 * 1024;
 
     private static readonly Uri Local = new("http://localhost");
 
@@ -32,7 +35,8 @@ internal sealed class Route : IDisposable
     /// <param name="connectTimeout">How long one attempt to connect, and to open a session, may take.</param>
     /// <param name="notify">Told what is wrong with the key that it shows.</param>
     /// <param name="socket">On this host; null: by TLS to its address.</param>
-    public Route(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, LocalSocket? socket = null)
+    /// <param name="windowBytes">What the witness may send ahead per call; the transport widens it for a call that reads that much in a round trip.</param>
+    public Route(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, LocalSocket? socket = null, int windowBytes = ReceivingWindowBytes)
     {
         _entry = entry;
         _notify = notify;
@@ -47,7 +51,7 @@ internal sealed class Route : IDisposable
             ConnectTimeout = connectTimeout,
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
             EnableMultipleHttp2Connections = true,
-            InitialHttp2StreamWindowSize = WindowBytes,
+            InitialHttp2StreamWindowSize = windowBytes,
             KeepAlivePingDelay = TimeSpan.FromSeconds(10),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,

@@ -81,7 +81,7 @@ internal sealed class SharedRoute : IDisposable
         {
             // Why it is passed over, each client says itself.
             Socket = terms.IsNear ? new LocalSocket(terms.Entry.Socket!, _ => { }) : null;
-            Route = new Route(terms.Entry, terms.Limits, terms.ConnectTimeout, Notify, Socket);
+            Route = new Route(terms.Entry, terms.Limits, terms.ConnectTimeout, Notify, Socket, Route.PublishingWindowBytes);
         }
 
         public LocalSocket? Socket { get; }

@@ -58,6 +58,33 @@ public sealed class PublisherLinkTests : IAsyncDisposable
         Assert.InRange(Stopwatch.GetElapsedTime(begun), wait, TimeSpan.MaxValue);
     }
 
+    /// <summary>It is memory, for each publisher of a process.</summary>
+    [Fact]
+    public async Task A_witness_can_send_little_ahead_to_a_publisher_that_does_not_read_it()
+    {
+        const int FrameBytes = 16 * 1024;
+        TaskCompletionSource<int> ahead = new();
+        await using ByzantineWitness witness = await ByzantineWitness.StartAsync(_cluster, 0);
+        witness.OnPublish = async (_, replies, end) =>
+        {
+            for (int bytes = 0; ; bytes += FrameBytes)
+            {
+                Task writing = replies.WriteAsync(new AcksFrame(new byte[FrameBytes]), end);
+                if (await Task.WhenAny(writing, Task.Delay(TimeSpan.FromSeconds(1), end)) != writing)
+                {
+                    ahead.TrySetResult(bytes);
+                }
+
+                await writing;
+            }
+        };
+        using WitnessConnection connection = new(_cluster.File.Witnesses[0], _cluster.File.Limits, LocalCluster.Patience, _ => { });
+
+        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = connection.Publishing.Client.Publish(new CallOptions());
+
+        Assert.InRange(await ahead.Task.WaitAsync(LocalCluster.Patience), 0, 256 * 1024); // with what waits at its own side
+    }
+
     [Fact]
     public async Task P3_between_two_sessions_nothing_is_kept_for_the_witness()
     {
