@@ -13,10 +13,13 @@ internal sealed record Fault(string Name, Func<BenchCluster, CancellationToken, 
     public static IReadOnlyList<Fault> All { get; } =
     [
         new("dead", (cluster, _) => cluster.KillAsync(cluster.Odd), (cluster, token) => cluster.RestartAsync(cluster.Odd, token)),
-        new("slow", (cluster, _) => Delay(cluster, SlowDelay), (cluster, _) => Delay(cluster, TimeSpan.Zero)),
+        new("slow", (cluster, _) => Delay(cluster, SlowDelay), (cluster, _) => Delay(cluster, TimeSpan.Zero)) { HasSlowLinks = true },
         Hostile("hostile", isGarbled: false),
         Hostile("garbling", isGarbled: true),
     ];
+
+    /// <summary>It needs proxies. They run beside the publisher, and take a flood that its receivers would leave in the sender's windows.</summary>
+    public bool HasSlowLinks { get; private init; }
 
     private static Fault Hostile(string name, bool isGarbled) => new(
         name,

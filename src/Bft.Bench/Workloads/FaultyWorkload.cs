@@ -20,7 +20,7 @@ internal static class FaultyWorkload
         foreach (Fault fault in options.Faults.Select(name => Fault.All.Single(fault => fault.Name == name)))
         {
             output.Doing($"{Name}: {fault.Name}");
-            await using BenchCluster cluster = await BenchCluster.StartAsync(options.Witnesses, hasSlowLinks: true, cancellationToken);
+            await using BenchCluster cluster = await BenchCluster.StartAsync(options.Witnesses, fault.HasSlowLinks, cancellationToken);
             await using LoadGroup group = await LoadGroup.OpenAsync(cluster, new Payloads(options.Seed, options.Size), cancellationToken);
             double saturation = await BenchRun.SaturationAsync($"{Name}: {fault.Name}", group, options, output, cancellationToken);
             output.Measured(await MeasureAsync(fault, group, saturation * Load, options, output, cancellationToken));
