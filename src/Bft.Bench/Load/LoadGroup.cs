@@ -20,13 +20,13 @@ internal sealed class LoadGroup : IAsyncDisposable
 
     private readonly Task _failed;
 
-    private LoadGroup(BenchCluster cluster, BftClient control, IReadOnlyList<LoadPublisher> publishers, IReadOnlyList<LoadReceiver> receivers)
+    private LoadGroup(BenchCluster cluster, BftClient control, IEnumerable<Publisher> publishers, Payloads payloads, IReadOnlyList<LoadReceiver> receivers)
     {
         Cluster = cluster;
         Control = control;
-        Publishers = publishers;
+        Publishers = [.. publishers.Select(publisher => new LoadPublisher(publisher, payloads, BatchSizes))];
         Receivers = receivers;
-        _failed = Task.WhenAny([.. publishers.Select(publisher => publisher.Failed), .. receivers.Select(receiver => receiver.Failed), cluster.Failed]).Unwrap();
+        _failed = Task.WhenAny([.. Publishers.Select(publisher => publisher.Failed), .. receivers.Select(receiver => receiver.Failed), cluster.Failed]).Unwrap();
     }
 
     public BenchCluster Cluster { get; }
@@ -59,17 +59,8 @@ internal sealed class LoadGroup : IAsyncDisposable
     /// <summary>Of the bodies of batches that are certified, of all publishers.</summary>
     public long BodyBytes => Publishers.Sum(publisher => publisher.BodyBytes);
 
-    /// <summary>Of the batches certified since this was called last.</summary>
-    public BatchSizes TakeBatchSizes()
-    {
-        BatchSizes all = new(new Histogram(), new Histogram());
-        foreach (LoadPublisher publisher in Publishers)
-        {
-            all.Add(publisher.TakeBatchSizes());
-        }
-
-        return all;
-    }
+    /// <summary>Of the batches that are certified.</summary>
+    public BatchSizes BatchSizes { get; } = new();
 
     /// <summary>Identities that so many receivers need.</summary>
     public static int ClientsOf(int receivers) => (receivers + SubscriptionsPerClient - 1) / SubscriptionsPerClient;
@@ -87,8 +78,17 @@ internal sealed class LoadGroup : IAsyncDisposable
 
         IEnumerable<Task<Publisher>> opening = Enumerable.Range(0, publishers)
             .Select(index => cluster.Connect(BenchCluster.PublisherName(index)).OpenPublisherAsync(common, publishing, cancellationToken));
-        LoadGroup group = new(cluster, receiving[0], [.. (await Task.WhenAll(opening)).Select(publisher => new LoadPublisher(publisher, payloads))], opened);
-        await Task.WhenAll(group.Publishers.Select(publisher => publisher.SendOneAsync())).WaitAsync(Patience + (publishers * PatiencePerPublisher), cancellationToken);
+        LoadGroup group = new(cluster, receiving[0], await Task.WhenAll(opening), payloads, opened);
+        TimeSpan patience = Patience + (publishers * PatiencePerPublisher);
+        try
+        {
+            await Task.WhenAll(group.Publishers.Select(publisher => publisher.SendOneAsync())).WaitAsync(patience, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            throw new LoadFailedException($"The first message was not certified within {patience.TotalSeconds:0} s. If the machine is full, try fewer witnesses or publishers.");
+        }
+
         await group.WhenAllDeliveredAsync(cancellationToken);
         return group;
     }

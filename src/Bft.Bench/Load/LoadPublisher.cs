@@ -10,19 +10,19 @@ internal sealed class LoadPublisher : IAsyncDisposable
     private readonly Publisher _publisher;
     private readonly Payloads _payloads;
     private readonly byte[] _buffer;
-    private readonly Lock _gate = new();
+    private readonly BatchSizes _sizes;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _sent;
     private long _certified;
     private long _bodyBytes;
     private volatile LatencyProbe? _probe;
     private volatile TaskCompletionSource _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private BatchSizes _batches = new(new Histogram(), new Histogram());
 
-    public LoadPublisher(Publisher publisher, Payloads payloads)
+    public LoadPublisher(Publisher publisher, Payloads payloads, BatchSizes sizes)
     {
         _publisher = publisher;
         _payloads = payloads;
+        _sizes = sizes;
         _buffer = new byte[payloads.Size];
     }
 
@@ -44,17 +44,6 @@ internal sealed class LoadPublisher : IAsyncDisposable
 
     /// <summary>Never completes, but fails when a batch does.</summary>
     public Task Failed => _failed.Task;
-
-    /// <summary>Of the batches certified since this was called last.</summary>
-    public BatchSizes TakeBatchSizes()
-    {
-        lock (_gate)
-        {
-            BatchSizes taken = _batches;
-            _batches = new BatchSizes(new Histogram(), new Histogram());
-            return taken;
-        }
-    }
 
     /// <summary>Closed loop: as fast as messages are accepted, until cancelled.</summary>
     public async Task SendFastAsync(CancellationToken cancellationToken)
@@ -161,11 +150,7 @@ internal sealed class LoadPublisher : IAsyncDisposable
             Interlocked.Add(ref _certified, batch.MessageCount);
             Interlocked.Add(ref _bodyBytes, batch.BodyBytes);
             Interlocked.Exchange(ref _progress, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
-            lock (_gate)
-            {
-                _batches.Messages.Record(batch.MessageCount);
-                _batches.Bytes.Record(batch.BodyBytes);
-            }
+            _sizes.Record(batch);
         }
         catch (Exception error)
         {

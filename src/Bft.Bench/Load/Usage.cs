@@ -15,7 +15,7 @@ internal sealed class Usage
         Time = Monotonic.Now;
         Certified = group.Certified;
         Delivered = group.Delivered;
-        BatchSizes = group.TakeBatchSizes();
+        BatchSizes = group.BatchSizes.Take();
         Client = ProcessUsage.Of(Environment.ProcessId);
         Witnesses = [.. group.Cluster.Witnesses.Select(witness => witness is null ? null : ProcessUsage.Of(witness.Id))];
         WireBytes = wireBytes;
