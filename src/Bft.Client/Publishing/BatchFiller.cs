@@ -146,6 +146,12 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
     {
         lock (_gate)
         {
+            // Nobody tells of memory that others gave back: without this look a batch would wait in line and not grow.
+            if (HasRoom)
+            {
+                OnRoomFreed();
+            }
+
             batch = default;
             PendingBatch? next = _full.TryPeek(out FilledBatch full) ? full.Pending : evenIfNotFull ? _pending : null;
             if (next is null || !fits((next == _pending ? _builder : full.Builder).BodyLength))

@@ -81,6 +81,10 @@ internal sealed class MemoryShare(PublishMemory memory, int weight)
 
     public bool IsFull => Volatile.Read(ref _held) is >= PublishMemory.LeastBytes and var held && (held >= BytesMax || memory.Bytes >= memory.BytesMax);
 
+    /// <summary>It took its memory while there were fewer to share with.</summary>
+    /// <param name="batchBytes">Of its next batch, which does not count: one message may be larger than any share.</param>
+    public bool IsFarAboveShare(int batchBytes) => (Volatile.Read(ref _held) - batchBytes) / 2 > BytesMax;
+
     public void Take(int bytes)
     {
         if (bytes > 0)

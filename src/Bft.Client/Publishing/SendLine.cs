@@ -85,20 +85,24 @@ internal sealed class SendLine(long bytesMax, Func<long> nowMs)
 
     private Trip? TryBegin(MemoryShare who, int bytes)
     {
+        // By what it had it would be last, and hold the memory that those before it need for their batches.
+        if (who.IsFarAboveShare(bytes))
+        {
+            return Begin(who, bytes);
+        }
+
         if (!who.IsWaiting)
         {
-            who.Place = (Math.Max(_present - LateMax, who.End), _number++);
+            // Within a share of the present: 2 MiB that one sent alone would else wait until each of a thousand has sent as much.
+            long share = Math.Min(who.BytesMax, int.MaxValue) * ClientEntry.WeightMax;
+            who.Place = (Math.Clamp(who.End, _present - Math.Min(LateMax, share), _present + Math.Max(share, (long)bytes * ClientEntry.WeightMax)), _number++);
         }
 
         if (_underWay < bytesMax && (_waiting.Min is null || _waiting.Min == who))
         {
-            Remove(who);
             _present = Math.Max(_present, who.Place.Start);
             who.End = who.Place.Start + ((long)bytes * ClientEntry.WeightMax / who.Weight);
-            Trip trip = new(this, bytes, nowMs());
-            _trips.Enqueue(trip);
-            _underWay += bytes;
-            return trip;
+            return Begin(who, bytes);
         }
 
         if (!who.IsWaiting)
@@ -108,6 +112,15 @@ internal sealed class SendLine(long bytesMax, Func<long> nowMs)
         }
 
         return null;
+    }
+
+    private Trip Begin(MemoryShare who, int bytes)
+    {
+        Remove(who);
+        Trip trip = new(this, bytes, nowMs());
+        _trips.Enqueue(trip);
+        _underWay += bytes;
+        return trip;
     }
 
     private MemoryShare? Next()

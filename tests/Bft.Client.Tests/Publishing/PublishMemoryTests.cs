@@ -82,6 +82,20 @@ public sealed class PublishMemoryTests
     }
 
     [Fact]
+    public void P4_who_waits_for_memory_that_another_gave_back_goes_on_though_nothing_of_its_own_left()
+    {
+        (BatchFiller first, BatchFiller second) = (NewFiller(), NewFiller());
+        Fill(first);
+        Fill(second);
+        Task freed = second.RoomFreed;
+        Finish(first);
+
+        Assert.False(second.TryTake(evenIfNotFull: false, _ => true, out _));
+
+        Assert.True(freed.IsCompleted);
+    }
+
+    [Fact]
     public void What_fails_gives_its_memory_back()
     {
         BatchFiller filler = NewFiller();

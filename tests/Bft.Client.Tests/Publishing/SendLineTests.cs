@@ -178,6 +178,62 @@ public sealed class SendLineTests
         Assert.False(_line.HasWaiting);
     }
 
+    [Fact]
+    public void Who_took_its_memory_before_a_crowd_came_does_not_wait_with_it()
+    {
+        Fill();
+        MemoryShare early = NewPublisher();
+        early.Take(4 * Batch);
+        Assert.False(_line.TryLeave(early, Batch, out _));
+
+        Crowd(7);
+
+        Leave(early);
+        Assert.False(_line.HasWaiting);
+    }
+
+    [Fact]
+    public void One_message_that_is_larger_than_any_share_waits_like_others()
+    {
+        Fill();
+        MemoryShare large = Crowd(8)[0];
+        large.Take(4 * Batch);
+
+        Assert.False(_line.TryLeave(large, 4 * Batch, out _));
+    }
+
+    [Fact]
+    public void What_one_sent_alone_is_not_held_against_it_until_each_of_a_crowd_sent_as_much()
+    {
+        MemoryShare early = NewPublisher();
+        Assert.True(_line.TryLeave(early, 16 * Batch, out SendLine.Trip? alone));
+        alone!.End();
+        MemoryShare[] crowd = Crowd(8);
+        SendLine.Trip underWay = Fill();
+
+        int before = 0;
+        while (!_line.TryLeave(early, Batch, out _))
+        {
+            Assert.All(crowd, other => Assert.False(_line.TryLeave(other, Batch, out _)));
+            _told.Clear();
+            underWay.End();
+            if (_told.Single() is { } next && next != early)
+            {
+                (underWay, before) = (Leave(next), before + 1);
+            }
+        }
+
+        Assert.InRange(before, crowd.Length, 2 * crowd.Length);
+    }
+
+    /// <summary>So many that hold something, and so have a share.</summary>
+    private MemoryShare[] Crowd(int count)
+    {
+        MemoryShare[] crowd = [.. Enumerable.Range(0, count).Select(_ => NewPublisher())];
+        Array.ForEach(crowd, one => one.Take(1));
+        return crowd;
+    }
+
     /// <returns>The first that left.</returns>
     private SendLine.Trip Fill() => Enumerable.Range(0, Room).Select(_ => Leave(NewPublisher())).ToArray()[0];
 
