@@ -8,11 +8,14 @@ namespace Bft.Client;
 /// <summary>A publisher's journal for one topic (P2): its incarnation, its batches, and the certificates it got. Owned by its driver.</summary>
 /// <remarks>
 /// Bounded: once a segment is full, the next one begins with the incarnation, the certificate up to which all is covered, and the batches that are not; when
-/// those are durable, the segments before are dropped. A segment is full at 16 MiB, and not before it is twice as long as what would have to be written again.
+/// those are durable, the segments before are dropped. A segment is full at 16 MiB, and not before it is eight times as long as what would have to be written again.
 /// </remarks>
 internal sealed class PublisherJournal : IDisposable
 {
     private const long DefaultSegmentBytes = 16L * 1024 * 1024;
+
+    /// <summary>At full speed a whole window is uncovered all the time: with 2 each byte would be written twice.</summary>
+    private const int LengthPerRewritten = 8;
 
     /// <summary>A process may publish in thousands of topics, a little in each.</summary>
     private const long ReservedBytes = 256 * 1024;
@@ -108,7 +111,7 @@ internal sealed class PublisherJournal : IDisposable
         (_appended, _sealed) = (_sealed, _appended);
         (_lastSealed, _lastAppended) = (_lastAppended, null);
         _isSnapshotSealed = _snapshotSegment is not null;
-        if (_snapshotSegment is null && _journal.BytesSinceCheckpoint - _segmentAt >= Math.Max(_segmentBytes, 2 * uncovered.Sum(batch => (long)batch.Body.Length)))
+        if (_snapshotSegment is null && _journal.BytesSinceCheckpoint - _segmentAt >= Math.Max(_segmentBytes, LengthPerRewritten * uncovered.Sum(batch => (long)batch.Body.Length)))
         {
             BeginSegment(incarnation, covered, uncovered);
         }

@@ -116,6 +116,29 @@ public sealed class PublisherJournalTests : IDisposable
     }
 
     [Fact]
+    public void P2_with_a_full_window_little_is_written_again()
+    {
+        const int Window = 8;
+        Queue<VerifiedBatch> uncovered = new();
+        (long published, long written) = (0, 0);
+        using PublisherJournal journal = Open();
+        journal.Append(_stream.Header.Incarnation);
+        for (int i = 0; i < 20 * Window; i++)
+        {
+            VerifiedBatch batch = Owned(_stream.Append(new string('x', SegmentBytes)));
+            uncovered.Enqueue(batch);
+            journal.Append(batch);
+            VerifiedCertificate? covered = uncovered.Count > Window ? _cluster.Certify(uncovered.Dequeue().Reference) : null;
+            JournalCommit commit = journal.Seal(_stream.Header.Incarnation, covered, uncovered)!;
+            (published, written) = (published + batch.Body.Length, written + commit.Bytes);
+            commit.Perform();
+            journal.OnDurable(commit);
+        }
+
+        Assert.InRange((double)written / published, 1.05, 1.2);
+    }
+
+    [Fact]
     public void P2_whenever_an_old_segment_goes_all_that_a_start_needs_is_durable_elsewhere()
     {
         string run = Directory.CreateDirectory(Path.Combine(_data.Path, "run")).FullName;
