@@ -56,8 +56,8 @@ public sealed record PublisherOptions
     /// </summary>
     public bool KeepReceipts { get; init; }
 
-    /// <summary>Covered batches are dropped from the queue to a slow witness, which gets them from its peers, beyond this. Unit: bytes. <value>Default 8 MiB, at least 0.</value></summary>
-    public long SendQueueBytesMax { get; init; } = 8L * 1024 * 1024;
+    /// <summary>Covered batches are dropped from the queue to a slow witness, which gets them from its peers, beyond this. Unit: bytes. <value>Default 32 MiB, at least 0.</value></summary>
+    public long SendQueueBytesMax { get; init; } = 32L * 1024 * 1024;
 
     /// <summary>P2: keep a journal (needs a data directory). Without one each start opens a new incarnation. <value>Default true.</value></summary>
     public bool KeepJournal { get; init; } = true;

@@ -80,7 +80,10 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 
             _batches.Add(slot, _entries.AddLast(new Entry(frame, slot, ((SharedBody)frame.Batch.BodyOwner!).Share())));
             _bytes += frame.Batch.Body.Length;
-            if (_bytes > Math.Min(coveredBytesMax, memory.BytesMax))
+
+            // At full speed a whole window waits here. If that counted, the slowest f witnesses would lose each batch the moment it is covered, and fetch it.
+            long bytesMax = Math.Min(coveredBytesMax, memory.BytesMax);
+            if (_bytes > bytesMax && BytesOf(isCovered) > bytesMax)
             {
                 Drop(isCovered);
             }
@@ -119,6 +122,8 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         }
     }
 
+    private long BytesOf(Predicate<Slot> which) => _batches.Where(batch => which(batch.Key)).Sum(batch => (long)batch.Value.Value.Bytes);
+
     private void Drop(Predicate<Slot> isNeedless)
     {
         for (LinkedListNode<Entry>? node = _entries.First, next; node is not null; node = next)
@@ -138,7 +143,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         if (node.Value.Slot is { } slot)
         {
             _batches.Remove(slot);
-            _bytes -= ((BatchFrame)node.Value.Frame).Batch.Body.Length;
+            _bytes -= node.Value.Bytes;
         }
         else
         {
@@ -146,5 +151,8 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         }
     }
 
-    private sealed record Entry(IPublishRequest Frame, Slot? Slot, SharedBody? Body);
+    private sealed record Entry(IPublishRequest Frame, Slot? Slot, SharedBody? Body)
+    {
+        public int Bytes => Frame is BatchFrame batch ? batch.Batch.Body.Length : 0;
+    }
 }

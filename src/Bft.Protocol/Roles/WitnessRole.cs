@@ -169,7 +169,7 @@ public sealed class WitnessRole
         _offenders.Compare(stream, batch.Statement, effects);
         _streams.Links.Update(stream);
         _tally.Certify(_open, effects);
-        _fetches.Want(stream);
+        _fetches.OnBatch(stream, batch);
 #if PLANTED
         if (Planted.Is("ack-before-flush") && !_recall.IsAsking)
         {

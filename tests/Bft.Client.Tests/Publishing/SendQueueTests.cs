@@ -30,6 +30,20 @@ public sealed class SendQueueTests
     }
 
     [Fact]
+    public async Task What_is_not_covered_does_not_count_against_what_is_kept_for_a_slow_witness()
+    {
+        SendQueue queue = new(coveredBytesMax: 100, PublishMemory.Shared.Join());
+        queue.Open();
+        SharedBody[] bodies = [.. Enumerable.Range(0, 4).Select(_ => SharedBody.Rent(100))];
+        for (int i = 0; i < bodies.Length; i++)
+        {
+            queue.Add(FrameOf(bodies[i]), SlotOf(i), slot => slot.Sequence.IsFirst);
+        }
+
+        Assert.Same(bodies[0], (await TakeAsync(queue)).Body);
+    }
+
+    [Fact]
     public async Task P3_a_batch_that_waits_already_is_not_added_twice()
     {
         SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());

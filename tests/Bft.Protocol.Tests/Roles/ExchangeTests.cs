@@ -201,6 +201,33 @@ public sealed class ExchangeTests : IDisposable
         Assert.NotEmpty(_witness.Out.Fetches);
     }
 
+    [Theory]
+    [InlineData("by itself", 3)]
+    [InlineData("by a fetch", 1)]
+    [InlineData("behind a hole", 1)]
+    public void W8_after_a_large_batch_that_came_by_itself_and_in_order_the_next_is_waited_for_longer(string came, int waits)
+    {
+        TestStream stream = _cluster.Stream(topic: "large");
+        VerifiedBatch[] batches = [.. Enumerable.Range(0, 2).Select(_ => stream.Append(new string('x', 3 * 256 * 1024)))];
+        if (came == "by a fetch")
+        {
+            _witness.OnCertificate(_cluster.Certify(batches[0].Reference));
+            _witness.OnTicks(NodeLimits.Default.FetchAfterTicks + 1);
+            Assert.Single(_witness.Out.Fetches);
+        }
+
+        _witness.OnBatch(batches[came == "behind a hole" ? 1 : 0]);
+        _witness.OnCertificate(_cluster.Certify(batches[0].Reference));
+        _witness.Out.Fetches.ToList().ForEach(order => _witness.Do((role, effects) => role.OnFetchEnded(order, effects)));
+        _witness.OnCertificate(_cluster.Certify(batches[1].Reference));
+        _witness.Forget();
+
+        _witness.OnTicks(waits * NodeLimits.Default.FetchAfterTicks);
+        Assert.Empty(_witness.Out.Fetches);
+        _witness.OnTicks(2);
+        Assert.Single(_witness.Out.Fetches);
+    }
+
     [Fact]
     public void W8_what_nobody_has_is_asked_for_ever_more_slowly()
     {

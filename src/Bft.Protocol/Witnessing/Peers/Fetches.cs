@@ -1,6 +1,7 @@
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
 
@@ -17,8 +18,11 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
     /// <summary>Most of these that are for batches which others acked and nobody certified, and two more beside those that bring nothing: what is certified is never kept waiting by them.</summary>
     private const int AckedAtOnceMax = AtOnceMax / 2;
 
-    /// <summary>What is missing is waited for so many times longer at most when much is.</summary>
-    private const int CrowdMax = 10;
+    /// <summary>What is missing is waited for so many times as long at most, when much is or it is large.</summary>
+    private const int PatienceMax = 10;
+
+    /// <summary>What a link of 10 Mbit/s brings in the usual wait. Unit: bytes.</summary>
+    private const int BytesPerWait = 256 * 1024;
 
     /// <summary>A fetch lasts at most so many time-outs.</summary>
     private const int TimeoutsMax = 5;
@@ -38,6 +42,14 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
     private long _tick;
     private int _running;
     private int _id;
+
+    /// <summary>The stream has taken a batch. Where large ones come by themselves and in order, the next is on its way for longer: to fetch it meanwhile would bring it twice to a witness that is slow already.</summary>
+    public void OnBatch(KnownStream stream, VerifiedBatch batch)
+    {
+        int waits = Math.Min(batch.Body.Length / BytesPerWait, PatienceMax);
+        stream.FetchPatience = (byte)(waits > 1 && CameByItself(stream, batch.Sequence) ? waits : 0);
+        Want(stream);
+    }
 
     /// <summary>A stream may be behind.</summary>
     public void Want(KnownStream stream)
@@ -114,6 +126,9 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         }
     }
 
+    private bool CameByItself(KnownStream stream, Sequence sequence) =>
+        (sequence < stream.Witness.NextOpen || sequence < stream.Witness.FirstMissing) && !_busy.Exists(busy => busy.Stream == stream);
+
     private void Add(Pursuit pursuit)
     {
         _pursuits.Add(pursuit.Key, pursuit);
@@ -127,7 +142,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         {
             _ when !pursuit.IsKnownElsewhere => false,
             _ when pursuit.Batch is not null && _busy.Sum(busy => busy.Batch is null ? 0 : busy.Running.Count) >= AckedAtOnceMax + (2 * pursuit.Running.Count) => false,
-            0 => _tick - pursuit.Since > Crowd * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(committee)),
+            0 => _tick - pursuit.Since > Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(committee)),
             1 => pursuit.Running[0].Quiet > limits.FetchTimeoutTicks / 2,
             _ => false,
         };
@@ -136,7 +151,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
     /// <summary>
     /// More is missing than can be fetched at once: then it is this witness that is slow, and what is missing lies at its own door. To fetch that too would make it slower still.
     /// </summary>
-    private int Crowd => Math.Min(1 + (_pursuits.Count / AtOnceMax), CrowdMax);
+    private int Crowd => Math.Min(1 + (_pursuits.Count / AtOnceMax), PatienceMax);
 
     /// <summary>One for each time that all peers were asked in vain: perhaps nobody has it, or all are further away than a time-out (a session takes three round trips).</summary>
     private int DoublingsOf(Pursuit pursuit) => Math.Min(pursuit.Tries / (committee.Size.Count - 1), DoublingsMax);
