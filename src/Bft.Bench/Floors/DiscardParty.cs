@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Buffers;
@@ -27,7 +28,7 @@ public static class DiscardParty
 
     /// <summary>Runs until cancelled.</summary>
     /// <param name="directory">A witness's: its TLS key.</param>
-    /// <param name="listen">Where.</param>
+    /// <param name="listen">Where: an address and port, or the absolute path of a Unix socket, which has no TLS.</param>
     /// <param name="journal">A folder for what it writes.</param>
     /// <param name="flushes">Per batch that it is sent.</param>
     /// <param name="log">Is told when it serves.</param>
@@ -36,7 +37,7 @@ public static class DiscardParty
     {
         ArgumentNullException.ThrowIfNull(log);
         using X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(Path.Combine(directory, "tls.pem"), Path.Combine(directory, "tls.key"));
-        await using WebApplication app = Build(IPEndPoint.Parse(listen), certificate, new DiscardService(new BareJournal(journal, flushes)));
+        await using WebApplication app = Build(EndPointOf(listen), certificate, new DiscardService(new BareJournal(journal, flushes)));
         await app.StartAsync(cancellationToken);
         await log.WriteLineAsync("discards and is ready to serve");
         await Task.Delay(Timeout.Infinite, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -47,7 +48,9 @@ public static class DiscardParty
     internal static IEnumerable<string> Arguments(string directory, string listen, string journal, double flushes) =>
         [Command, "--directory", directory, "--listen", listen, "--journal", journal, "--flushes", flushes.ToString("R", CultureInfo.InvariantCulture)];
 
-    private static WebApplication Build(IPEndPoint listen, X509Certificate2 certificate, DiscardService service)
+    internal static EndPoint EndPointOf(string listen) => Path.IsPathRooted(listen) ? new UnixDomainSocketEndPoint(listen) : IPEndPoint.Parse(listen);
+
+    private static WebApplication Build(EndPoint listen, X509Certificate2 certificate, DiscardService service)
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.ClearProviders();
@@ -62,7 +65,10 @@ public static class DiscardParty
             kestrel.Listen(listen, options =>
             {
                 options.Protocols = HttpProtocols.Http2;
-                options.UseHttps(certificate, https => https.SslProtocols = SslProtocols.Tls13);
+                if (listen is IPEndPoint)
+                {
+                    options.UseHttps(certificate, https => https.SslProtocols = SslProtocols.Tls13);
+                }
             });
         });
         builder.WebHost.UseSockets(sockets =>

@@ -24,7 +24,7 @@ internal static class Floor
         }
 
         TimeSpan time = Counted(options);
-        FloorRate transport = await TransportFloor.MeasureAsync(work, publishers, cluster.Scratch, cluster.DirectoryOf, options.IsWarmedFirst, options.WarmUp, time, cancellationToken);
+        FloorRate transport = await TransportFloor.MeasureAsync(work, publishers, cluster.Scratch, cluster, options.IsWarmedFirst, options.WarmUp, time, cancellationToken);
         FloorRate light = await SpeedOfLight.MeasureAsync(work, cluster.Scratch, LightWarmUp, time, cancellationToken);
         return [.. Lines("transport", "transport floor", transport, run), .. Lines("light", "speed of light", light, run)];
     }

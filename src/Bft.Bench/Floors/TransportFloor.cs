@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Threading.Channels;
@@ -11,7 +12,7 @@ using Grpc.Net.Client;
 
 namespace Bft.Bench.Floors;
 
-/// <summary>How fast the run's bytes go through the same gRPC and TLS, between as many processes.</summary>
+/// <summary>How fast the run's bytes go through the same gRPC, with TLS or over Unix sockets as the run's did, between as many processes.</summary>
 /// <remarks>Those that take them hash, write and flush as often as witnesses did, and look at nothing.</remarks>
 internal sealed class TransportFloor : IAsyncDisposable
 {
@@ -20,7 +21,7 @@ internal sealed class TransportFloor : IAsyncDisposable
     private const int BatchBytesMax = 64 * 1024 * 1024;
 
     private readonly BatchWork _work;
-    private readonly Uri[] _addresses;
+    private readonly string[] _addresses;
     private readonly WitnessProcess[] _processes;
     private readonly List<GrpcChannel> _channels = [];
     private readonly CancellationTokenSource _stop;
@@ -29,30 +30,31 @@ internal sealed class TransportFloor : IAsyncDisposable
     private long _durable; // pieces, of all witnesses together
     private long _taken; // pieces, of all receivers together
 
-    private TransportFloor(BatchWork work, string folder, Func<int, string> directoryOf, CancellationToken cancellationToken)
+    private TransportFloor(BatchWork work, string folder, BenchCluster cluster, CancellationToken cancellationToken)
     {
         _work = work;
         _stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _piece = new Piece(RandomNumberGenerator.GetBytes(work.BodyBytes));
-        string[] listen = [.. FreePorts.Take(work.Witnesses).Select(port => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"))];
-        _addresses = [.. listen.Select(address => new Uri("https://" + address))];
-        _processes = [.. listen.Select((address, index) => WitnessProcess.Start(index, DiscardParty.Arguments(directoryOf(index), address, Path.Combine(folder, $"discard-{index}"), work.WitnessFlushes)))];
+        _addresses = [.. FreePorts.Take(work.Witnesses).Select((port, index) =>
+            cluster.File.Witnesses[index].Socket is { } socket ? Path.ChangeExtension(socket, "bare") : string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"))];
+        _processes = [.. _addresses.Select((address, index) =>
+            WitnessProcess.Start(index, DiscardParty.Arguments(cluster.DirectoryOf(index), address, Path.Combine(folder, $"discard-{index}"), work.WitnessFlushes)))];
     }
 
     /// <summary>Measures it.</summary>
     /// <param name="work">Per batch.</param>
     /// <param name="publishers">Each with connections and a journal of its own.</param>
     /// <param name="folder">For the files that are written; deleted with what is in it by whoever owns it.</param>
-    /// <param name="directoryOf">Where a witness has its TLS key.</param>
+    /// <param name="cluster">Whose TLS keys, or beside whose sockets.</param>
     /// <param name="isWarmedFirst">As <see cref="BenchOptions.IsWarmedFirst"/> says.</param>
     /// <param name="warmUp">Not counted.</param>
     /// <param name="time">Counted.</param>
     /// <param name="cancellationToken">Gives up.</param>
     /// <returns>By which all witnesses and receivers advance.</returns>
     public static async Task<FloorRate> MeasureAsync(
-        BatchWork work, int publishers, string folder, Func<int, string> directoryOf, bool isWarmedFirst, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken)
+        BatchWork work, int publishers, string folder, BenchCluster cluster, bool isWarmedFirst, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken)
     {
-        await using TransportFloor floor = new(work, folder, directoryOf, cancellationToken);
+        await using TransportFloor floor = new(work, folder, cluster, cancellationToken);
         await Task.WhenAll(floor._processes.Select(process => process.WhenReadyAsync(cancellationToken)));
         for (int receiver = 0; receiver < work.Receivers; receiver++)
         {
@@ -100,7 +102,7 @@ internal sealed class TransportFloor : IAsyncDisposable
     private void Publish(string folder, double flushes)
     {
         Channel<Piece>[] links = [.. _addresses.Select(_ => Channel.CreateBounded<Piece>(BatchesAhead))];
-        foreach ((Uri address, Channel<Piece> link) in _addresses.Zip(links))
+        foreach ((string address, Channel<Piece> link) in _addresses.Zip(links))
         {
             AsyncDuplexStreamingCall<Piece, Piece> call = Connect(address).AsyncDuplexStreamingCall(DiscardService.SendMethod, null, new CallOptions(cancellationToken: _stop.Token));
             _running.Add(SendAsync(link.Reader, call));
@@ -157,13 +159,24 @@ internal sealed class TransportFloor : IAsyncDisposable
         }
     }
 
-    private CallInvoker Connect(Uri address)
+    private CallInvoker Connect(string address)
     {
 #pragma warning disable CA5359 // Bytes without meaning: whoever takes them may.
         SslClientAuthenticationOptions anybody = new() { EnabledSslProtocols = SslProtocols.Tls13, RemoteCertificateValidationCallback = static (_, _, _, _) => true };
 #pragma warning restore CA5359
         SocketsHttpHandler handler = new() { UseProxy = false, UseCookies = false, InitialHttp2StreamWindowSize = WindowBytes, SslOptions = anybody };
-        GrpcChannel channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = BatchBytesMax });
+        if (DiscardParty.EndPointOf(address) is UnixDomainSocketEndPoint path)
+        {
+            handler.ConnectCallback = async (_, cancellationToken) =>
+            {
+                Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+                await socket.ConnectAsync(path, cancellationToken);
+                return new NetworkStream(socket, ownsSocket: true);
+            };
+        }
+
+        Uri uri = new(handler.ConnectCallback is null ? "https://" + address : "http://localhost");
+        GrpcChannel channel = GrpcChannel.ForAddress(uri, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = BatchBytesMax });
         _channels.Add(channel);
         return channel.CreateCallInvoker();
     }

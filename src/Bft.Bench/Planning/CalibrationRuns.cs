@@ -163,7 +163,7 @@ internal sealed record CalibrationRuns
         async Task<double> MeasureAsync(int receivers)
         {
             BatchWork work = new(1, receivers, 1, bytes, 0, 0, FlushesPerPiece, 0);
-            return (await TransportFloor.MeasureAsync(work, 1, Path.Combine(cluster.Scratch, $"cross-{bytes}-{receivers}"), cluster.DirectoryOf, isWarmedFirst: false, Settle, Counted, cancellationToken)).CpuSecondsPerMillion / 1e6;
+            return (await TransportFloor.MeasureAsync(work, 1, Path.Combine(cluster.Scratch, $"cross-{bytes}-{receivers}"), cluster, isWarmedFirst: false, Settle, Counted, cancellationToken)).CpuSecondsPerMillion / 1e6;
         }
     }
 }

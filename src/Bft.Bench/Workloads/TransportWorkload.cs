@@ -1,4 +1,5 @@
 using System.Globalization;
+using Bft.Bench.Floors;
 using Bft.Bench.Load;
 using Bft.Bench.Results;
 using Bft.Bench.Running;
@@ -31,8 +32,10 @@ internal static class TransportWorkload
                 await unix.MeasureAsync(part, cancellationToken);
             }
 
+            output.Doing($"{Name}: {ClosedLoopWorkload.SizeName(size)}, what Unix sockets could do at most", Floor.TimeOf(options));
+            IReadOnlyList<Figure> floors = await Floor.MeasureAsync(unix.Cluster, unix.MedianRun, publishers: 1, receivers: 1, options, cancellationToken);
             measured.Add((size, tcp, unix));
-            output.Measured(new BenchCase(Name, ClosedLoopWorkload.SizeName(size), [.. ClosedLoopWorkload.Describe(tcp.Cluster, size), .. Describe(tcp, unix)]));
+            output.Measured(new BenchCase(Name, ClosedLoopWorkload.SizeName(size), [.. ClosedLoopWorkload.Describe(tcp.Cluster, size), .. Describe(tcp, unix), .. floors.Select(figure => figure with { Label = $"Unix sockets: {figure.Label}" })]));
         }
 
         output.Measured(new BenchCase(Name, "ahead from", [
@@ -62,14 +65,16 @@ internal static class TransportWorkload
     /// <summary>One of the two clusters, and what its rounds gave.</summary>
     private sealed class Side(BenchCluster cluster, LoadGroup group, int size) : IAsyncDisposable
     {
-        private readonly List<double> _rates = [];
+        private readonly List<Sustained> _runs = [];
         private readonly List<double> _costs = [];
         private readonly List<double> _alone = [];
 
         public BenchCluster Cluster => cluster;
 
         /// <summary>Unit: MB of payload per second.</summary>
-        public double Rate => FaultyWorkload.Median(_rates);
+        public double Rate => FaultyWorkload.Median(_runs.Select(run => run.DeliveredPerSecond)) * size / 1e6;
+
+        public Sustained MedianRun => _runs.OrderBy(run => run.DeliveredPerSecond).ElementAt((_runs.Count - 1) / 2);
 
         /// <summary>Unit: processor seconds per GB.</summary>
         public double Cpu => FaultyWorkload.Median(_costs);
@@ -98,7 +103,7 @@ internal static class TransportWorkload
         {
             Sustained run = await group.RunFastAsync(options.WarmUp, options.Time, cancellationToken);
             double used = (run.After.Client?.CpuSeconds - run.Before.Client?.CpuSeconds ?? double.NaN) + Enumerable.Range(0, cluster.Count).Sum(witness => run.CpuSecondsOf(witness) ?? double.NaN);
-            _rates.Add(run.DeliveredPerSecond * size / 1e6);
+            _runs.Add(run);
             _costs.Add(used / (run.DeliveredPerSecond * run.Seconds * size / Giga));
             (LatencyProbe alone, _) = await LatencyWorkload.RunAloneAsync(group, options with { WarmUp = Settling }, cancellationToken);
             _alone.Add(alone.Certified.Quantile(0.5) / 1e6);

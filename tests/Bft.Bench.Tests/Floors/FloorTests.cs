@@ -63,21 +63,24 @@ public sealed class FloorTests : IDisposable
         }
     }
 
-    [Fact]
-    public async Task The_transport_floor_moves_bytes_through_processes_and_leaves_none_of_them()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_transport_floor_moves_bytes_through_processes_and_leaves_none_of_them(bool hasSockets)
     {
-        await using BenchCluster cluster = await BenchCluster.StartAsync(4, hasSlowLinks: false, _deadline.Token);
+        await using BenchCluster cluster = await BenchCluster.StartAsync(4, hasSlowLinks: false, _deadline.Token, hasSockets: hasSockets);
 
         // On a crowded machine nothing may become durable in two seconds.
         FloorRate rate;
         do
         {
-            rate = await TransportFloor.MeasureAsync(Work, publishers: 2, cluster.Scratch, cluster.DirectoryOf, isWarmedFirst: false, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2), _deadline.Token);
+            rate = await TransportFloor.MeasureAsync(Work, publishers: 2, cluster.Scratch, cluster, isWarmedFirst: false, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2), _deadline.Token);
         }
         while (rate.PerSecond == 0);
 
         Assert.InRange(rate.CpuSecondsPerMillion, double.Epsilon, double.MaxValue);
         Assert.All(Enumerable.Range(0, 4), witness => Assert.True(new DirectoryInfo(Path.Combine(cluster.Scratch, $"discard-{witness}")).EnumerateFiles().Sum(file => file.Length) >= Work.BodyBytes));
+        Assert.Equal(hasSockets ? 4 : 0, Directory.GetFiles(Path.GetDirectoryName(cluster.ClusterPath)!, "*.bare").Length);
         Assert.DoesNotContain(Directory.EnumerateDirectories("/proc").Select(CommandLine), line => line.Contains(cluster.Scratch, StringComparison.Ordinal));
     }
 
