@@ -154,6 +154,8 @@ internal sealed class SmallWorld
     {
         AckStatement statement = new(_signed[claim.Batch].Reference, new Sequence((ulong)claim.Base));
         MerkleTree tree = new([statement.LeafHash(Committee.Cluster, Committee.Epoch)]);
+
+        // Mark 0: from a root of its own above its last commit a witness would learn that it has forgotten (W9).
         AckRootStatement root = new(Committee.Cluster, Committee.Epoch, new WitnessIndex(witness), new Protocol.Model.Run(1), new Mark(0), 1, tree.Root);
         AckVerifier verifier = new(Committee, SmallSignatures.Instance, rememberedRootsMax: 1);
         AckBundle bundle = new(root, root.Sign(SmallSignatures.SignerOf(witness)), [new AckLeaf(statement, 0, tree.PathOf(0))]);
