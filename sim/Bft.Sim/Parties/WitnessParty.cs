@@ -256,18 +256,19 @@ internal class WitnessParty : Party, IWitnessOutputs
 
     void IWitnessOutputs.TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip) => ((IWitnessOutputs)this).ToPeer(peer, tip, 0);
 
-    void IWitnessOutputs.ToPublisher(StreamHeader stream, IPublishReply frame, int bytes)
+    void IWitnessOutputs.ToPublisher(PublicKey publisher, Slot slot, IPublishReply frame, int bytes)
     {
         foreach (Connection call in _publishers.ToArray())
         {
-            if (Cluster.KeyOf(call.Client) == stream.Publisher && ((PublishIntake)call.ServerState!).Hears(stream.Topic))
+            Interest interest = ((PublishIntake)call.ServerState!).Interest;
+            if (Cluster.KeyOf(call.Client) == publisher && (frame is TipFrame ? interest.HearsTip(slot) : interest.Hears(slot)))
             {
                 Send(call, frame);
             }
         }
     }
 
-    void IWitnessOutputs.TipToPublisher(StreamHeader stream, TipFrame tip) => ((IWitnessOutputs)this).ToPublisher(stream, tip, 0);
+    void IWitnessOutputs.TipToPublisher(PublicKey publisher, Slot slot, TipFrame tip) => ((IWitnessOutputs)this).ToPublisher(publisher, slot, tip, 0);
 
     void IWitnessOutputs.TopicRose(Topic topic)
     {
@@ -290,7 +291,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         Intake intake = new StoredAnswers(_store, _batches).Of(offer);
         if (intake.Reply is { } reply)
         {
-            ((IWitnessOutputs)this).ToPublisher(offer.Offered.Statement.Header, reply, 0);
+            ((IWitnessOutputs)this).ToPublisher(offer.Offered.Statement.Header.Publisher, offer.Offered.Reference.Slot, reply, 0);
         }
 
         if (intake.Input is { } input)

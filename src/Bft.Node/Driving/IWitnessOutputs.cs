@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
@@ -16,11 +17,11 @@ internal interface IWitnessOutputs
     /// <summary>W8: a stored tip; only the last one of a stream matters to a peer that is late.</summary>
     void TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip);
 
-    /// <summary>To the publisher of a stream.</summary>
-    void ToPublisher(StreamHeader stream, IPublishReply frame, int bytes);
+    /// <summary>An answer about a slot, or about several from this one up; see <see cref="Interest"/>.</summary>
+    void ToPublisher(PublicKey publisher, Slot slot, IPublishReply frame, int bytes);
 
     /// <summary>A stored tip for the stream's publisher; only the last one matters.</summary>
-    void TipToPublisher(StreamHeader stream, TipFrame tip);
+    void TipToPublisher(PublicKey publisher, Slot slot, TipFrame tip);
 
     /// <summary>A stored tip in the topic rose: subscriptions have news.</summary>
     void TopicRose(Topic topic);

@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Frames;
@@ -8,15 +9,15 @@ namespace Bft.Node;
 /// <remarks>Bound: the streams in which something was stored since the last tick.</remarks>
 internal sealed class PublisherTips
 {
-    private readonly Dictionary<StreamId, (StreamHeader Stream, TipFrame Tip)> _risen = [];
+    private readonly Dictionary<StreamId, (PublicKey Publisher, Slot Slot, TipFrame Tip)> _risen = [];
 
-    public void OnTip(StoredTip tip, TipFrame frame) => _risen[tip.Header.Id] = (tip.Header, frame);
+    public void OnTip(StoredTip tip, TipFrame frame) => _risen[tip.Header.Id] = (tip.Header.Publisher, tip.Certificate.Batch.Slot, frame);
 
     public void TellTo(IWitnessOutputs outputs)
     {
-        foreach ((StreamHeader stream, TipFrame tip) in _risen.Values)
+        foreach ((PublicKey publisher, Slot slot, TipFrame tip) in _risen.Values)
         {
-            outputs.TipToPublisher(stream, tip);
+            outputs.TipToPublisher(publisher, slot, tip);
         }
 
         _risen.Clear();

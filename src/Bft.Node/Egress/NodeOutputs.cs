@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
@@ -12,15 +13,9 @@ internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, To
 
     public void TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip) => peers.PostTip(peer, stream, tip);
 
-    public void ToPublisher(StreamHeader stream, IPublishReply frame, int bytes) => publishers.Post(stream, frame, bytes);
+    public void ToPublisher(PublicKey publisher, Slot slot, IPublishReply frame, int bytes) => publishers.Post(publisher, slot, frame, bytes);
 
-    public void TipToPublisher(StreamHeader stream, TipFrame tip)
-    {
-        foreach (Outbox<IPublishReply> call in publishers.Of(stream))
-        {
-            call.PostTip(stream.Id, tip, tip.Certificate.Length);
-        }
-    }
+    public void TipToPublisher(PublicKey publisher, Slot slot, TipFrame tip) => publishers.PostTip(publisher, slot, tip);
 
     public void TopicRose(Topic topic) => topics.Raise(topic);
 

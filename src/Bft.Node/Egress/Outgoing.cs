@@ -23,7 +23,7 @@ internal static class Outgoing
         foreach (PublisherAcks acks in effects.PublisherAcks)
         {
             byte[] bytes = acks.Bundle.Encode();
-            outputs.ToPublisher(acks.Stream, new AcksFrame(bytes), bytes.Length);
+            outputs.ToPublisher(acks.Stream.Publisher, acks.Bundle.Leaves[0].Statement.Batch.Slot, new AcksFrame(bytes), bytes.Length);
         }
 
         foreach (AckBundle bundle in effects.PeerAcks)
@@ -39,7 +39,7 @@ internal static class Outgoing
         foreach (PublisherRefusal refusal in effects.Refusals)
         {
             Refusal whole = refusal.Refusal with { Text = RefusalSentence.Of(refusal.Refusal.Reason), Live = [.. Originals(refusal.LiveTips, store), .. refusal.Refusal.Live] };
-            outputs.ToPublisher(refusal.Stream, RefusalFrame.From(whole), FrameBytes.Of(whole));
+            outputs.ToPublisher(refusal.Stream.Publisher, whole.Slot, RefusalFrame.From(whole), FrameBytes.Of(whole));
         }
 
         foreach (StoredTip tip in effects.StoredTips)

@@ -11,16 +11,23 @@ internal sealed class PublisherCalls(EdgeLimits limits)
     private readonly ConcurrentDictionary<PublicKey, Call[]> _calls = new();
     private readonly ConcurrentDictionary<PublicKey, OutboxTotal> _totals = new();
 
-    /// <summary>The calls on which the stream's publisher hears of its topic.</summary>
-    public IEnumerable<Outbox<IPublishReply>> Of(StreamHeader stream) =>
-        _calls.GetValueOrDefault(stream.Publisher, []).Where(call => call.Hears(stream.Topic)).Select(call => call.Outbox);
+    public IReadOnlyList<Call> Of(PublicKey publisher) => _calls.GetValueOrDefault(publisher, []);
 
-    /// <summary>To every one of them.</summary>
-    public void Post(StreamHeader stream, IPublishReply frame, int bytes)
+    /// <summary>To those that hear of the slot.</summary>
+    public void Post(PublicKey publisher, Slot slot, IPublishReply frame, int bytes)
     {
-        foreach (Outbox<IPublishReply> call in Of(stream))
+        foreach (Call call in Of(publisher).Where(call => call.Interest.Hears(slot)))
         {
-            call.Post(frame, bytes);
+            call.Outbox.Post(frame, bytes);
+        }
+    }
+
+    /// <inheritdoc cref="Post"/>
+    public void PostTip(PublicKey publisher, Slot slot, TipFrame tip)
+    {
+        foreach (Call call in Of(publisher).Where(call => call.Interest.HearsTip(slot)))
+        {
+            call.Outbox.PostTip(slot.Stream, tip, tip.Certificate.Length);
         }
     }
 
@@ -28,14 +35,11 @@ internal sealed class PublisherCalls(EdgeLimits limits)
     public Outbox<IPublishReply> NewOutbox(PublicKey publisher) =>
         new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax));
 
-    /// <param name="publisher">Who opened the call.</param>
-    /// <param name="outbox">What is to leave on it.</param>
-    /// <param name="hears">Says which topics it is about; see <see cref="PublishIntake.Hears"/>.</param>
-    public void Add(PublicKey publisher, Outbox<IPublishReply> outbox, Predicate<Topic> hears) =>
-        _calls.AddOrUpdate(publisher, static (_, added) => [added], static (_, calls, added) => [.. calls, added], new Call(outbox, hears));
+    public void Add(PublicKey publisher, Outbox<IPublishReply> outbox, Interest interest) =>
+        _calls.AddOrUpdate(publisher, static (_, added) => [added], static (_, calls, added) => [.. calls, added], new Call(outbox, interest));
 
     public void Remove(PublicKey publisher, Outbox<IPublishReply> outbox) =>
         _calls.AddOrUpdate(publisher, static (_, _) => [], static (_, calls, removed) => [.. calls.Where(open => open.Outbox != removed)], outbox);
 
-    private readonly record struct Call(Outbox<IPublishReply> Outbox, Predicate<Topic> Hears);
+    internal readonly record struct Call(Outbox<IPublishReply> Outbox, Interest Interest);
 }

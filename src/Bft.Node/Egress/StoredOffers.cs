@@ -26,7 +26,7 @@ internal sealed class StoredOffers(StoredAnswers answers, PublisherCalls publish
 
             if (answer.Reply is { } reply)
             {
-                publishers.Post(offer.Offered.Statement.Header, reply, answer.ReplyBytes);
+                publishers.Post(offer.Offered.Statement.Header.Publisher, offer.Offered.Reference.Slot, reply, answer.ReplyBytes);
             }
         }
     }

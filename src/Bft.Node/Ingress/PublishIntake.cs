@@ -24,17 +24,14 @@ internal sealed class PublishIntake(
 
     private readonly Dictionary<Slot, VerifiedStatement> _covered = []; // bound: the statements of one frame
     private readonly RangeVerifier _ranges = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsMax), batches);
-    private volatile string? _topic; // the first that its publisher spoke of
-    private volatile bool _hearsAll;
 
-    /// <summary>Whether the call is told of a topic: of the one that was spoken of there; of all before any was, and with a second one. An application with a hundred topics has a hundred calls, and each ack is for one of them. On any thread.</summary>
-    public bool Hears(Topic topic) => _hearsAll || (_topic ?? topic.Name) == topic.Name;
+    public Interest Interest { get; } = new();
 
     public Intake Take(IPublishRequest frame) => frame switch
     {
         BatchFrame batch => OnBatch(batch.Batch),
         CertifiedFrame certified => OnCertified(certified),
-        InquiryFrame inquiry => OnInquiry(inquiry.Topic),
+        InquiryFrame inquiry => Intake.Of(new InquiryInput(inquiry.Topic, client, reply)),
         FetchFrame fetch => Intake.Of(new OwnBodiesInput(fetch, client, OwnBodiesBytes, reply)),
         MalformedFrame malformed => Intake.Faulty(malformed.Sentence),
         _ => default,
@@ -42,18 +39,6 @@ internal sealed class PublishIntake(
 
     /// <summary>The call is over.</summary>
     public void OnClosed() => handOvers.Leave(reply);
-
-    private Intake OnInquiry(Topic topic)
-    {
-        Listen(topic);
-        return Intake.Of(new InquiryInput(topic, client, reply));
-    }
-
-    /// <summary>Before anything that is answered later goes to the core.</summary>
-    private void Listen(Topic topic)
-    {
-        _hearsAll |= (_topic ??= topic.Name) != topic.Name;
-    }
 
     private Intake OnBatch(SignedBatch signed)
     {
@@ -75,7 +60,7 @@ internal sealed class PublishIntake(
             return Refuse(signed, refusal);
         }
 
-        Listen(statement.Header.Topic);
+        Interest.Add(statement.Reference.Slot);
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)
             ? Intake.Of(new BatchInput(batch))
             : Refuse(
@@ -107,6 +92,11 @@ internal sealed class PublishIntake(
         // R5, W5: at or below the tip it says nothing new, and signatures cost; unless it names another batch (C2).
         // P5: its own publisher hands it over because it missed the tip, which is told only once.
         bool isOwn = store.TryFind(parsed.Batch.Stream, out StreamLog? log) && log.Header.Publisher == client;
+        if (isOwn)
+        {
+            Interest.Add(parsed.Batch.Slot);
+        }
+
         if (store.IsStored(parsed.Batch.Slot))
         {
             return StoredForks.Find(store, _ranges, parsed, out RejectReason doubt) is { } fork ? Intake.Of(fork)
@@ -121,11 +111,7 @@ internal sealed class PublishIntake(
             return default;
         }
 
-        if (isOwn)
-        {
-            Listen(log!.Header.Topic);
-        }
-        else if (!handOvers.TryEnter(parsed.Batch, client, reply))
+        if (!isOwn && !handOvers.TryEnter(parsed.Batch, client, reply))
         {
             return default;
         }

@@ -69,7 +69,7 @@ internal sealed class WitnessService(
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
         PublishIntake intake = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, handOvers, outbox.Post);
         PublishCall call = new(session, identity.Committee, gate, intake, core, outbox);
-        publishers.Add(session.Client, outbox, intake.Hears);
+        publishers.Add(session.Client, outbox, intake.Interest);
         Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
         try
         {

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Bft.Crypto;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -53,7 +54,7 @@ public sealed class WitnessCoreTests
 
         public Task<TimeSpan> Held => _held.Task;
 
-        public override void ToPublisher(StreamHeader stream, IPublishReply frame, int bytes) => _told = Stopwatch.GetTimestamp();
+        public override void ToPublisher(PublicKey publisher, Slot slot, IPublishReply frame, int bytes) => _told = Stopwatch.GetTimestamp();
 
         public override void ToPeer(WitnessIndex? peer, IExchangeRequest frame, int bytes)
         {

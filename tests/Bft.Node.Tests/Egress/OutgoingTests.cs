@@ -136,9 +136,9 @@ public sealed class OutgoingTests : IDisposable
 
         public override void TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip) => Peers.Add((peer, tip));
 
-        public override void ToPublisher(StreamHeader stream, IPublishReply frame, int bytes) => Publishers.Add(frame);
+        public override void ToPublisher(PublicKey publisher, Slot slot, IPublishReply frame, int bytes) => Publishers.Add(frame);
 
-        public override void TipToPublisher(StreamHeader stream, TipFrame tip) => Publishers.Add(tip);
+        public override void TipToPublisher(PublicKey publisher, Slot slot, TipFrame tip) => Publishers.Add(tip);
 
         public override void TopicRose(Topic topic) => Risen.Add(topic);
 

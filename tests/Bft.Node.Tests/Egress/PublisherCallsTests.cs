@@ -21,31 +21,23 @@ public sealed class PublisherCallsTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Fact]
-    public void Calls_of_the_publisher_that_are_about_the_topic_are_told_and_no_others()
+    public void Open_calls_of_the_publisher_that_spoke_of_the_slot_are_told_and_no_others()
     {
-        Outbox<IPublishReply>[] outboxes = [.. Enumerable.Range(0, 4).Select(_ => _calls.NewOutbox(_publisher))];
-        _calls.Add(_publisher, outboxes[0], topic => topic == _stream.Topic);
-        _calls.Add(_publisher, outboxes[1], _ => true);
-        _calls.Add(_publisher, outboxes[2], topic => topic != _stream.Topic);
-        _calls.Add(default, outboxes[3], _ => true);
+        Outbox<IPublishReply>[] outboxes = [Open(_publisher, 5), Open(_publisher, 6), Open(_publisher, 4), Open(default, 5), Open(_publisher, 5)];
+        _calls.Remove(_publisher, outboxes[^1]);
 
-        Assert.Equal(outboxes[..2], _calls.Of(_stream));
-        _calls.Remove(_publisher, outboxes[0]);
-        Assert.Equal(outboxes[1..2], _calls.Of(_stream));
-        _calls.Remove(_publisher, outboxes[1]);
-        _calls.Remove(_publisher, outboxes[2]);
-        Assert.Empty(_calls.Of(_stream));
-    }
+        _calls.Post(_publisher, new Slot(_stream.Id, new Sequence(5)), new HeartbeatFrame(), bytes: 1_000_001); // ends whom it reaches
 
-    [Fact]
-    public void What_is_posted_goes_to_all_of_them()
-    {
-        Outbox<IPublishReply>[] outboxes = [.. Enumerable.Range(0, 2).Select(_ => _calls.NewOutbox(_publisher))];
-        Array.ForEach(outboxes, outbox => _calls.Add(_publisher, outbox, _ => true));
+        Assert.Equal([true, true, false, false, false], outboxes.Select(outbox => outbox.Over.IsCancellationRequested));
 
-        _calls.Post(_stream, new HeartbeatFrame(), bytes: 1_000_001);
-
-        Assert.All(outboxes, outbox => Assert.True(outbox.Over.IsCancellationRequested));
+        Outbox<IPublishReply> Open(PublicKey publisher, ulong spokenOf)
+        {
+            Interest interest = new();
+            interest.Add(new Slot(_stream.Id, new Sequence(spokenOf)));
+            Outbox<IPublishReply> outbox = _calls.NewOutbox(publisher);
+            _calls.Add(publisher, outbox, interest);
+            return outbox;
+        }
     }
 
     /// <summary>A hundred calls that nobody reads would hold a hundred times as much as one.</summary>

@@ -303,7 +303,9 @@ public sealed class StoreServingTests : IDisposable
         Store(_stream, 1);
         PublisherCalls publishers = new(EdgeLimits.Default);
         Outbox<IPublishReply> outbox = new(bytesMax: int.MaxValue);
-        publishers.Add(_stream.Signer.PublicKey, outbox, _ => true);
+        Interest interest = new();
+        interest.Add(_stream[0].Reference.Slot);
+        publishers.Add(_stream.Signer.PublicKey, outbox, interest);
         StoredOffers offers = new(new StoredAnswers(_witness.Store, _cluster.Batches), publishers);
         for (int i = 0; i < WaitingMax + 100; i++)
         {

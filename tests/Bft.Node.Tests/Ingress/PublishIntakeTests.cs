@@ -43,22 +43,20 @@ public sealed class PublishIntakeTests : IDisposable
         Assert.Throws<ObjectDisposedException>(() => body.Memory);
     }
 
-    /// <summary>An application with a hundred topics has as many calls under one key, and would be sent each ack a hundred times.</summary>
+    /// <summary>Else a quiet publisher has to verify all that a busy one of its key is told, and its own acks wait behind that.</summary>
     [Fact]
-    public void A_call_hears_of_the_topic_that_it_spoke_of_and_of_all_before_and_with_a_second_one()
+    public void A_call_hears_of_a_stream_as_far_as_it_has_published_there()
     {
-        (Topic orders, Topic other, Topic third) = (_first.Header.Topic, new Topic("other"), new Topic("third"));
-        PublishIntake asks = IntakeOf(_first);
-        PublishIntake publishes = IntakeOf(_first);
-        Assert.All([orders, other, third], topic => Assert.True(asks.Hears(topic)));
+        PublishIntake intake = IntakeOf(_first);
+        intake.Take(new InquiryFrame(_first.Header.Topic));
+        Assert.False(intake.Interest.HearsTip(At(0)));
 
-        asks.Take(new InquiryFrame(other));
-        publishes.Take(new BatchFrame(_first.Sign(0, Ancestor.None, "m")));
+        intake.Take(new BatchFrame(_first.Sign(0, Ancestor.None, "m")));
 
-        Assert.Equal([false, true, false], new[] { orders, other, third }.Select(asks.Hears));
-        Assert.Equal([true, false, false], new[] { orders, other, third }.Select(publishes.Hears));
-        asks.Take(new InquiryFrame(orders));
-        Assert.All([orders, other, third], topic => Assert.True(asks.Hears(topic)));
+        Assert.Equal([true, false, false], new[] { At(0), At(1), new Slot(_cluster.Stream(incarnation: 7).Header.Id, Sequence.Zero) }.Select(intake.Interest.Hears));
+        Assert.Equal([true, false], new[] { At(Interest.TipsAheadMax), At(Interest.TipsAheadMax + 1) }.Select(intake.Interest.HearsTip));
+
+        Slot At(ulong sequence) => new(_first.Header.Id, new Sequence(sequence));
     }
 
     [Fact]
@@ -103,6 +101,7 @@ public sealed class PublishIntakeTests : IDisposable
         PublishIntake intake = IntakeOf(_first, witness.Store);
 
         Assert.IsType<CertificateInput>(HandOver(intake, batches[1]).Input);
+        Assert.True(intake.Interest.HearsTip(batches[1].Reference.Slot));
         Intake known = HandOver(intake, batches[0]);
 
         Assert.Null(known.Input);

@@ -60,12 +60,12 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
         using TestCall<IPublishRequest, IPublishReply> call = await connection.PublishAsync(_cluster.Publisher);
         await call.WriteAsync(new InquiryFrame(stream.Topic));
         Next();
-        Assert.Single(_publishers.Of(stream));
+        Assert.Single(_publishers.Of(stream.Publisher));
 
         await call.CompleteAsync();
         Assert.Null(await call.NextAsync());
 
-        Assert.Empty(_publishers.Of(stream));
+        Assert.Empty(_publishers.Of(stream.Publisher));
     }
 
     /// <summary>Else a receiver that hands over and comes back would be heard sixty-four times, and then never again.</summary>

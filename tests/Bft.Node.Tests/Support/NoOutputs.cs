@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
@@ -16,11 +17,11 @@ internal class NoOutputs : IWitnessOutputs
     {
     }
 
-    public virtual void ToPublisher(StreamHeader stream, IPublishReply frame, int bytes)
+    public virtual void ToPublisher(PublicKey publisher, Slot slot, IPublishReply frame, int bytes)
     {
     }
 
-    public virtual void TipToPublisher(StreamHeader stream, TipFrame tip)
+    public virtual void TipToPublisher(PublicKey publisher, Slot slot, TipFrame tip)
     {
     }
 
