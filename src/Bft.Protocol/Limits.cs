@@ -107,6 +107,9 @@ public sealed record NodeLimits
     /// <summary>Verified ack roots remembered by one verifier. <value>Default 1,024.</value></summary>
     public int RememberedRootsMax { get; init; } = 1024;
 
+    /// <summary>The same for a publisher, a subscription or a client's call: a process may have thousands, and remembers signatures once for all of them. <value>Default 4.</value></summary>
+    public int RememberedRootsPerCallMax { get; init; } = 4;
+
     /// <summary>What is certified and missing is fetched from a peer when its stream has stood still for this long; for up to ten times as long while more is missing than can be fetched at once, or large batches come by themselves. Unit: ticks of the host. <value>Default 10 (of 20 ms).</value></summary>
     public int FetchAfterTicks { get; init; } = 10;
 

@@ -33,7 +33,7 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
     /// <summary>Streams whose newest tip is kept: the current one, and those that are finished beside it.</summary>
     private const int TipsMax = 8;
 
-    private readonly AckVerifier _acks = new(committee, signatures, NodeLimits.Default.RememberedRootsMax);
+    private readonly AckVerifier _acks = new(committee, signatures, NodeLimits.Default.RememberedRootsPerCallMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, signatures);
     private readonly Lock _gate = new();
     private readonly List<QuorumCertificate> _tips = [];

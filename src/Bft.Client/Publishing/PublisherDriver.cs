@@ -67,7 +67,7 @@ internal sealed class PublisherDriver
         _sayAt = patience.ResendFirstTicks;
         _outputs = outputs;
         _full = new FullWitnesses(committee.Size.OneCorrect, patience.RetiredTicks);
-        _tipVerifier = new AckVerifier(committee, scheme, NodeLimits.Default.RememberedRootsMax);
+        _tipVerifier = new AckVerifier(committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax);
         _replies = [.. committee.Members.Select(_ => new PublishReplies(committee, signer.PublicKey, topic, new CountedSignatures(scheme), IsCovered))];
         _earlier = new EarlierRuns(committee, topic, signer, scheme, patience, journal, _tipVerifier, outputs);
     }

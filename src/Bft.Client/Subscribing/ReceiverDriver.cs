@@ -69,7 +69,7 @@ internal sealed class ReceiverDriver
         _outputs = outputs;
         _full = new FullWitnesses(committee.Size.Responsive, FullPatienceMs);
         Credit = new ByteCredit(options.QueueBytesMax);
-        _verifier = new AckVerifier(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsMax);
+        _verifier = new AckVerifier(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsPerCallMax);
         _intake = NewIntake();
         _tips = new TipBoard(committee, _verifier);
         _next = options.FirstServing?.Value ?? (int)(chance % (ulong)committee.Size.Count);

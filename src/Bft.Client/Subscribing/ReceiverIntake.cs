@@ -25,7 +25,7 @@ internal sealed class ReceiverIntake(Committee committee, ISignatureScheme schem
     /// <summary>Nobody counts or charges what comes where only tips are told.</summary>
     private const string Unasked = "The witness served what it was not asked for.";
 
-    private readonly AckVerifier _acks = new(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsMax);
+    private readonly AckVerifier _acks = new(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsPerCallMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
     private readonly Dictionary<StreamId, Sequence> _served = []; // the highest slot; one entry per stream of the topic
 

@@ -23,7 +23,7 @@ internal sealed class PublishIntake(
     public const int OwnBodiesBytes = 512 * 1024;
 
     private readonly Dictionary<Slot, VerifiedStatement> _covered = []; // bound: the statements of one frame
-    private readonly RangeVerifier _ranges = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsMax), batches);
+    private readonly RangeVerifier _ranges = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax), batches);
 
     public Interest Interest { get; } = new();
 

@@ -54,6 +54,19 @@ public sealed class PublishRepliesTests : IDisposable
         Assert.Equal(Allowance.CostOf(both), _replies.TakeCost(both));
     }
 
+    /// <summary>A thousand for each witness were more than a megabyte for each publisher.</summary>
+    [Fact]
+    public void Few_roots_are_remembered()
+    {
+        AcksFrame[] frames = [.. _stream.AppendMany(16).Select(batch => new AcksFrame(_cluster.Bundle(1, [new AckStatement(batch.Reference, Sequence.Zero)]).Encode()))];
+
+        Assert.All(frames, frame => Assert.True(IsVerifiedAnew(frame)));
+        Assert.False(IsVerifiedAnew(frames[^1]));
+        Assert.True(IsVerifiedAnew(frames[0]));
+
+        bool IsVerifiedAnew(AcksFrame frame) => _replies.Verify(frame) is AcksReply && _replies.TakeCost(frame) > Allowance.Signature;
+    }
+
     [Fact]
     public void P7_a_standing_of_another_topic_is_no_answer()
     {
