@@ -28,6 +28,7 @@ internal sealed class ReceiverIntake(Committee committee, ISignatureScheme schem
     private readonly AckVerifier _acks = new(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsPerCallMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
     private readonly Dictionary<StreamId, Sequence> _served = []; // the highest slot; one entry per stream of the topic
+    private readonly Dictionary<StreamId, Sequence> _proven = []; // the same of the proofs of floors; one entry per certified stream
 
     /// <summary>A body's bytes count from here on as moving (R6).</summary>
     public ReceivedFrame Read(WitnessIndex from, SubscriptionChannel channel, ISubscribeReply frame)
@@ -36,7 +37,7 @@ internal sealed class ReceiverIntake(Committee committee, ISignatureScheme schem
         switch (frame)
         {
             case CertifiedFrame certified when channel == SubscriptionChannel.Bodies:
-                return TryRange(certified, out CertifiedRange? range, out RejectReason why) ? received with { Range = range, Cost = CostOf(certified, range!) } : received with { Fault = $"The witness sent what does not verify: {why}." };
+                return TryRange(certified, out CertifiedRange? range, out RejectReason why) ? received with { Range = range, Cost = CostOf(new Slot(range!.Header.Id, range.Last), _served) } : received with { Fault = $"The witness sent what does not verify: {why}." };
             case BodyFrame body:
                 credit.Add(body.Body.Length);
                 return channel == SubscriptionChannel.Bodies ? received : received with { Fault = Unasked };
@@ -46,7 +47,7 @@ internal sealed class ReceiverIntake(Committee committee, ISignatureScheme schem
                 return received with { Tip = shown };
             case FloorFrame floor:
                 return _acks.TryVerifyCertificate(floor.Certificate.Span, out VerifiedCertificate? proof, out RejectReason reason)
-                    ? received with { Proof = proof }
+                    ? received with { Proof = proof, Cost = received.Cost + CostOf(proof.Batch.Slot, _proven) }
                     : received with { Fault = $"The witness named a floor without its proof: {reason}." };
             case TipFrame or MalformedFrame:
                 return received with { Fault = "The witness sent bytes that are no frame." };
@@ -55,14 +56,15 @@ internal sealed class ReceiverIntake(Committee committee, ISignatureScheme schem
         }
     }
 
-    private long CostOf(CertifiedFrame frame, CertifiedRange range)
+    /// <summary>A certificate that leads further is free: a quorum signed it, so there are few.</summary>
+    private long CostOf(Slot certified, Dictionary<StreamId, Sequence> highest)
     {
-        if (_served.TryGetValue(range.Header.Id, out Sequence highest) && range.Last <= highest)
+        if (highest.TryGetValue(certified.Stream, out Sequence before) && certified.Sequence <= before)
         {
-            return Allowance.CostOf(frame) + (committee.Size.Quorum * Allowance.Signature);
+            return Allowance.Frame + (committee.Size.Quorum * Allowance.Signature);
         }
 
-        _served[range.Header.Id] = range.Last;
+        highest[certified.Stream] = certified.Sequence;
         return 0;
     }
 

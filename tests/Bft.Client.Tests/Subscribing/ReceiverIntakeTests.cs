@@ -20,7 +20,10 @@ public sealed class ReceiverIntakeTests : IDisposable
         ReceiverIntake intake = new(_cluster.Committee, Ed25519.Instance, new ByteCredit(1000));
         VerifiedBatch[] batches = _cluster.Stream().AppendMany(2);
         CertifiedFrame[] frames = [.. batches.Select(batch => new CertifiedFrame(_cluster.Certify(batch.Reference).Certificate.Bytes, [SignedStatement.From(batch.Statement)]))];
+        FloorFrame floor = new(batches[1].Reference.Slot, frames[0].Certificate);
 
+        Assert.Equal(Allowance.Frame, CostOf(floor));
+        Assert.True(CostOf(floor) >= _cluster.Committee.Size.Quorum * Allowance.Signature);
         Assert.All(frames, frame => Assert.Equal(0, CostOf(frame)));
         Assert.All(frames, frame => Assert.True(CostOf(frame) >= _cluster.Committee.Size.Quorum * Allowance.Signature));
         Assert.Equal(Allowance.Frame, CostOf(new HeartbeatFrame()));
