@@ -80,6 +80,9 @@ internal sealed class Route : IDisposable
 
     public WitnessClient Client { get; }
 
+    /// <summary>What the witness may cost all publishers on this way together, beyond what each gave it reason for.</summary>
+    public Allowance Allowance { get; } = new();
+
     /// <inheritdoc cref="DialTurns"/>
     public Task<DialTurns.Turn> TakeTurnAsync(CancellationToken cancellationToken) => DialTurns.TakeAsync(_entry.Address, cancellationToken);
 

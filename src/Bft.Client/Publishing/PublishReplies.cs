@@ -66,10 +66,9 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
                 // Certified without it: the slower half of a committee costs no signature.
                 return bundle.Leaves.All(leaf => isCovered(leaf.Statement.Batch.Slot)) ? null
                     : _acks.TryVerify(bundle, out VerifiedAck[]? verified, out RejectReason reason) ? new AcksReply(verified) : Unverified(reason);
-            case CertifiedFrame certified:
-                return _acks.TryVerifyCertificate(certified.Certificate.Span, out VerifiedCertificate? certificate, out RejectReason why)
-                    ? new CertificateReply(certificate)
-                    : Unverified(why);
+            case CertifiedFrame certified when QuorumCertificate.TryParse(certified.Certificate.Span, out QuorumCertificate? parsed):
+                return isCovered(parsed.Batch.Slot) ? null
+                    : _acks.TryVerify(parsed, out VerifiedCertificate? certificate, out RejectReason why) ? new CertificateReply(certificate) : Unverified(why);
             case TipFrame tip when QuorumCertificate.TryParse(tip.Certificate.Span, out QuorumCertificate? shown):
                 Keep(shown);
                 return null;
@@ -79,7 +78,7 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
                 return new StandingReply(CheckedStanding.Check(publisher, topic, standing.Originals, tips, _batches, _acks));
             case BodyFrame body:
                 return new BodyReply(body);
-            case AcksFrame or TipFrame or RefusalFrame or StandingFrame or MalformedFrame:
+            case AcksFrame or CertifiedFrame or TipFrame or RefusalFrame or StandingFrame or MalformedFrame:
                 return new BadReply("It sent bytes that are no frame.");
             default:
                 // Heartbeats, frames of a later version, and requests for what other witnesses hold too (W8).

@@ -12,14 +12,19 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
     /// <summary>What a batch is answered with: an ack bundle, whose root is perhaps its own, and a tip.</summary>
     private const long AnswerCost = Allowance.Signature + (6 * Allowance.Frame);
 
+    /// <summary>Answers that are saved up: those of the batches in flight.</summary>
+    private const int AnswersMax = 32;
+
+    /// <summary>Inquiries whose answers are free: one may show a hundred incarnations, and is asked for again when it is late.</summary>
+    private const int InquiriesMax = 4;
+
+    private readonly Allowance _earned = new(perSecond: Allowance.Frame, AnswersMax * AnswerCost); // time pays for heartbeats
+    private int _inquiries; // not answered; raised by the writer only, lowered by the reader only
     private bool _isHeldBack; // said once
 
     public WitnessIndex Witness => connection.Witness;
 
     public SendQueue Queue => queue;
-
-    /// <summary>What the witness may cost.</summary>
-    public Allowance Allowance { get; } = new();
 
     public Task RunAsync(CancellationToken cancellationToken) => Redial.RunAsync(
         SessionAsync,
@@ -50,7 +55,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
         {
             await loop.PostAsync(driver => driver.OnConnected(Witness), cancellationToken).ConfigureAwait(false);
             writing = WriteAsync(call.RequestStream, ending.Token);
-            reading = ReadAsync(call.ResponseStream, ending.Token);
+            reading = ReadAsync(call.ResponseStream, route.Allowance, ending.Token);
             await (await Task.WhenAny(reading, writing).ConfigureAwait(false)).ConfigureAwait(false);
         }
         finally
@@ -68,15 +73,20 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
         while (true)
         {
             (IPublishRequest frame, SharedBody? body) = await Queue.TakeAsync(cancellationToken).ConfigureAwait(false);
+            if (frame is InquiryFrame && Volatile.Read(ref _inquiries) < InquiriesMax)
+            {
+                Interlocked.Increment(ref _inquiries);
+            }
+
             using (body)
             {
                 await requests.WriteAsync(frame, cancellationToken).ConfigureAwait(false);
-                Allowance.Earn(body is null ? Allowance.Frame : AnswerCost);
+                _earned.Earn(body is null ? Allowance.Frame : AnswerCost);
             }
         }
     }
 
-    private async Task ReadAsync(IAsyncStreamReader<IPublishReply> replies, CancellationToken cancellationToken)
+    private async Task ReadAsync(IAsyncStreamReader<IPublishReply> replies, Allowance common, CancellationToken cancellationToken)
     {
         PublishReplies verifier = loop.RepliesOf(Witness);
         while (await replies.MoveNext(cancellationToken).ConfigureAwait(false))
@@ -101,7 +111,14 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
                 await loop.PostAsync(driver => driver.OnReply(Witness, reply), cancellationToken).ConfigureAwait(false);
             }
 
-            await Allowance.PayAsync(verifier.TakeCost(frame), cancellationToken).ConfigureAwait(false);
+            long cost = verifier.TakeCost(frame);
+            if (reply is StandingReply && Volatile.Read(ref _inquiries) > 0)
+            {
+                Interlocked.Decrement(ref _inquiries);
+                continue;
+            }
+
+            await _earned.PayAsync(cost, common, cancellationToken).ConfigureAwait(false);
         }
     }
 }

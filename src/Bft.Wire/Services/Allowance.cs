@@ -56,7 +56,24 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
     /// <param name="amount">At least 0.</param>
     /// <param name="cancellationToken">Nothing more is read.</param>
     public ValueTask PayAsync(long amount, CancellationToken cancellationToken) =>
-        Spend(amount, (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds) is { Ticks: > 0 } wait ? new ValueTask(Task.Delay(wait, cancellationToken)) : ValueTask.CompletedTask;
+        Spend(amount, Now()) is { Ticks: > 0 } wait ? new ValueTask(Task.Delay(wait, cancellationToken)) : ValueTask.CompletedTask;
+
+    /// <summary>The same without debts of its own: what is not covered here is paid from an allowance that many have in common.</summary>
+    /// <param name="amount">At least 0.</param>
+    /// <param name="common">Its debt is waited for only when it has to pay.</param>
+    /// <param name="cancellationToken">Nothing more is read.</param>
+    public ValueTask PayAsync(long amount, Allowance common, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(common);
+        long left;
+        lock (_lock)
+        {
+            left = SavedUp(Now()) - amount;
+            _balance = Math.Max(left, 0);
+        }
+
+        return left < 0 ? common.PayAsync(-left, cancellationToken) : ValueTask.CompletedTask;
+    }
 
     /// <summary>The other party cost so much.</summary>
     /// <param name="amount">At least 0.</param>
@@ -66,12 +83,19 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
     {
         lock (_lock)
         {
-            long passed = Math.Clamp(nowMicroseconds - _at, 0, HourMicroseconds);
-            _at = Math.Max(_at, nowMicroseconds - (passed * perSecond % 1_000_000 / perSecond));
-            _balance = Math.Min(_max, _balance + (passed * perSecond / 1_000_000)) - amount;
+            _balance = SavedUp(nowMicroseconds) - amount;
             return _balance >= 0 ? TimeSpan.Zero : TimeSpan.FromMicroseconds((Gather - _balance) * 1_000_000 / perSecond);
         }
     }
+
+    private long SavedUp(long nowMicroseconds)
+    {
+        long passed = Math.Clamp(nowMicroseconds - _at, 0, HourMicroseconds);
+        _at = Math.Max(_at, nowMicroseconds - (passed * perSecond % 1_000_000 / perSecond));
+        return Math.Min(_max, _balance + (passed * perSecond / 1_000_000));
+    }
+
+    private static long Now() => (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds;
 
     private static long CostOfAcks(int bytes) => Frame + (PerKiB * bytes / 1024);
 }

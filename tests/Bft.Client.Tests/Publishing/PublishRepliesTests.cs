@@ -54,6 +54,20 @@ public sealed class PublishRepliesTests : IDisposable
         Assert.Equal(Allowance.CostOf(both), _replies.TakeCost(both));
     }
 
+    [Fact]
+    public void W2_a_certificate_of_what_is_covered_is_not_verified()
+    {
+        BatchRef batch = _stream.Append().Reference;
+        CertifiedFrame frame = new(_cluster.Certify(batch).Certificate.Bytes, []);
+        _covered.Add(batch.Slot);
+        Assert.Null(_replies.Verify(frame));
+        Assert.Equal(Allowance.Frame, _replies.TakeCost(frame));
+
+        _covered.Clear();
+        Assert.IsType<CertificateReply>(_replies.Verify(frame));
+        Assert.IsType<BadReply>(_replies.Verify(new CertifiedFrame(frame.Certificate[1..], [])));
+    }
+
     /// <summary>A thousand for each witness were more than a megabyte for each publisher.</summary>
     [Fact]
     public void Few_roots_are_remembered()

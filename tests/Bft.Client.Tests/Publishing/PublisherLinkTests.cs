@@ -21,7 +21,8 @@ public sealed class PublisherLinkTests : IAsyncDisposable
     private readonly SendQueue _queue;
     private readonly List<ClientNotice> _notices = [];
     private int _heldBack;
-    private long _debt;
+    private long _debt; // made with another client of the process
+    private bool _isAsked;
 
     public PublisherLinkTests() => _queue = new SendQueue(1024, _memory);
 
@@ -47,15 +48,24 @@ public sealed class PublisherLinkTests : IAsyncDisposable
 
     /// <summary>Else a witness could take all of a publisher's processor with answers that nobody asked for.</summary>
     [Fact]
-    public async Task A_witness_that_cost_more_than_it_may_is_read_on_when_time_has_paid()
+    public async Task A_witness_that_cost_the_process_more_than_it_may_is_read_on_when_time_has_paid()
     {
         TimeSpan wait = TimeSpan.FromMilliseconds(500);
         _debt = Allowance.DefaultMax + (long)(Allowance.DefaultPerSecond * wait.TotalSeconds);
         long begun = Stopwatch.GetTimestamp();
 
-        await RunAsync(sessions: 1, _ => { }, new HeartbeatFrame(), Garbage);
+        await RunAsync(sessions: 1, _ => { }, Costly(), Garbage);
 
         Assert.InRange(Stopwatch.GetElapsedTime(begun), wait, TimeSpan.MaxValue);
+    }
+
+    /// <summary>A thousand publishers that start together would else wait for one another's answers.</summary>
+    [Fact]
+    public Task P7_the_answer_to_an_inquiry_and_heartbeats_wait_for_no_debt()
+    {
+        (_debt, _isAsked) = (3600 * Allowance.DefaultPerSecond, true);
+
+        return RunAsync(sessions: 1, _ => { }, Costly(), new HeartbeatFrame(), Garbage);
     }
 
     /// <summary>It is memory, for each publisher of a process.</summary>
@@ -111,6 +121,14 @@ public sealed class PublisherLinkTests : IAsyncDisposable
         await Assert.ThrowsAsync<PublishRefusedException>(() => publisher.PublishAsync(new Message("x"u8.ToArray()), Clients.Deadline).AsTask());
     }
 
+    /// <summary>More signatures than one publisher saves up for.</summary>
+    private StandingFrame Costly()
+    {
+        using TestPublisher publisher = new(_cluster);
+        SignedBatch batch = publisher.Append();
+        return new StandingFrame(Topic, Originals: [.. Enumerable.Repeat(new SignedStatement(batch.Statement, batch.Signature), 40)], Certificates: []);
+    }
+
     /// <summary>So many sessions, in each of which the witness sends these frames and waits.</summary>
     private async Task RunAsync(int sessions, Action<SendQueue> onLost, params IPublishReply[] frames)
     {
@@ -118,6 +136,15 @@ public sealed class PublisherLinkTests : IAsyncDisposable
         witness.OnPublish = async (requests, replies, end) =>
         {
             await ByzantineWitness.WelcomeAsync(requests, replies);
+            if (_isAsked)
+            {
+                Task<bool> asked = requests.MoveNext(end);
+                while (await Task.WhenAny(asked, Task.Delay(50, end)) != asked)
+                {
+                    _queue.Add(new InquiryFrame(Topic)); // dropped until the session is open
+                }
+            }
+
             foreach (IPublishReply frame in frames)
             {
                 await replies.WriteAsync(frame, end);
@@ -126,11 +153,12 @@ public sealed class PublisherLinkTests : IAsyncDisposable
             await Task.Delay(Timeout.Infinite, end);
         };
         using WitnessConnection connection = new(_cluster.File.Witnesses[0], _cluster.File.Limits, TimeSpan.FromSeconds(5), _ => { });
+        using WitnessConnection neighbour = new(_cluster.File.Witnesses[0], _cluster.File.Limits, connection.ConnectTimeout, _ => { });
         using CancellationTokenSource over = new(LocalCluster.Patience);
         PublisherLoop loop = new(_cluster.Committee, _cluster.Publisher, Topic, new BatchFiller(_cluster.File.Limits, Client.PublisherOptions.Default, _memory), null, _ => { });
         PublisherLink link = new(connection, new Session(_cluster.Committee.Cluster, _cluster.Publisher), loop, _queue, Note, _ => _heldBack++);
 
-        link.Allowance.Spend(_debt, (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds);
+        neighbour.Publishing.Allowance.Spend(_debt, (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds);
         await link.RunAsync(over.Token);
         Assert.Equal(0, sessions);
 

@@ -38,6 +38,20 @@ public sealed class AllowanceTests
     }
 
     [Fact]
+    public void Only_what_was_not_earned_is_paid_from_the_common_one_and_waits_for_its_debt()
+    {
+        Allowance own = new(perSecond: 1, max: 1_000);
+        Allowance common = new(perSecond: 1, max: 5_000);
+
+        Assert.False(Waits(6_000));
+        Assert.True(Waits(500));
+        own.Earn(1_000);
+        Assert.False(Waits(1_000));
+
+        bool Waits(long amount) => own.PayAsync(amount, common, new CancellationToken(canceled: true)).AsTask().IsCanceled;
+    }
+
+    [Fact]
     public void No_clock_is_too_late() => Assert.Equal(TimeSpan.Zero, _allowance.Spend(5_000, long.MaxValue));
 
     [Fact]
