@@ -61,6 +61,13 @@ internal sealed class PublishIntake(
         }
 
         Interest.Add(statement.Reference.Slot);
+        if (store.TryFind(statement.Header.Id, out StreamLog? log) && log.Tip is { } stored && !Interest.HearsTip(stored.Slot) && log.TryReadTip(out VerifiedCertificate? tip))
+        {
+            // Peers were far quicker than this call. Untold, its publisher would go on to send all that lies between.
+            Interest.Add(stored.Slot);
+            reply(new TipFrame(tip.Certificate.Bytes), FrameBytes.Overhead + tip.Certificate.Bytes.Length);
+        }
+
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)
             ? Intake.Of(new BatchInput(batch))
             : Refuse(

@@ -19,6 +19,7 @@ public sealed class PublishIntakeTests : IDisposable
     private readonly TestStream _first;
     private readonly TestStream _second;
     private readonly ClusterFile _file;
+    private readonly List<IPublishReply> _replies = [];
 
     public PublishIntakeTests()
     {
@@ -108,6 +109,23 @@ public sealed class PublishIntakeTests : IDisposable
         Assert.IsType<TipFrame>(known.Reply);
     }
 
+    [Fact]
+    public void A_call_that_is_too_far_behind_to_hear_the_tip_is_told_it_once()
+    {
+        using StoringWitness witness = new(_cluster, new SimulatedDisk());
+        foreach (VerifiedBatch batch in _first.AppendMany((int)Interest.TipsAheadMax + 3))
+        {
+            witness.OnBatch([batch]);
+            witness.Certify(_cluster, batch);
+        }
+
+        PublishIntake intake = IntakeOf(_first, witness.Store);
+        intake.Take(FrameOf(_first[0]));
+        intake.Take(FrameOf(_first[1]));
+
+        Assert.IsType<TipFrame>(Assert.Single(_replies));
+    }
+
     private static void AssertRefused(Intake intake)
     {
         Assert.Null(intake.Input);
@@ -120,5 +138,5 @@ public sealed class PublishIntakeTests : IDisposable
         intake.Take(new CertifiedFrame(_cluster.Certify(batch.Reference).Certificate.Bytes, [SignedStatement.From(batch.Statement)]));
 
     private PublishIntake IntakeOf(TestStream caller, BatchStore? store = null) =>
-        new(_file, store ?? new BatchStore(), _cluster.Batches, Ed25519.Instance, caller.Signer.PublicKey, new HandOverBook(), (_, _) => { });
+        new(_file, store ?? new BatchStore(), _cluster.Batches, Ed25519.Instance, caller.Signer.PublicKey, new HandOverBook(), (reply, _) => _replies.Add(reply));
 }
