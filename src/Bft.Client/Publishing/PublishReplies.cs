@@ -30,13 +30,14 @@ internal sealed record BadReply(string What) : VerifiedReply;
 /// <summary>Verifies what one witness replies. One thread at a time, which need not be the driver's.</summary>
 internal sealed class PublishReplies(Committee committee, PublicKey publisher, Topic topic, CountedSignatures signatures, Predicate<Slot> isCovered)
 {
-    /// <summary>Streams whose newest tip is kept: the current one, and those that are finished beside it.</summary>
-    private const int TipsMax = 8;
+    /// <summary>Streams of which something is kept: the current one, and those that are finished beside it.</summary>
+    private const int StreamsMax = 8;
 
     private readonly AckVerifier _acks = new(committee, signatures, NodeLimits.Default.RememberedRootsPerCallMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, signatures);
     private readonly Lock _gate = new();
     private readonly List<QuorumCertificate> _tips = [];
+    private readonly Queue<StreamId> _shownLive = new(); // bound: StreamsMax
 
     /// <summary>The newest tip of each stream that the witness showed and nobody took; no signature was looked at. On any thread.</summary>
     public IReadOnlyList<QuorumCertificate> TakeTips()
@@ -73,7 +74,7 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
                 Keep(shown);
                 return null;
             case RefusalFrame frame when frame.TryParse(committee.Cluster, out Refusal? refusal):
-                return new RefusalReply(CheckedRefusal.Check(refusal, _batches, _acks));
+                return new RefusalReply(CheckedRefusal.Check(LiveOnce(refusal), _batches, _acks));
             case StandingFrame standing when standing.Topic == topic && TryParse(standing.Certificates, out List<QuorumCertificate> tips):
                 return new StandingReply(CheckedStanding.Check(publisher, topic, standing.Originals, tips, _batches, _acks));
             case BodyFrame body:
@@ -102,12 +103,29 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
         return true;
     }
 
+    /// <summary>W11: each batch of a retired stream is refused with up to 256 originals, each time it is sent. The first of these refusals says it all.</summary>
+    private Refusal LiveOnce(Refusal refusal)
+    {
+        if (refusal.Live.Count == 0 || _shownLive.Contains(refusal.Slot.Stream))
+        {
+            return refusal with { Live = [] };
+        }
+
+        if (_shownLive.Count == StreamsMax)
+        {
+            _shownLive.Dequeue();
+        }
+
+        _shownLive.Enqueue(refusal.Slot.Stream);
+        return refusal;
+    }
+
     private void Keep(QuorumCertificate tip)
     {
         lock (_gate)
         {
             _tips.RemoveAll(kept => kept.Batch.Stream == tip.Batch.Stream);
-            if (_tips.Count == TipsMax)
+            if (_tips.Count == StreamsMax)
             {
                 _tips.RemoveAt(0);
             }

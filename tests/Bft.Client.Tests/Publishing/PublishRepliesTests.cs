@@ -82,6 +82,20 @@ public sealed class PublishRepliesTests : IDisposable
     }
 
     [Fact]
+    public void W11_live_incarnations_are_verified_once_for_each_stream_that_is_refused()
+    {
+        SignedStatement live = SignedStatement.From(_cluster.Stream(incarnation: 9).Append().Statement);
+
+        Assert.Equal([0, 1, 0, 1], new[] { Taken(1), Taken(1, live), Taken(1, live), Taken(2, live) });
+
+        int Taken(ulong incarnation, params SignedStatement[] shown)
+        {
+            Refusal refusal = new(new Slot(_cluster.Stream(incarnation: incarnation).Header.Id, Sequence.Zero), RefusalReason.Retired) { Live = shown };
+            return Assert.IsType<RefusalReply>(_replies.Verify(RefusalFrame.From(refusal))).Refusal.Live.Count;
+        }
+    }
+
+    [Fact]
     public void P7_a_standing_of_another_topic_is_no_answer()
     {
         Assert.IsType<StandingReply>(_replies.Verify(new StandingFrame(_stream.Header.Topic, [], [])));
