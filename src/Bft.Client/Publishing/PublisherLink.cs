@@ -19,6 +19,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
     private const int InquiriesMax = 4;
 
     private readonly Allowance _earned = new(perSecond: Allowance.Frame, AnswersMax * AnswerCost); // time pays for heartbeats
+    private Task _paid = Task.CompletedTask; // outlasts a session: else a witness would end the call to be read again at once
     private int _inquiries; // not answered; raised by the writer only, lowered by the reader only
     private bool _isHeldBack; // said once
 
@@ -55,7 +56,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
         {
             await loop.PostAsync(driver => driver.OnConnected(Witness), cancellationToken).ConfigureAwait(false);
             writing = WriteAsync(call.RequestStream, ending.Token);
-            reading = ReadAsync(call.ResponseStream, route.Allowance, ending.Token);
+            reading = ReadAsync(call.ResponseStream, cost => _earned.PayAsync(cost, route.Allowance, cancellationToken).AsTask(), ending.Token);
             await (await Task.WhenAny(reading, writing).ConfigureAwait(false)).ConfigureAwait(false);
         }
         finally
@@ -86,13 +87,22 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
         }
     }
 
-    private async Task ReadAsync(IAsyncStreamReader<IPublishReply> replies, Allowance common, CancellationToken cancellationToken)
+    private async Task ReadAsync(IAsyncStreamReader<IPublishReply> replies, Func<long, Task> pay, CancellationToken cancellationToken)
     {
         PublishReplies verifier = loop.RepliesOf(Witness);
+        await _paid.WaitAsync(cancellationToken).ConfigureAwait(false);
         while (await replies.MoveNext(cancellationToken).ConfigureAwait(false))
         {
             IPublishReply frame = replies.Current;
             VerifiedReply? reply = verifier.Verify(frame);
+            long cost = verifier.TakeCost(frame);
+            if (reply is StandingReply && Volatile.Read(ref _inquiries) > 0)
+            {
+                Interlocked.Decrement(ref _inquiries);
+                cost = 0;
+            }
+
+            _paid = pay(cost);
             if (reply is BadReply bad)
             {
                 // It comes from a faulty witness: its session ends.
@@ -111,14 +121,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
                 await loop.PostAsync(driver => driver.OnReply(Witness, reply), cancellationToken).ConfigureAwait(false);
             }
 
-            long cost = verifier.TakeCost(frame);
-            if (reply is StandingReply && Volatile.Read(ref _inquiries) > 0)
-            {
-                Interlocked.Decrement(ref _inquiries);
-                continue;
-            }
-
-            await _earned.PayAsync(cost, common, cancellationToken).ConfigureAwait(false);
+            await _paid.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 }

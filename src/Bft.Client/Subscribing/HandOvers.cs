@@ -1,13 +1,14 @@
 using System.Threading.Channels;
 using Bft.Protocol.Membership;
 using Bft.Wire.Frames;
+using Bft.Wire.Services;
 using Grpc.Core;
 
 namespace Bft.Client;
 
 /// <summary>R5: hands certificates to witnesses that seem to lack them, and what they ask for then. Rare, so each witness gets a call while there is something to say.</summary>
 /// <remarks><see cref="Send"/> is for the loop; replies are posted to it.</remarks>
-internal sealed class HandOvers(IReadOnlyList<WitnessConnection> connections, Session session, Func<ReceiverInput, CancellationToken, ValueTask> post)
+internal sealed class HandOvers(IReadOnlyList<WitnessConnection> connections, Session session, Func<ReceiverInput, CancellationToken, ValueTask> post, Func<WitnessIndex, Allowance> allowanceOf)
 {
     private readonly Channel<IPublishRequest>?[] _open = new Channel<IPublishRequest>?[connections.Count];
 
@@ -84,6 +85,8 @@ internal sealed class HandOvers(IReadOnlyList<WitnessConnection> connections, Se
                 idle.CancelAfter(connection.ConnectTimeout);
                 await post(driver => driver.OnHandOverReply(connection.Witness, reply), idle.Token).ConfigureAwait(false);
             }
+
+            await allowanceOf(connection.Witness).PayAsync(Allowance.CostOf(reply), idle.Token).ConfigureAwait(false);
         }
     }
 }

@@ -45,7 +45,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _session = session;
         _topic = topic;
         _notify = notify;
-        _handOvers = new HandOvers(connections, session, PostAsync);
+        _handOvers = new HandOvers(connections, session, PostAsync, AllowanceOf);
         ulong chance = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, chance, this);
     }

@@ -9,6 +9,9 @@ namespace Bft.Protocol.Publishing;
 /// <param name="Certificates">Of streams that <paramref name="Originals"/> name; a certificate alone does not say which incarnation's it is.</param>
 public sealed record CheckedStanding(IReadOnlyList<VerifiedStatement> Originals, IReadOnlyList<VerifiedCertificate> Certificates)
 {
+    /// <summary>Originals that prove nothing, after which no more are looked at: a faulty witness could show thousands.</summary>
+    private const int WorthlessMax = 16;
+
     /// <summary>Checks signatures: hosts do it outside the core.</summary>
     /// <param name="publisher">Who asked.</param>
     /// <param name="topic">About which topic.</param>
@@ -24,6 +27,7 @@ public sealed record CheckedStanding(IReadOnlyList<VerifiedStatement> Originals,
         ArgumentNullException.ThrowIfNull(batches);
         ArgumentNullException.ThrowIfNull(acks);
         List<VerifiedStatement> signed = [];
+        int worthless = 0;
         foreach (SignedStatement original in originals)
         {
             if (batches.TryVerifyStatement(original.Bytes.Span, original.Signature, out VerifiedStatement? verified, out _)
@@ -31,6 +35,10 @@ public sealed record CheckedStanding(IReadOnlyList<VerifiedStatement> Originals,
                 && verified.Statement.Header.Topic == topic)
             {
                 signed.Add(verified);
+            }
+            else if (++worthless == WorthlessMax)
+            {
+                break;
             }
         }
 

@@ -102,5 +102,14 @@ public sealed class PublishRepliesTests : IDisposable
         Assert.IsType<BadReply>(_replies.Verify(new StandingFrame(new Topic("another"), [], [])));
     }
 
+    [Fact]
+    public void P7_a_standing_full_of_forgeries_costs_few_verifications()
+    {
+        StandingFrame forged = new(_stream.Header.Topic, Originals: [.. Enumerable.Repeat(new SignedStatement(_stream.Append().Statement.Statement.Bytes, default), 4096)], Certificates: []);
+
+        Assert.Empty(Assert.IsType<StandingReply>(_replies.Verify(forged)).Standing.Originals);
+        Assert.InRange(_replies.TakeCost(forged), 0, 20 * Allowance.Signature);
+    }
+
     private void Tip(VerifiedBatch batch) => Assert.Null(_replies.Verify(new TipFrame(_cluster.Certify(batch.Reference).Certificate.Bytes)));
 }

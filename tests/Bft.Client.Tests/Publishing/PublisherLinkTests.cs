@@ -59,6 +59,18 @@ public sealed class PublisherLinkTests : IAsyncDisposable
         Assert.InRange(Stopwatch.GetElapsedTime(begun), wait, TimeSpan.MaxValue);
     }
 
+    [Fact]
+    public async Task A_debt_outlasts_the_call()
+    {
+        TimeSpan wait = TimeSpan.FromSeconds(3);
+        _debt = Allowance.DefaultMax + (long)(Allowance.DefaultPerSecond * wait.TotalSeconds);
+        long begun = Stopwatch.GetTimestamp();
+
+        await RunAsync(sessions: 2, _ => { }, new AcksFrame(new byte[1300 * 1024]));
+
+        Assert.InRange(Stopwatch.GetElapsedTime(begun), wait, TimeSpan.MaxValue);
+    }
+
     /// <summary>A thousand publishers that start together would else wait for one another's answers.</summary>
     [Fact]
     public Task P7_the_answer_to_an_inquiry_and_heartbeats_wait_for_no_debt()

@@ -6,6 +6,7 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
+using Bft.Wire.Services;
 
 namespace Bft.Client.Tests.Subscribing;
 
@@ -151,13 +152,38 @@ public sealed class HandOverTests
         Assert.Equal(Frames("first"), read);
     }
 
+    [Fact]
+    public async Task A_witness_that_floods_the_call_is_read_as_far_as_it_may_cost()
+    {
+        await using LocalCluster cluster = new();
+        await using ByzantineWitness witness = await ByzantineWitness.StartAsync(cluster, 0);
+        witness.OnPublish = async (requests, replies, end) =>
+        {
+            await ByzantineWitness.WelcomeAsync(requests, replies);
+            for (int i = 0; i < 100; i++)
+            {
+                await replies.WriteAsync(new AcksFrame(new byte[1]), end);
+            }
+        };
+        using WitnessConnection connection = new(cluster.File.Witnesses[0], cluster.File.Limits, TimeSpan.FromSeconds(5), _ => { });
+        int posted = 0;
+
+        await NewHandOvers(cluster, connection, _ => posted++, new Allowance(perSecond: 1, max: 10 * Allowance.Frame)).Send(new WitnessIndex(0), [], CancellationToken.None).WaitAsync(LocalCluster.Patience);
+
+        Assert.InRange(posted, 10, 15);
+    }
+
     private static IPublishRequest[] Frames(string topic) => [new InquiryFrame(new Topic(topic))];
 
     private static WitnessConnection ConnectTo(LocalCluster cluster) => new(cluster.File.Witnesses[0], cluster.File.Limits, TimeSpan.FromSeconds(1), _ => { });
 
-    private static HandOvers NewHandOvers(LocalCluster cluster, WitnessConnection connection, Action<ReceiverInput> post) => new([connection], new Session(cluster.Committee.Cluster, cluster.Reader), (input, _) =>
-    {
-        post(input);
-        return ValueTask.CompletedTask;
-    });
+    private static HandOvers NewHandOvers(LocalCluster cluster, WitnessConnection connection, Action<ReceiverInput> post, Allowance? allowance = null) => new(
+        [connection],
+        new Session(cluster.Committee.Cluster, cluster.Reader),
+        (input, _) =>
+        {
+            post(input);
+            return ValueTask.CompletedTask;
+        },
+        _ => allowance ?? new Allowance());
 }
