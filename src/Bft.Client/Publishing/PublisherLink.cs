@@ -47,7 +47,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Route route = connection.Publishing;
-        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = await session.OpenAsync(route.Client.Publish, route, ending.Token).ConfigureAwait(false);
+        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = await session.OpenAsync(route.Client.PublishWithoutListening, route, ending.Token).ConfigureAwait(false);
         notify(new WitnessReached(Witness));
         Queue.Open();
         Task writing = Task.CompletedTask;

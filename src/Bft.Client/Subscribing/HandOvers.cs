@@ -57,7 +57,7 @@ internal sealed class HandOvers(IReadOnlyList<WitnessConnection> connections, Se
         using CancellationTokenSource idle = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         idle.CancelAfter(connection.ConnectTimeout);
         Route route = connection.Receiving;
-        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = route.Client.Publish(new CallOptions(cancellationToken: idle.Token));
+        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = route.Client.PublishWithoutListening(new CallOptions(cancellationToken: idle.Token));
         await session.OpenAsync(call, route, idle.Token).ConfigureAwait(false);
         Task reading = ReadAsync(connection, call.ResponseStream, idle);
         try

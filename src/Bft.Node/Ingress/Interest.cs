@@ -15,11 +15,15 @@ internal sealed class Interest
     private readonly Lock _lock = new();
     private Dictionary<StreamId, Sequence>? _highest = []; // bound: StreamsMax; null: all
 
+    /// <summary>It hears all of its key until it speaks of something. Set before the call is told anything.</summary>
+    public bool IsListening { get; set; }
+
     /// <summary>To be called before anything that is answered later goes to the core.</summary>
     public void Add(Slot slot)
     {
         lock (_lock)
         {
+            IsListening = false;
             if (!Reaches(slot, ahead: 0))
             {
                 _highest![slot.Stream] = slot.Sequence;
@@ -36,7 +40,7 @@ internal sealed class Interest
     {
         lock (_lock)
         {
-            return _highest is null || (_highest.TryGetValue(slot.Stream, out Sequence highest) && (slot.Sequence <= highest || slot.Sequence.Value - highest.Value <= ahead));
+            return IsListening || _highest is null || (_highest.TryGetValue(slot.Stream, out Sequence highest) && (slot.Sequence <= highest || slot.Sequence.Value - highest.Value <= ahead));
         }
     }
 }

@@ -69,6 +69,7 @@ internal sealed class WitnessService(
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
         PublishIntake intake = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, handOvers, outbox.Post);
         PublishCall call = new(session, identity.Committee, gate, intake, core, outbox);
+        intake.Interest.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
         publishers.Add(session.Client, outbox, intake.Interest);
         Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
         try

@@ -7,6 +7,9 @@ namespace Bft.Wire.Services;
 /// <remarks>One reader and one writer per call. Thread-safe otherwise.</remarks>
 public sealed class WitnessClient : ClientBase<WitnessClient>
 {
+    /// <summary>A publish call with it is not told, before it has sent anything, what other calls of its key are told (docs/wire.md).</summary>
+    public const string NotListeningHeader = "bft-not-listening";
+
     public WitnessClient(ChannelBase channel)
         : base(channel)
     {
@@ -26,6 +29,10 @@ public sealed class WitnessClient : ClientBase<WitnessClient>
 
     public AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> Publish(CallOptions options) =>
         CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Publish, null, options);
+
+    /// <summary>The same with <see cref="NotListeningHeader"/> for its only header.</summary>
+    public AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> PublishWithoutListening(CallOptions options) =>
+        Publish(new CallOptions(new Metadata { { NotListeningHeader, "1" } }, options.Deadline, options.CancellationToken, options.WriteOptions));
 
     public AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> Subscribe(CallOptions options) =>
         CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Subscribe, null, options);

@@ -8,6 +8,17 @@ public sealed class InterestTests
     private readonly Interest _interest = new();
 
     [Fact]
+    public void A_listener_hears_all_until_it_speaks()
+    {
+        _interest.IsListening = true;
+        Assert.True(_interest.Hears(At(1, 0)));
+
+        _interest.Add(At(0, 0));
+
+        Assert.Equal([true, false], new[] { At(0, 0), At(1, 0) }.Select(_interest.Hears));
+    }
+
+    [Fact]
     public void P3_a_batch_that_is_sent_again_takes_no_answer_from_later_ones()
     {
         _interest.Add(At(0, 5));

@@ -52,15 +52,17 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
         await _cluster.DisposeAsync();
     }
 
-    [Fact]
-    public async Task A_publisher_s_call_is_told_of_its_streams_until_it_is_over()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_publisher_s_call_that_listens_is_told_of_its_streams_until_it_is_over(bool isListening)
     {
         StreamHeader stream = new(_cluster.Committee.Cluster, _cluster.Publisher.PublicKey, new Topic("orders"), new Incarnation(1, 1));
         using TestConnection connection = new(_cluster, 0);
-        using TestCall<IPublishRequest, IPublishReply> call = await connection.PublishAsync(_cluster.Publisher);
+        using TestCall<IPublishRequest, IPublishReply> call = await connection.OpenAsync(isListening ? connection.Witness.Publish(default) : connection.Witness.PublishWithoutListening(default), _cluster.Publisher);
         await call.WriteAsync(new InquiryFrame(stream.Topic));
         Next();
-        Assert.Single(_publishers.Of(stream.Publisher));
+        Assert.Equal(isListening, Assert.Single(_publishers.Of(stream.Publisher)).Interest.Hears(new Slot(stream.Id, Sequence.Zero)));
 
         await call.CompleteAsync();
         Assert.Null(await call.NextAsync());
