@@ -68,7 +68,7 @@ internal sealed class Accountability : Checker
         }
     }
 
-    /// <summary>D31 and the like: no correct witness sends what does not verify, or another list than it told.</summary>
+    /// <summary>R4 and the like: no correct witness sends what does not verify, or another list than it told.</summary>
     public override void OnMisbehaved(int client, int witness, string what)
     {
         // An old message that comes again on another call is none of its.

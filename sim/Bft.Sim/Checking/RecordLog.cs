@@ -69,7 +69,7 @@ internal sealed class RecordLog
     {
         foreach (WitnessRecord record in _sealed.SelectMany(commit => commit.Records).Concat(_open))
         {
-            // A repair writes again what was durable (D49): no crash makes that doubtful.
+            // A repair writes again what was durable (W9): no crash makes that doubtful.
             if (NameOf(record) is { } name && !IsKept(record))
             {
                 _doubtful.Add(name);

@@ -20,7 +20,7 @@ internal static class IdleStreamsWorkload
     /// <summary>Streams that are opened before, so that code and buffers are there when anything is compared.</summary>
     private const int WarmMax = 2000;
 
-    /// <summary>Streams under one key: witnesses keep 65,536 (docs/protocol.md, D50).</summary>
+    /// <summary>Streams under one key: witnesses keep 65,536 (docs/protocol.md, C3).</summary>
     private const int KeyStreams = 50_000;
 
     /// <summary>With a second more for each, by then witnesses have given back what the load left behind (docs/operations.md).</summary>

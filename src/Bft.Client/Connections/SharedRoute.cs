@@ -6,7 +6,7 @@ namespace Bft.Client;
 
 /// <summary>One client's part in a route that it shares with all clients of the process that were told the same of the witness. Thread-safe.</summary>
 /// <remarks>
-/// A connection belongs to no identity: each call proves its own (D5). With connections of their own a thousand publishers would make four thousand handshakes, and keep as many buffers. What a witness does not take on one
+/// A connection belongs to no identity: each call proves its own. With connections of their own a thousand publishers would make four thousand handshakes, and keep as many buffers. What a witness does not take on one
 /// connection goes over the next, which is dialled when it is needed.
 /// </remarks>
 internal sealed class SharedRoute : IDisposable

@@ -269,7 +269,7 @@ public sealed class PublisherRole
         Cover(certificate, isFromJournal: false, effects);
     }
 
-    /// <summary>A tip whose signatures nobody looked at. In what is covered it needs none: what counts is that the witness shows it (P5, D6).</summary>
+    /// <summary>A tip whose signatures nobody looked at. In what is covered it needs none: what counts is that the witness shows it (P5).</summary>
     /// <returns>False when it is news: verify it, and call <see cref="OnTip"/>.</returns>
     public bool TryTip(WitnessIndex witness, BatchRef shown)
     {

@@ -11,7 +11,7 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     /// <summary>Acks older than this hold an incarnation no more. Unit: milliseconds.</summary>
     public const long FreshAckAge = 30_000;
 
-    private const int ShownMax = 8; // a publisher finishes four (D15), and asks for the highest (P7)
+    private const int ShownMax = 8; // a publisher finishes four, and asks for the highest (P7)
 
     private StreamWitness[] _live = []; // mostly one: no list around it
     private Queue<StreamWitness>? _retired;

@@ -219,7 +219,7 @@ public sealed class ReceiverFloorTests : ReceiverFixture
         Assert.Equal([W(0)], Effects.Behind);
     }
 
-    /// <summary>D56: it may be of another topic, so that only now and then another witness is watched for it.</summary>
+    /// <summary>R4: it may be of another topic, so that only now and then another witness is watched for it.</summary>
     [Fact]
     public void R4_for_what_one_witness_alone_shows_another_is_watched_at_the_third_look_and_four_times_at_most()
     {

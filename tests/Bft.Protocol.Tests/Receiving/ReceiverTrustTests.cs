@@ -48,7 +48,7 @@ public sealed class ReceiverTrustTests : ReceiverFixture
         Assert.Equal(Refs(batches[0]), Delivered());
     }
 
-    /// <summary>Everybody acked, and nobody is known to hold the certificate: with D22 all may forget it (decision 0023).</summary>
+    /// <summary>Everybody acked, and nobody is known to hold the certificate: by W11 all may forget it (R5).</summary>
     [Fact]
     public void R5_the_acks_of_all_n_are_not_enough()
     {

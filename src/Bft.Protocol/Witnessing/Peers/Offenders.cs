@@ -9,7 +9,7 @@ namespace Bft.Protocol.Witnessing;
 /// <summary>Who is proven faulty, and by what. Rules W10 and C2.</summary>
 /// <remarks>
 /// The first evidence about a key is kept, told to all, and told again to peers whose heartbeat shows that they lack some (W8). Bound: one per witness and per
-/// publisher that a policy admits; of an offender's further streams only those that are known here are marked (D44).
+/// publisher that a policy admits; of an offender's further streams only those that are known here are marked (W10).
 /// </remarks>
 internal sealed class Offenders(Committee committee)
 {

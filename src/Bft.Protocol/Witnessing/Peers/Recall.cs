@@ -7,7 +7,7 @@ namespace Bft.Protocol.Witnessing;
 /// <summary>W9: asks the peers, at every start, what they hold of mine, and notices that my memory is lost; holds for each peer what answers the same question.</summary>
 /// <remarks>
 /// A peer's highest root survives a restart here: certificates that are recorded carry roots, and what is above them is recorded when the peer's run is new, else every
-/// <see cref="RecordTicks"/> at most (D41).
+/// <see cref="RecordTicks"/> at most (W9).
 /// </remarks>
 internal sealed class Recall(Committee committee, WitnessIndex self)
 {
