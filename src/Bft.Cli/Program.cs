@@ -11,7 +11,22 @@ internal static class Program
         StandardDescriptors.SilenceThoseClosed();
         using Interruption interruption = new();
         ParseResult parse = BftCommand.Parse(args.Length == 0 ? ["--help"] : args, interruption);
-        if (UsageProblem.Of(parse) is { } problem)
+        if (parse.CommandResult.Command is BenchLauncher)
+        {
+            return await BenchLauncher.RunAsync(args, parse, interruption);
+        }
+
+        int code = await RunAsync(parse, interruption, "bft");
+        return args.Length == 0 ? (int)ExitCode.Usage : code;
+    }
+
+    /// <summary>Runs a parsed command line, or reports what is wrong with it. `bft-bench` uses this too.</summary>
+    /// <param name="parse">The command line.</param>
+    /// <param name="interruption">The signals that stop the command.</param>
+    /// <param name="program">What the user typed to start the program.</param>
+    internal static async Task<int> RunAsync(ParseResult parse, Interruption interruption, string program)
+    {
+        if (UsageProblem.Of(parse, program) is { } problem)
         {
             new Session(parse, interruption).Report(ExitCode.Usage, problem);
             return (int)ExitCode.Usage;
@@ -19,7 +34,6 @@ internal static class Program
 
         // Signals are ours (Interruption) and so are exceptions (Session), both with exit codes of their own.
         InvocationConfiguration invocation = new() { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false };
-        int code = await parse.InvokeAsync(invocation, interruption.Token);
-        return args.Length == 0 ? (int)ExitCode.Usage : code;
+        return await parse.InvokeAsync(invocation, interruption.Token);
     }
 }

@@ -76,7 +76,7 @@ public sealed class BenchRunTests : IBenchOutput
     {
         string file = Path.GetTempFileName();
         await File.WriteAllTextAsync(file, string.Create(CultureInfo.InvariantCulture, $$"""{"event":"bench","workload":"receipt","case":"{{name}}","witnesses":4,"payloadBytes":100,"verifyMillisecondsP50":{{publishedMilliseconds}}}"""));
-        using Process bench = Process.Start(BftProgram.Start("bench", "receipt", "--seconds", "1", "--warm-up", "0.5", "--compare", file))!;
+        using Process bench = Process.Start(BenchProgram.Start("bench", "receipt", "--seconds", "1", "--warm-up", "0.5", "--compare", file))!;
         Task<string> said = bench.StandardError.ReadToEndAsync(_deadline.Token);
         string shown = await bench.StandardOutput.ReadToEndAsync(_deadline.Token);
         await bench.WaitForExitAsync(_deadline.Token);
@@ -91,7 +91,7 @@ public sealed class BenchRunTests : IBenchOutput
     public async Task A_run_that_is_ended_half_way_leaves_no_file_behind()
     {
         string folder = Directory.CreateTempSubdirectory("bft-ended-").FullName;
-        ProcessStartInfo start = BftProgram.Start("bench", "throughput", "--size", "100", "--seconds", "300", "--warm-up", "1");
+        ProcessStartInfo start = BenchProgram.Start("bench", "throughput", "--size", "100", "--seconds", "300", "--warm-up", "1");
         start.Environment["TMPDIR"] = folder;
         using Process bench = Process.Start(start)!;
         Task<string> said = bench.StandardError.ReadToEndAsync(_deadline.Token);

@@ -15,14 +15,14 @@ public sealed class DoorTests
         ["Bft.Wire"] = ["Bft.Grpc", "Bft.Protocol"],
         ["Bft.Client"] = ["Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
         ["Bft.Node"] = ["Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
-        ["Bft.Bench"] = ["Bft.Client", "Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
-        ["Bft.Cli"] = ["Bft.Bench", "Bft.Client", "Bft.Configuration", "Bft.Node", "Bft.Storage"],
+        ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
+        ["Bft.Cli"] = ["Bft.Client", "Bft.Configuration", "Bft.Node", "Bft.Storage"],
     };
 
     [Fact]
     public void Each_project_opens_only_its_own_doors()
     {
-        foreach (string path in Repository.Sources("src", "*.csproj"))
+        foreach (string path in Repository.Shipped("*.csproj"))
         {
             string name = Path.GetFileNameWithoutExtension(path);
             string[] used = [.. XDocument.Parse(Repository.Text(path)).Descendants("ProjectReference").Select(item => Path.GetFileNameWithoutExtension(item.Attribute("Include")!.Value))];

@@ -16,7 +16,8 @@ public sealed partial class PlantedTests
         string[] names = [.. Name().Matches(Repository.Text("src/Bft.Crypto/Planted.cs")).Select(match => match.Groups["name"].Value)];
         string[] assemblies =
         [
-            .. Directory.EnumerateFiles(Path.Combine(Repository.Root, "src"), "*.dll", SearchOption.AllDirectories)
+            .. new[] { "src", "tools" }
+                .SelectMany(folder => Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.dll", SearchOption.AllDirectories))
                 .Where(path => path.Contains("/bin/", StringComparison.Ordinal) && !path.Contains("/bin/Planted/", StringComparison.Ordinal))
                 .Where(path => Path.GetFileName(path).StartsWith("bft", StringComparison.OrdinalIgnoreCase)),
         ];

@@ -12,6 +12,9 @@ internal static class Repository
             .Where(path => !path.Contains("/obj/", StringComparison.Ordinal) && !path.Contains("/bin/", StringComparison.Ordinal) && !path.Contains("/node_modules/", StringComparison.Ordinal))
             .Order(StringComparer.Ordinal);
 
+    /// <summary>The source files of everything that is shipped: src and tools.</summary>
+    public static IEnumerable<string> Shipped(string pattern = "*.cs") => [.. Sources("src", pattern), .. Sources("tools", pattern)];
+
     public static string Text(string path) => File.ReadAllText(Path.Combine(Root, path));
 
     private static string RootOf()

@@ -13,7 +13,7 @@ public sealed partial class RuleTests
     public void Each_rule_is_in_the_page_the_code_and_the_tests()
     {
         string page = Repository.Text("docs/protocol.md");
-        string code = string.Concat(Repository.Sources("src").Select(Repository.Text));
+        string code = string.Concat(Repository.Shipped().Select(Repository.Text));
         string tests = string.Concat(Repository.Sources("tests").Select(Repository.Text));
         foreach (string rule in Built)
         {
@@ -27,7 +27,7 @@ public sealed partial class RuleTests
     public void The_code_names_no_rule_that_the_page_lacks()
     {
         string page = Repository.Text("docs/protocol.md");
-        string[] named = [.. Repository.Sources("src").SelectMany(path => RuleId().Matches(Repository.Text(path)).Select(match => match.Groups["id"].Value)).Distinct()];
+        string[] named = [.. Repository.Shipped().SelectMany(path => RuleId().Matches(Repository.Text(path)).Select(match => match.Groups["id"].Value)).Distinct()];
 
         Assert.NotEmpty(named);
         Assert.DoesNotContain(named, id => !page.Contains($"**{id}**", StringComparison.Ordinal));

@@ -5,7 +5,7 @@ namespace Bft.Style.Tests;
 /// <summary>Words and lengths: the style page, as far as a machine can hold it.</summary>
 public sealed partial class TextTests
 {
-    private static readonly string[] Folders = [.. new[] { "src", "tests", "proto", "docs" }.Where(folder => Directory.Exists(Path.Combine(Repository.Root, folder)))];
+    private static readonly string[] Folders = [.. new[] { "src", "tools", "tests", "proto", "docs" }.Where(folder => Directory.Exists(Path.Combine(Repository.Root, folder)))];
 
     [Fact]
     public void No_file_is_a_drawer()
@@ -18,7 +18,7 @@ public sealed partial class TextTests
     [Fact]
     public void Files_are_short()
     {
-        int[] lengths = [.. Repository.Sources("src").Select(path => Repository.Text(path).Count(character => character == '\n')).Order()];
+        int[] lengths = [.. Repository.Shipped().Select(path => Repository.Text(path).Count(character => character == '\n')).Order()];
 
         Assert.True(lengths[lengths.Length / 2] < 120, $"The median file has {lengths[lengths.Length / 2]} lines.");
         Assert.True(lengths.Count(length => length > 300) <= lengths.Length / 12, $"{lengths.Count(length => length > 300)} of {lengths.Length} files have more than 300 lines.");
@@ -40,7 +40,7 @@ public sealed partial class TextTests
     [Fact]
     public void Thresholds_are_computed_in_one_type()
     {
-        Assert.DoesNotContain(Matches(["src"], Threshold()), match => !match.StartsWith("src/Bft.Protocol/Membership/CommitteeSize.cs", StringComparison.Ordinal));
+        Assert.DoesNotContain(Matches(["src", "tools"], Threshold()), match => !match.StartsWith("src/Bft.Protocol/Membership/CommitteeSize.cs", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -24,10 +24,8 @@ internal static class BftCommand
             StatusCommand.Create(interruption),
             EvidenceCommand.Create(interruption),
             DemoCommand.Create(interruption),
-            BenchCommand.Create(interruption),
-            PlanCommand.Create(interruption),
-            BenchCommand.CreateHostile(interruption),
-            BenchCommand.CreateDiscard(interruption),
+            new BenchLauncher("bench", BenchLauncher.BenchDescription),
+            new BenchLauncher("plan", BenchLauncher.PlanDescription),
         };
         HelpWithExamples.Add(root, """
             Examples:
@@ -37,8 +35,10 @@ internal static class BftCommand
               bft publish news --cluster cluster/cluster.yaml --lines FILE
 
             In the source tree, by the launcher:
-              ./bft sim --help      whole clusters on one thread, from one seed, with every fault (docs/simulation.md)
-              ./bft test            all tests
+              ./bft test            run the tests
+              ./bft sim --help      simulate whole clusters with faults, reproducibly from a seed
+              ./bft pack            write the NuGet packages and the Linux archive to artifacts/
+              ./bft install --help  install bft so that it works without the source tree
 
             Environment:
               BFT_CLUSTER   stands in for --cluster

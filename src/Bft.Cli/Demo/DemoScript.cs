@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
-using Bft.Bench.Running;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
 using Bft.Cli.Publishing;
 using Bft.Client;
 using Bft.Protocol.Bodies;

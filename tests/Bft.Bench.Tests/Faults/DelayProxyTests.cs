@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Bft.Bench.Faults;
 using Bft.Bench.Measuring;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 
 namespace Bft.Bench.Tests.Faults;
 

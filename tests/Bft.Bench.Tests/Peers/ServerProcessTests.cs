@@ -1,7 +1,7 @@
 using System.Globalization;
 using Bft.Bench.Measuring;
 using Bft.Bench.Peers;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 
 namespace Bft.Bench.Tests.Peers;
 

@@ -1,6 +1,6 @@
 using System.Net;
-using Bft.Bench.Running;
 using Bft.Cli.Commands;
+using Bft.Cli.Processes;
 using Bft.Cli.Tests.Support;
 using Bft.Node;
 

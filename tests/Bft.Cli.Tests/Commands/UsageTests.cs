@@ -37,29 +37,6 @@ public sealed class UsageTests
     [InlineData("verify", "FILE")]
     [InlineData("status", "BFT_CLUSTER")]
     [InlineData("demo --input /nonexistent", "there is no such file")]
-    [InlineData("bench nonsense", "nonsense")]
-    [InlineData("bench --size 7", "'7' is no size")]
-    [InlineData("bench --size 2MiB", "'2MiB' is no size")]
-    [InlineData("bench --seconds soon", "'soon' is no time")]
-    [InlineData("bench --rounds 0", "at least 1")]
-    [InlineData("bench --witnesses 3", "from 4 to 64")]
-    [InlineData("bench latency --load 101", "from 0 to 100")]
-    [InlineData("bench faulty --fault mood", "mood")]
-    [InlineData("bench --compare /nowhere/figures.json", "cannot be compared with")]
-    [InlineData("bench faulty --peers", "--peers is for throughput and latency")]
-    [InlineData("bench --bft-smart nowhere", "--bft-smart is for --peers")]
-    [InlineData("bench --peers --bft-smart nowhere", "'nowhere' is no build of BFT-SMaRt")]
-    [InlineData("plan --witnesses 65", "from 4 to 64")]
-    [InlineData("plan --size 7", "'7' is no size")]
-    [InlineData("plan --link moon", "moon")]
-    [InlineData("plan --delay soon", "'soon' is no time")]
-    [InlineData("plan --rate 0", "above 0")]
-    [InlineData("plan --rate fast", "--rate takes a number, not 'fast'")]
-    [InlineData("plan --validate --publishers some", "--publishers takes a number, not 'some'")]
-    [InlineData("bench --count few", "--count takes a number, not 'few'")]
-    [InlineData("plan --cluster x --witnesses 4", "choose one of")]
-    [InlineData("plan --cluster /nonexistent/cluster.yaml", "bft init")]
-    [InlineData("plan --costs /nonexistent/costs.json", "no such folder")]
     public async Task What_is_wrong_with_the_command_line_is_said_with_exit_code_1(string arguments, string problem)
     {
         BftResult result = await BftProcess.RunAsync(arguments.Split(' '));
@@ -140,8 +117,6 @@ public sealed class UsageTests
     [InlineData("status")]
     [InlineData("evidence")]
     [InlineData("demo")]
-    [InlineData("bench")]
-    [InlineData("plan")]
     public async Task Each_command_has_help_with_examples(string command)
     {
         BftResult result = await BftProcess.RunAsync(command, "--help");

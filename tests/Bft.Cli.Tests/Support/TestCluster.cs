@@ -1,5 +1,5 @@
-using Bft.Bench.Running;
 using Bft.Cli.Clusters;
+using Bft.Cli.Processes;
 
 namespace Bft.Cli.Tests.Support;
 

@@ -38,7 +38,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
     [Fact]
     public async Task A_second_process_on_the_same_data_ends_with_37()
     {
-        await using WitnessProcess second = new(_cluster.ClusterPath, Broken, ["--data", Data, "--listen", $"127.0.0.1:{Bench.Running.FreePorts.Take(1)[0]}"]);
+        await using WitnessProcess second = new(_cluster.ClusterPath, Broken, ["--data", Data, "--listen", $"127.0.0.1:{Cli.Processes.FreePorts.Take(1)[0]}"]);
         Assert.Equal(NodeExitCode.DataInUse, await second.EndedAsync());
         Assert.Contains("used by another process", second.Log, StringComparison.Ordinal);
         await _cluster.AssertServesAsync(Broken);

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Net;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Configuration;
 
 namespace Bft.Cluster.Tests.Support;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;

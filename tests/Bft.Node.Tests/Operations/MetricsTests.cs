@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Text.RegularExpressions;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Node.Tests.Support;
 
 namespace Bft.Node.Tests.Operations;

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;

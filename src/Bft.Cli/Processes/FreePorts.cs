@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Bft.Bench.Running;
+namespace Bft.Cli.Processes;
 
 /// <summary>Ports of 127.0.0.1 that nobody uses now.</summary>
 /// <remarks>Below those that the system gives to outgoing connections: one of these could hold a witness's port while the witness is down.</remarks>

@@ -1,5 +1,6 @@
 using Bft.Bench.Load;
 using Bft.Bench.Running;
+using Bft.Cli.Processes;
 
 namespace Bft.Bench.Peers;
 

@@ -6,6 +6,7 @@ using System.Security.Cryptography;
 using System.Threading.Channels;
 using Bft.Bench.Measuring;
 using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Crypto;
 using Grpc.Core;
 using Grpc.Net.Client;
@@ -38,7 +39,7 @@ internal sealed class TransportFloor : IAsyncDisposable
         _addresses = [.. FreePorts.Take(work.Witnesses).Select((port, index) =>
             cluster.File.Witnesses[index].Socket is { } socket ? Path.ChangeExtension(socket, "bare") : string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"))];
         _processes = [.. _addresses.Select((address, index) =>
-            WitnessProcess.Start(index, DiscardParty.Arguments(cluster.DirectoryOf(index), address, Path.Combine(folder, $"discard-{index}"), work.WitnessFlushes)))];
+            WitnessProcess.Start(index, BenchProgram.Start(DiscardParty.Arguments(cluster.DirectoryOf(index), address, Path.Combine(folder, $"discard-{index}"), work.WitnessFlushes))))];
     }
 
     /// <summary>Measures it.</summary>

@@ -1,16 +1,20 @@
 using System.Diagnostics;
+using System.Reflection;
 
-namespace Bft.Bench.Running;
+namespace Bft.Cli.Processes;
 
 /// <summary>The `bft` program that this process is, or has beside it, as something to start.</summary>
 public static class BftProgram
 {
-    /// <summary>What it is started with: its own file, behind `dotnet` if that is how this process was started.</summary>
-    public static ProcessStartInfo Start(params IEnumerable<string> arguments)
+    public static ProcessStartInfo Start(params IEnumerable<string> arguments) =>
+        Start(typeof(BftProgram).Assembly, arguments);
+
+    /// <summary>Starts this process's executable again. If that is `dotnet`, it is told which assembly to run.</summary>
+    public static ProcessStartInfo Start(Assembly entry, IEnumerable<string> arguments)
     {
         string program = Environment.ProcessPath ?? throw new InvalidOperationException("The path of this program is not known.");
         bool isHosted = string.Equals(Path.GetFileNameWithoutExtension(program), "dotnet", StringComparison.Ordinal);
-        IEnumerable<string> all = isHosted ? [Path.Combine(AppContext.BaseDirectory, "bft.dll"), .. arguments] : arguments;
+        IEnumerable<string> all = isHosted ? [entry.Location, .. arguments] : arguments;
         ProcessStartInfo start = new(program, all) { UseShellExecute = false, RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true };
 
         // A runtime that is killed leaves its debugging sockets in the temporary folder.

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Bft.Bench.Running;
+using Bft.Cli.Processes;
 
 namespace Bft.Bench.Peers;
 

@@ -1,11 +1,12 @@
 using System.Globalization;
 using System.Text.Json;
 using Bft.Bench.Planning;
+using Bft.Cli;
 using Bft.Cli.Output;
 using Bft.Protocol.Membership;
 using Spectre.Console;
 
-namespace Bft.Cli.Commands;
+namespace Bft.Bench.Commands;
 
 /// <summary>What `bft plan` shows: tables, or a line of JSON for each of their rows.</summary>
 internal sealed class PlanView(Session session)

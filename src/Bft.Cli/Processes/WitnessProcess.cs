@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 
-namespace Bft.Bench.Running;
+namespace Bft.Cli.Processes;
 
 /// <summary>A witness in a process of its own: this program, run as `bft node`.</summary>
 public sealed class WitnessProcess : IDisposable
@@ -23,12 +23,16 @@ public sealed class WitnessProcess : IDisposable
 
     /// <summary>Starts it. It ends when this process does, however that comes about: its standard input is ours.</summary>
     public static WitnessProcess Start(string clusterFile, int index) =>
-        Start(index, "node", "--cluster", clusterFile, "--index", index.ToString(CultureInfo.InvariantCulture), "--stop-with-input");
+        Start(index, BftProgram.Start(Arguments(clusterFile, index)));
+
+    /// <summary>The command line of an ordinary witness.</summary>
+    public static string[] Arguments(string clusterFile, int index) =>
+        ["node", "--cluster", clusterFile, "--index", index.ToString(CultureInfo.InvariantCulture), "--stop-with-input"];
 
     /// <summary>Starts something else in a witness's place, or a witness in its own way. It says "ready", and ends when its input does.</summary>
-    public static WitnessProcess Start(int index, params IEnumerable<string> arguments)
+    public static WitnessProcess Start(int index, ProcessStartInfo start)
     {
-        Process process = new() { StartInfo = BftProgram.Start(arguments), EnableRaisingEvents = true };
+        Process process = new() { StartInfo = start, EnableRaisingEvents = true };
         WitnessProcess witness = new(index, process);
         process.OutputDataReceived += (_, line) => witness.OnLine(line.Data);
         process.ErrorDataReceived += (_, line) => witness.OnLine(line.Data);

@@ -1,10 +1,11 @@
 using System.Diagnostics;
 using System.Globalization;
 using Bft.Bench.Results;
+using Bft.Cli;
 using Bft.Cli.Output;
 using Spectre.Console;
 
-namespace Bft.Cli.Commands;
+namespace Bft.Bench.Commands;
 
 /// <summary>What a bench measured: a line of JSON per case as it comes, or a table per workload at the end, a column per case.</summary>
 internal sealed class BenchView : IBenchOutput

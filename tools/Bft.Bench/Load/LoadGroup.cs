@@ -1,5 +1,6 @@
 using Bft.Bench.Measuring;
 using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Protocol.Model;
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using Bft.Bench.Running;
+using Bft.Cli.Processes;
 
 namespace Bft.Bench.Peers;
 

@@ -1,14 +1,14 @@
 using System.CommandLine;
 using System.Globalization;
-using Bft.Bench;
 using Bft.Bench.Faults;
 using Bft.Bench.Floors;
-using Bft.Bench.Load;
 using Bft.Bench.Peers;
 using Bft.Bench.Results;
+using Bft.Cli;
+using Bft.Cli.Commands;
 using Bft.Cli.Output;
 
-namespace Bft.Cli.Commands;
+namespace Bft.Bench.Commands;
 
 /// <summary>`bft bench`: how fast it is here, measured with real processes.</summary>
 internal static class BenchCommand
@@ -158,7 +158,7 @@ internal static class BenchCommand
             then. Peers run on free ports, too, with their usual durability, and again flushing where that is a
             choice. docs/cli.md has the workloads and JSON fields. Nothing is left behind.
             """);
-        Session.Bind(command, interruption, RunAsync);
+        Measurement.Bind(command, interruption, RunAsync);
         return command;
     }
 
@@ -236,11 +236,6 @@ internal static class BenchCommand
             {
                 await BenchRun.RunAsync(options, view, session.Interrupted);
             }
-        }
-        catch (Exception error) when (error is not LoadFailedException && session.Interrupted.IsCancellationRequested)
-        {
-            // However the calls under way put it.
-            throw new OperationCanceledException(session.Interrupted);
         }
         finally
         {

@@ -1,5 +1,5 @@
 using Bft.Bench.Measuring;
-using Bft.Bench.Running;
+using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Storage;

@@ -1,17 +1,18 @@
 using System.Text.Json;
 using Bft.Bench.Tests.Planning;
+using Bft.Cli;
 using Bft.Cli.Tests.Support;
 
-namespace Bft.Cli.Tests.Commands;
+namespace Bft.Bench.Tests.Commands;
 
 /// <summary>With costs from a file: nothing is measured, so the same figures come everywhere.</summary>
-public sealed class PlanTests : IDisposable
+public sealed class PlanCommandTests : IDisposable
 {
     private readonly TemporaryDirectory _folder = new();
 
     private string Costs => Path.Combine(_folder.Root, "costs.json");
 
-    public PlanTests() => File.WriteAllText(Costs, Given.Costs.ToJson());
+    public PlanCommandTests() => File.WriteAllText(Costs, Given.Costs.ToJson());
 
     public void Dispose() => _folder.Dispose();
 

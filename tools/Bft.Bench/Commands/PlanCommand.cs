@@ -1,12 +1,13 @@
 using System.CommandLine;
-using Bft.Bench.Load;
 using Bft.Bench.Planning;
+using Bft.Cli;
 using Bft.Cli.Clusters;
+using Bft.Cli.Commands;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 
-namespace Bft.Cli.Commands;
+namespace Bft.Bench.Commands;
 
 /// <summary>`bft plan`: what a cluster would do, before there is one.</summary>
 internal static class PlanCommand
@@ -116,7 +117,7 @@ internal static class PlanCommand
             alone, and what a batch, a byte and a message cost each kind of process in real clusters. A plan is a
             formula; a simulation of the same stages as queues stands beside it. docs/cli.md says what is in them.
             """);
-        Session.Bind(command, interruption, RunAsync);
+        Measurement.Bind(command, interruption, RunAsync);
         return command;
     }
 
@@ -124,35 +125,27 @@ internal static class PlanCommand
     {
         Deployment deployment = DeploymentOf(session);
         PlanView view = new(session);
-        try
+        StageCosts costs;
+        await using (new ProgressLine(session, () => view.Bench.Progress))
         {
-            StageCosts costs;
-            await using (new ProgressLine(session, () => view.Bench.Progress))
-            {
-                costs = await CostsAsync(session, view);
-            }
-
-            view.Show(costs, Plan.Of(costs, deployment, session.Get(Rate)), session.Get(Seed));
-            if (!session.Get(Validate))
-            {
-                return ExitCode.Ok;
-            }
-
-            IReadOnlyList<Validated> validated;
-            await using (new ProgressLine(session, () => view.Bench.Progress))
-            {
-                TimeSpan time = session.Get(Seconds) ?? TimeSpan.FromSeconds(3);
-                int[] sizes = session.Has(Size) ? [deployment.Size] : ValidatedSizes;
-                validated = await new PlanValidation(costs, deployment, TimeSpan.FromSeconds(3), time, view.Bench).RunAsync(sizes, session.Interrupted);
-            }
-
-            return view.Show(validated);
+            costs = await CostsAsync(session, view);
         }
-        catch (Exception error) when (error is not LoadFailedException && session.Interrupted.IsCancellationRequested)
+
+        view.Show(costs, Plan.Of(costs, deployment, session.Get(Rate)), session.Get(Seed));
+        if (!session.Get(Validate))
         {
-            // However the calls under way put it.
-            throw new OperationCanceledException(session.Interrupted);
+            return ExitCode.Ok;
         }
+
+        IReadOnlyList<Validated> validated;
+        await using (new ProgressLine(session, () => view.Bench.Progress))
+        {
+            TimeSpan time = session.Get(Seconds) ?? TimeSpan.FromSeconds(3);
+            int[] sizes = session.Has(Size) ? [deployment.Size] : ValidatedSizes;
+            validated = await new PlanValidation(costs, deployment, TimeSpan.FromSeconds(3), time, view.Bench).RunAsync(sizes, session.Interrupted);
+        }
+
+        return view.Show(validated);
     }
 
     private static async Task<StageCosts> CostsAsync(Session session, PlanView view)

@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using Bft.Bench.Faults;
 using Bft.Bench.Load;
 using Bft.Bench.Measuring;
+using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Model;
@@ -128,7 +129,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     public async Task ReplaceAsync(int index, IEnumerable<string> arguments, CancellationToken cancellationToken)
     {
         await KillAsync(index);
-        _witnesses[index] = WitnessProcess.Start(index, arguments);
+        _witnesses[index] = WitnessProcess.Start(index, BenchProgram.Start(arguments));
         await _witnesses[index]!.WhenReadyAsync(cancellationToken);
     }
 
@@ -190,7 +191,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     private async Task MakeAsync(bool hasSlowLinks, bool hasSockets, IReadOnlyList<string> names, CancellationToken cancellationToken)
     {
         IEnumerable<string> clients = names.SelectMany(name => new[] { "--client", name });
-        using Process init = Process.Start(BftProgram.Start(["init", "--witnesses", string.Create(CultureInfo.InvariantCulture, $"{Count}"), "--out", _root, .. clients]))!;
+        using Process init = Process.Start(BenchProgram.Start(["init", "--witnesses", string.Create(CultureInfo.InvariantCulture, $"{Count}"), "--out", _root, .. clients]))!;
         _ = init.StandardOutput.ReadToEndAsync(cancellationToken);
         string problem = await init.StandardError.ReadToEndAsync(cancellationToken);
         await init.WaitForExitAsync(cancellationToken);
@@ -224,9 +225,10 @@ internal sealed partial class BenchCluster : IAsyncDisposable
 
     private void Start(int index)
     {
-        WitnessProcess started = index == Odd
-            ? WitnessProcess.Start(index, "node", "--cluster", OddClusterPath, "--key", Path.Combine(DirectoryOf(index), "witness.key"), "--listen", OddListen, "--stop-with-input")
-            : WitnessProcess.Start(ClusterPath, index);
+        string[] arguments = index == Odd
+            ? ["node", "--cluster", OddClusterPath, "--key", Path.Combine(DirectoryOf(index), "witness.key"), "--listen", OddListen, "--stop-with-input"]
+            : WitnessProcess.Arguments(ClusterPath, index);
+        WitnessProcess started = WitnessProcess.Start(index, BenchProgram.Start(arguments));
         _witnesses[index] = started;
         _ = WatchAsync(index, started);
     }

@@ -1,9 +1,10 @@
 using System.Globalization;
 using Bft.Bench.Results;
+using Bft.Cli;
 using Bft.Cli.Output;
 using Spectre.Console;
 
-namespace Bft.Cli.Commands;
+namespace Bft.Bench.Commands;
 
 /// <summary>What `bench --compare` shows at its end: each figure beside the published one; or a line of JSON for each.</summary>
 internal sealed class ComparisonView(Session session)

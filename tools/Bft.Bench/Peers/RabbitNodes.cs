@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using Bft.Bench.Running;
+using Bft.Cli.Processes;
 
 namespace Bft.Bench.Peers;
 
