@@ -84,7 +84,7 @@ public sealed class BenchRunTests : IBenchOutput
 
         Assert.True(bench.ExitCode == exitCode, $"{bench.ExitCode}: {shown} {await said}");
         Assert.Contains("another machine", await said, StringComparison.Ordinal);
-        Assert.Equal(exitCode == 14, shown.Contains("1 of 1 figures lost", StringComparison.Ordinal));
+        Assert.Equal(exitCode == 14, shown.Contains("1 of 1 figures are more than", StringComparison.Ordinal));
     }
 
     [Fact]

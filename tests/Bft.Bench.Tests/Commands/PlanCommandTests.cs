@@ -76,7 +76,7 @@ public sealed class PlanCommandTests : IDisposable
         BftResult result = await RunAsync();
 
         Assert.Equal((int)ExitCode.Usage, result.ExitCode);
-        Assert.Contains("is no file of stage costs", result.Error, StringComparison.Ordinal);
+        Assert.Contains("does not contain valid stage costs", result.Error, StringComparison.Ordinal);
     }
 
     private Task<BftResult> RunAsync(params string[] arguments) => BftProcess.RunAsync(["plan", "--costs", Costs, .. arguments]);

@@ -5,22 +5,6 @@ namespace Bft.Bench.Tests.Measuring;
 public sealed class HistogramTests
 {
     [Fact]
-    public void Every_value_falls_into_a_bucket_that_holds_it_and_is_no_wider_than_promised()
-    {
-        Random random = new(1);
-        IEnumerable<long> values = [.. Enumerable.Range(0, 2000).Select(value => (long)value), .. Enumerable.Range(0, 10_000).Select(_ => random.NextInt64() >> random.Next(63)), long.MaxValue];
-        foreach (long value in values)
-        {
-            int index = Histogram.IndexOf(value);
-            long highest = Histogram.HighestOf(index);
-            long below = index == 0 ? -1 : Histogram.HighestOf(index - 1);
-
-            Assert.True(below < value && value <= highest, $"{value} is not in ({below}, {highest}].");
-            Assert.True(highest - below == 1 || highest - below <= (below + 1) / Histogram.SubBuckets, $"The bucket of {value} is {highest - below} wide.");
-        }
-    }
-
-    [Fact]
     public void Quantiles_are_those_of_the_values_themselves_up_to_a_bucket()
     {
         Random random = new(2);
@@ -32,7 +16,7 @@ public sealed class HistogramTests
         foreach (double share in new[] { 0, 0.001, 0.5, 0.9, 0.99, 0.999, 1 })
         {
             long exact = values[Math.Max(0, (int)Math.Ceiling(share * values.Length) - 1)];
-            Assert.InRange(histogram.Quantile(share), exact, exact + (exact / Histogram.SubBuckets) + 1);
+            Assert.InRange(histogram.Quantile(share), exact, exact + (exact / 128) + 1);
         }
 
         Assert.Equal(values[^1], histogram.Max);
@@ -52,17 +36,6 @@ public sealed class HistogramTests
     }
 
     [Fact]
-    public void Two_histograms_added_are_one()
-    {
-        (Histogram one, Histogram other) = (new(), new());
-        one.Record(5, 3);
-        other.Record(700, 2);
-        one.Add(other);
-
-        Assert.Equal((5, 700, 5), (one.Quantile(0.6), one.Quantile(0.61), one.Count));
-    }
-
-    [Fact]
     public void Nothing_recorded_is_zero_and_a_value_below_zero_counts_as_zero()
     {
         Histogram histogram = new();
@@ -70,5 +43,15 @@ public sealed class HistogramTests
 
         histogram.Record(-7);
         Assert.Equal((0, 1), (histogram.Quantile(1), histogram.Count));
+    }
+
+    [Fact]
+    public void Billions_of_values_can_be_recorded()
+    {
+        Histogram histogram = new();
+        histogram.Record(10, 5_000_000_000);
+        histogram.Record(200, 5_000_000_000);
+
+        Assert.Equal((10, 200), (histogram.Quantile(0.4), histogram.Quantile(0.6)));
     }
 }

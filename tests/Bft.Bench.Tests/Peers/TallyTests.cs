@@ -69,8 +69,8 @@ public sealed class TallyTests
     }
 
     [Theory]
-    [InlineData(1, false, "Message 1 came where 0 belongs")] // one is missing
-    [InlineData(0, true, "is not what was sent")]
+    [InlineData(1, false, "Expected message 0 but received message 1")] // one is missing
+    [InlineData(0, true, "differs from what was sent")]
     public async Task A_delivery_is_checked(long number, bool isChanged, string problem)
     {
         byte[] message = Message(number);

@@ -16,11 +16,11 @@ public sealed class StageCostsTests
         Assert.Contains(problem, Assert.Throws<FormatException>(() => StageCosts.Parse(text)).Message, StringComparison.OrdinalIgnoreCase);
 
     [Theory]
-    [InlineData("\"flush\": 0.001", "\"flush\": -1", "from 0 on")]
+    [InlineData("\"flush\": 0.001", "\"flush\": -1", "at least 0")]
     [InlineData("\"beforeShare\": 0.5", "\"beforeShare\": 2", "beforeShare")]
     [InlineData("\"processorShare\": 1", "\"processorShare\": 0", "processorShare")]
     [InlineData("\"wireBytesPerByte\": 1.05", "\"wireBytesPerByte\": 0.5", "wireBytesPerByte")]
-    [InlineData("\"perBatch\": 0.002", "\"perBatch\": 0", "a batch costs something")]
+    [InlineData("\"perBatch\": 0.002", "\"perBatch\": 0", "perBatch must be above 0")]
     public void What_no_machine_costs_is_refused(string cost, string other, string problem)
     {
         string json = Given.Costs.ToJson();

@@ -13,25 +13,27 @@ namespace Bft.Bench.Commands;
 /// <summary>`bft bench`: how fast it is here, measured with real processes.</summary>
 internal static class BenchCommand
 {
-    private const string ClosedLoops = "throughput, size, publishers, fanout";
+    private const string ClosedLoops = "For throughput, size, publishers and fanout";
 
     private static readonly Argument<string[]> Workloads = new("WORKLOAD")
     {
         HelpName = "WORKLOAD",
         Arity = ArgumentArity.ZeroOrMore,
-        Description = $"What to measure: {string.Join(", ", BenchRun.Workloads)}. Default: throughput and latency.",
+        Description = $"What to measure: {string.Join(", ", BenchRun.Workloads)}.",
         DefaultValueFactory = _ => ["throughput", "latency"],
     };
 
     private static readonly Option<bool> Peers = new("--peers")
     {
-        Description = "throughput, latency: the same messages also through NATS JetStream (three replicas) and RabbitMQ (quorum queue on three nodes), where they are installed, in turn; says how many times as fast each is.",
+        Description = "For throughput and latency: also send the same messages through NATS JetStream (three replicas) "
+            + "and RabbitMQ (a quorum queue on three nodes), if they are installed, and show the ratios.",
     };
 
     private static readonly Option<SmartBuild?> BftSmart = new("--bft-smart")
     {
         HelpName = "DIR",
-        Description = "--peers: also through BFT-SMaRt 2.0 (four replicas). DIR is a build of it, with lib and config; needs a JDK.",
+        Description = "With --peers: also measure BFT-SMaRt 2.0 (four replicas). DIR is a build of it that contains "
+            + "lib and config. This needs a JDK.",
         CustomParser = result => new SmartBuild(result.Tokens[0].Value),
     };
 
@@ -39,32 +41,39 @@ internal static class BenchCommand
     {
         HelpName = "BYTES",
         AllowMultipleArgumentsPerToken = true,
-        Description = "Payload of a message; a number, alone or with B, KiB or MiB. Default: 100, for throughput 16, 100, 1KiB, 16KiB and 1MiB, with --peers 100 and 1KiB.",
+        Description = "The payload size of a message, such as 100, 1KiB or 1MiB. The default is 100. For throughput "
+            + "it is 16, 100, 1KiB, 16KiB and 1MiB, and with --peers it is 100 and 1KiB.",
         CustomParser = result => [.. result.Tokens.Select(token => SizeOf(token.Value, result.AddError))],
     };
 
-    private static readonly Option<TimeSpan?> Seconds = Options.Time("--seconds", "How long each figure is measured. Default: 10s, with --peers 4s.");
+    private static readonly Option<TimeSpan?> Seconds = Options.Time(
+        "--seconds", "How long to measure each figure. The default is 10s, or 4s with --peers.");
 
-    private static readonly Option<TimeSpan?> WarmUp = Options.Time("--warm-up", "How long the same load runs before. Default: 3s, and before a cluster's first figure until all that is hot is compiled; with --peers 2s, and 30s whenever one of them was started.");
+    private static readonly Option<TimeSpan?> WarmUp = Options.Time(
+        "--warm-up",
+        "How long to run the load before each measurement. The default is 3s, or 2s with --peers. Without this option, "
+            + "a newly started cluster also gets a longer warm-up, so that its code is fully compiled.");
 
     private static readonly Option<double?> Rate = new("--rate")
     {
         HelpName = "N",
-        Description = "Saturation in messages per second, of which open loops take a part. Default: it is measured first.",
+        Description = "The highest rate that the cluster sustains, in messages per second. Fixed-rate runs use a share "
+            + "of it. By default it is measured first.",
     };
 
     private static readonly Option<int[]> Load = new("--load")
     {
         HelpName = "PERCENT",
         AllowMultipleArgumentsPerToken = true,
-        Description = "latency: a case for each: 0 is one message in flight, all others are open loops at so much of saturation.",
+        Description = "For latency: the loads to measure, in percent of --rate. 0 means one message at a time.",
         DefaultValueFactory = _ => [0, 10, 50, 80],
     };
 
     private static readonly Option<int> Rounds = new("--rounds")
     {
         HelpName = "N",
-        Description = "faulty: how many pairs of a run with the fault and one without; recovery: how many kills; transport: parts that each figure is measured in; --peers: how many turns, by default 3. Medians are shown.",
+        Description = "How often to repeat faulty, recovery, transport and --peers (3 by default for --peers). "
+            + "The medians are shown.",
         DefaultValueFactory = _ => 5,
     };
 
@@ -72,14 +81,14 @@ internal static class BenchCommand
     {
         HelpName = "FAULT",
         AllowMultipleArgumentsPerToken = true,
-        Description = $"faulty: what one witness is: {string.Join(", ", BenchRun.Faults)}. Default: each in turn.",
+        Description = $"For faulty: how one witness misbehaves ({string.Join(", ", BenchRun.Faults)}).",
         DefaultValueFactory = _ => [.. BenchRun.Faults],
     };
 
     private static readonly Option<int> Streams = new("--streams")
     {
         HelpName = "N",
-        Description = "idle-streams: how many.",
+        Description = "For idle-streams: the number of streams.",
         DefaultValueFactory = _ => 2000,
     };
 
@@ -87,76 +96,83 @@ internal static class BenchCommand
     {
         HelpName = "N",
         AllowMultipleArgumentsPerToken = true,
-        Description = "publishers: how many publish; fanout: how many receive; a case for each. Default: 1 10 100 1000 publishers, 1 10 100 receivers.",
+        Description = "For publishers and fanout: the numbers of publishers or receivers to measure. The default is "
+            + "1 10 100 1000 for publishers and 1 10 100 for fanout.",
         DefaultValueFactory = _ => [],
     };
 
     private static readonly Option<int> Witnesses = new("--witnesses", "-n")
     {
         HelpName = "N",
-        Description = "How many witnesses.",
+        Description = "The number of witnesses.",
         DefaultValueFactory = _ => 4,
     };
 
     private static readonly Option<int> Seed = new("--seed")
     {
         HelpName = "N",
-        Description = "Chooses the messages' bytes: the same number, the same messages.",
+        Description = "The seed for the payloads. The same seed gives the same messages.",
         DefaultValueFactory = _ => 1,
     };
 
     private static readonly Option<string> Payload = new("--payload")
     {
         HelpName = "random|json",
-        Description = $"{ClosedLoops}: what messages are made of: bytes that no compression makes smaller, or pieces of JSON lines.",
+        Description = $"{ClosedLoops}: fill messages with random bytes, or with JSON, which compresses.",
         DefaultValueFactory = _ => "random",
     };
 
-    private static readonly Option<bool> Compress = new("--compress") { Description = $"{ClosedLoops}: publish with compression, as `bft publish --compress` does." };
+    private static readonly Option<bool> Compress = new("--compress")
+    {
+        Description = $"{ClosedLoops}: compress batches, as `bft publish --compress` does.",
+    };
 
     private static readonly Option<string?> Compare = new("--compare")
     {
         HelpName = "FILE",
         Arity = ArgumentArity.ZeroOrOne,
-        Description = "Set the figures beside those of a file that --json printed, and end with 14 when one lost more than 10 %. Default FILE: what was published with this program.",
+        Description = "Compare the results with a file that --json wrote, and exit with code 14 if a figure is more than "
+            + "10 % worse. Without FILE, compare with the figures that come with this program.",
     };
 
     public static Command Create(Interruption interruption)
     {
-        Options.Demand(Rounds, value => value >= 1, "--rounds is at least 1.");
-        Options.Demand(Streams, value => value is >= 4 and <= 260_000, "--streams is from 4 to 260,000, which is what a witness keeps.");
-        Options.Demand(Count, value => (value ?? []).All(count => count is >= 1 and <= 4000), "--count is from 1 to 4,000.");
-        Options.Demand(Witnesses, value => value is >= 4 and <= 64, "--witnesses is from 4 to 64.");
-        Options.Demand(Rate, value => value is null or >= 10, "--rate is at least 10.");
-        Options.Demand(Load, value => (value ?? []).All(load => load is >= 0 and <= 100), "--load is from 0 to 100.");
+        Options.Demand(Rounds, value => value >= 1, "--rounds must be at least 1.");
+        Options.Demand(Streams, value => value is >= 4 and <= 260_000, "--streams must be from 4 to 260,000.");
+        Options.Demand(Count, value => (value ?? []).All(count => count is >= 1 and <= 4000), "--count must be from 1 to 4,000.");
+        Options.Demand(Witnesses, value => value is >= 4 and <= 64, "--witnesses must be from 4 to 64.");
+        Options.Demand(Rate, value => value is null or >= 10, "--rate must be at least 10.");
+        Options.Demand(Load, value => (value ?? []).All(load => load is >= 0 and <= 100), "--load must be from 0 to 100.");
         Workloads.AcceptOnlyFromAmong([.. BenchRun.Workloads]);
         Fault.AcceptOnlyFromAmong([.. BenchRun.Faults]);
         Payload.AcceptOnlyFromAmong("random", "json");
-        Command command = new("bench", "Measure how fast it is on this machine.") { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, Compare };
+        Command command = new("bench", BenchLauncher.BenchDescription) { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, Compare };
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
-            $"--peers is for {string.Join(" and ", BenchRun.WorkloadsOfPeers)}.");
-        Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart is for --peers.");
+            $"--peers works only with {string.Join(" and ", BenchRun.WorkloadsOfPeers)}.");
+        Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart needs --peers.");
         HelpWithExamples.Add(command, """
             Examples:
-              bft bench                                             throughput and latency, some ten minutes
-              bft bench throughput --compare                        beside the published figures
+              bft bench                                             measure throughput and latency (about ten minutes)
+              bft bench throughput --compare                        compare with the published figures
               bft bench throughput --size 100 --seconds 60
               bft bench throughput --size 1KiB --payload json --compress
               bft bench latency --size 1KiB --rate 200000
-              bft bench latency --load 0                            one message in flight, and nothing else
+              bft bench latency --load 0                            send one message at a time
               bft bench faulty --fault dead --rounds 5 --json
               bft bench catchup
-              bft bench --peers                                     beside NATS and RabbitMQ, some twenty minutes
-              bft bench --peers --bft-smart build/install/library   and beside BFT-SMaRt
+              bft bench --peers                                     compare with NATS and RabbitMQ (about twenty minutes)
+              bft bench --peers --bft-smart build/install/library   also compare with BFT-SMaRt
 
-            Witnesses run as processes of their own on free ports of 127.0.0.1, with TLS, and flush before they
-            ack; publisher and receiver are in this process. The receiver checks every byte of every message, and
-            a run that loses, doubles or changes one fails. In an open loop messages go on a fixed schedule, 1 ms
-            apart or together, and latency counts from when a message was due, whether or not it could be sent
-            then. Peers run on free ports, too, with their usual durability, and again flushing where that is a
-            choice. docs/cli.md has the workloads and JSON fields. Nothing is left behind.
+            Each witness runs in its own process on a free port of 127.0.0.1. It uses TLS and flushes to disk
+            before it acknowledges. The publisher and the receiver run in this process. The receiver checks
+            every byte, and the run fails if a message is lost, duplicated or changed.
+
+            A fixed-rate run sends messages on a schedule. Latency counts from the time at which a message was
+            due, even if it could not be sent then. Other systems run with their default durability, and a
+            second time with flushing if they offer it. All temporary files are removed at the end.
+            docs/cli.md describes the workloads and the JSON fields.
             """);
         Measurement.Bind(command, interruption, RunAsync);
         return command;
@@ -169,7 +185,7 @@ internal static class BenchCommand
         Option<string> listen = new("--listen") { Required = true };
         Option<string> journal = new("--journal") { Required = true };
         Option<double> flushes = new("--flushes") { Required = true };
-        Command command = new(DiscardParty.Command, "Takes bytes and discards them, for bench.") { directory, listen, journal, flushes };
+        Command command = new(DiscardParty.Command, "Discard all input, to measure the transport alone.") { directory, listen, journal, flushes };
         command.Hidden = true;
         Session.Bind(command, interruption, async session =>
         {
@@ -188,7 +204,7 @@ internal static class BenchCommand
         Option<string> listen = new("--listen") { Required = true };
         Option<string> run = new("--run") { Required = true };
         Option<bool> garbled = new("--garbled");
-        Command command = new(HostileParty.Command, "A hostile witness, for bench.") { Options.Cluster, directory, listen, run, garbled };
+        Command command = new(HostileParty.Command, "Act as the hostile witness of `bench faulty`.") { Options.Cluster, directory, listen, run, garbled };
         command.Hidden = true;
         Session.Bind(command, interruption, async session =>
         {
@@ -253,14 +269,14 @@ internal static class BenchCommand
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or FormatException)
         {
-            throw new CommandException(ExitCode.Usage, $"{path} cannot be compared with: {error.Message}");
+            throw new CommandException(ExitCode.Usage, $"Could not read the figures in {path}: {error.Message}");
         }
     }
 
     internal static int SizeOf(string text, Action<string> addError)
     {
         int size = TryParseSize(text) ?? 0;
-        Options.Demand(size is >= 8 and <= 1024 * 1024, $"'{text}' is no size: from 8 to 1MiB, a number, alone or with B, KiB or MiB.", addError);
+        Options.Demand(size is >= 8 and <= 1024 * 1024, $"'{text}' is not a valid size. Write a size from 8 to 1MiB, such as 100 or 16KiB.", addError);
         return Math.Max(8, size);
     }
 

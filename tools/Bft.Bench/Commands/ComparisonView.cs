@@ -16,7 +16,8 @@ internal sealed class ComparisonView(Session session)
         Machine here = Machine.Here();
         if (published.Machine is not { } there || !there.IsLike(here))
         {
-            session.Note($"The published figures are of another machine: {Name(published.Machine)}; this one is {Name(here)}. Ratios say little; what is of a floor (ofTransport, ofLight) says most.");
+            session.Note($"The published figures come from another machine ({Name(published.Machine)}), and this one is {Name(here)}. "
+                + "Only the figures that are relative to the machine (ofTransport, ofLight) compare well.");
         }
 
         Table table = new() { Border = TableBorder.Simple, Title = new TableTitle(Markup.Escape($"against {published.Machine?.Date} {published.Machine?.Commit}".TrimEnd())) };
@@ -26,7 +27,7 @@ internal sealed class ComparisonView(Session session)
         {
             if (published.Like(one) is not { } before)
             {
-                session.Note($"Nothing was published of {one.Workload}, {one.Name}, with these parameters.");
+                session.Note($"There is no published figure for {one.Workload} ({one.Name}) with these parameters.");
                 continue;
             }
 
@@ -47,19 +48,19 @@ internal sealed class ComparisonView(Session session)
 
         if (compared == 0)
         {
-            throw new CommandException(ExitCode.Usage, "nothing of what was measured was published: name workloads and sizes as they were then.");
+            throw new CommandException(ExitCode.Usage, "There is nothing to compare. Run the same workloads and sizes as the published figures.");
         }
 
         if (!session.IsJson)
         {
             Screen.Out.Write(table);
-            Screen.Out.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{lost} of {compared} figures lost more than {Comparison.LossMax:P0}."));
+            Screen.Out.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{lost} of {compared} figures are more than {Comparison.LossMax:P0} worse."));
         }
 
         return lost > 0 ? ExitCode.Slower : ExitCode.Ok;
     }
 
-    private static string Name(Machine? machine) => machine is null ? "an unnamed one" : string.Create(CultureInfo.InvariantCulture, $"{machine.Processor}, {machine.Cores} cores");
+    private static string Name(Machine? machine) => machine is null ? "not named" : string.Create(CultureInfo.InvariantCulture, $"{machine.Processor}, {machine.Cores} cores");
 
     private static string Text(double value, string format) => value.ToString(format, CultureInfo.InvariantCulture);
 

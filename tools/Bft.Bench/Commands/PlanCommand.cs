@@ -17,14 +17,14 @@ internal static class PlanCommand
     private static readonly Option<int> Witnesses = new("--witnesses", "-n")
     {
         HelpName = "N",
-        Description = "How many witnesses, from 4 to 64; or --cluster.",
+        Description = "The number of witnesses, from 4 to 64. --cluster takes it from cluster.yaml instead.",
         DefaultValueFactory = _ => 4,
     };
 
     private static readonly Option<int> Size = new("--size")
     {
         HelpName = "BYTES",
-        Description = "Of a message, from 8 to 1MiB.",
+        Description = "The size of a message, from 8 to 1MiB.",
         CustomParser = result => BenchCommand.SizeOf(result.Tokens[0].Value, result.AddError),
         DefaultValueFactory = _ => 100,
     };
@@ -32,90 +32,94 @@ internal static class PlanCommand
     private static readonly Option<double?> Rate = new("--rate")
     {
         HelpName = "N",
-        Description = "Messages per second, of all publishers together. Default: half of what fits.",
+        Description = "The messages per second of all publishers together. The default is half of the capacity.",
     };
 
-    private static readonly Option<int> Publishers = new("--publishers") { HelpName = "N", Description = "How many publishers; they send alike.", DefaultValueFactory = _ => 1 };
+    private static readonly Option<int> Publishers = new("--publishers") { HelpName = "N", Description = "The number of publishers. All send at the same rate.", DefaultValueFactory = _ => 1 };
 
-    private static readonly Option<int> Receivers = new("--receivers") { HelpName = "N", Description = "How many receivers; each gets everything.", DefaultValueFactory = _ => 1 };
+    private static readonly Option<int> Receivers = new("--receivers") { HelpName = "N", Description = "The number of receivers. Each receives every message.", DefaultValueFactory = _ => 1 };
 
     private static readonly Option<string> LinkName = new("--link")
     {
         HelpName = "LINK",
-        Description = $"Between any two parties: {string.Join(", ", Link.Presets.Select(link => link.Name))}.",
+        Description = $"The network between any two machines: {string.Join(", ", Link.Presets.Select(link => link.Name))}.",
         DefaultValueFactory = _ => "lan",
     };
 
     private static readonly Option<double?> Bandwidth = new("--bandwidth")
     {
         HelpName = "MBIT",
-        Description = "Of each party's line, each way, in Mbit/s, instead of the link's.",
+        Description = "The bandwidth of each machine in each direction, in Mbit/s. It overrides that of --link.",
     };
 
-    private static readonly Option<TimeSpan?> Delay = Options.Time("--delay", "One way, instead of the link's.");
+    private static readonly Option<TimeSpan?> Delay = Options.Time("--delay", "The one-way network delay. It overrides that of --link.");
 
     private static readonly Option<double?> Cores = new("--cores")
     {
         HelpName = "N",
-        Description = "Processors of each machine, of the kind that the costs were measured on. Default: as many as here.",
+        Description = "The number of cores of each machine, assumed to be as fast as the measured ones. "
+            + "The default is the number on this machine.",
     };
 
     private static readonly Option<bool> Shared = new("--shared")
     {
-        Description = "All parties run on one machine, as in `bft bench`; else each has its own.",
+        Description = "Assume that all processes share one machine, as in `bft bench`. By default each has its own.",
     };
 
     private static readonly Option<double?> Retention = new("--retention")
     {
         HelpName = "DAYS",
-        Description = "How long bodies are kept. Default: what --cluster says of the topic *, else for ever.",
+        Description = "How many days witnesses keep messages. The default is the retention of the topic * in --cluster, "
+            + "or forever.",
     };
 
     private static readonly Option<string?> Costs = new("--costs")
     {
         HelpName = "FILE",
-        Description = "What the stages cost: read from FILE, or measured here and written to it when there is no such file.",
+        Description = "Read the cost of each stage from FILE. If FILE does not exist, measure the costs and write them to it.",
     };
 
     private static readonly Option<bool> Validate = new("--validate")
     {
-        Description = "Also run the cluster here, as `bft bench` does, and show predicted, simulated and measured side by side. Ends with 14 when a prediction is off by more than 25 %.",
+        Description = "Also run the cluster on this machine and show the predicted, simulated and measured figures. "
+            + "Exit with code 14 if a prediction is off by more than 25 %.",
     };
 
-    private static readonly Option<TimeSpan?> Seconds = Options.Time("--seconds", "--validate: how long each figure is measured. Default: 3s.");
+    private static readonly Option<TimeSpan?> Seconds = Options.Time("--seconds", "With --validate: how long to measure each figure. The default is 3s.");
 
-    private static readonly Option<int> Seed = new("--seed") { HelpName = "N", Description = "Of the simulation's noise.", DefaultValueFactory = _ => 1 };
+    private static readonly Option<int> Seed = new("--seed") { HelpName = "N", Description = "The seed for the simulation.", DefaultValueFactory = _ => 1 };
 
     public static Command Create(Interruption interruption)
     {
-        Options.Demand(Witnesses, value => value is >= CommitteeSize.Min and <= CommitteeSize.Max, "--witnesses is from 4 to 64.");
-        Options.Demand(Rate, value => value is null or (> 0 and <= 1e9), "--rate is above 0, and at most 1,000,000,000.");
-        Options.Demand(Publishers, value => value is >= 1 and <= 1000, "--publishers is from 1 to 1,000.");
-        Options.Demand(Receivers, value => value is >= 0 and <= 1000, "--receivers is from 0 to 1,000.");
-        Options.Demand(Bandwidth, value => value is null or (>= 0.01 and <= 1e6), "--bandwidth is from 0.01 to 1,000,000 Mbit/s.");
-        Options.Demand(Cores, value => value is null or (>= 0.1 and <= 1024), "--cores is from 0.1 to 1,024.");
-        Options.Demand(Retention, value => value is null or (> 0 and <= 36500), "--retention is above 0, and at most 36,500 days.");
+        Options.Demand(Witnesses, value => value is >= CommitteeSize.Min and <= CommitteeSize.Max, "--witnesses must be from 4 to 64.");
+        Options.Demand(Rate, value => value is null or (> 0 and <= 1e9), "--rate must be above 0 and at most 1,000,000,000.");
+        Options.Demand(Publishers, value => value is >= 1 and <= 1000, "--publishers must be from 1 to 1,000.");
+        Options.Demand(Receivers, value => value is >= 0 and <= 1000, "--receivers must be from 0 to 1,000.");
+        Options.Demand(Bandwidth, value => value is null or (>= 0.01 and <= 1e6), "--bandwidth must be from 0.01 to 1,000,000 Mbit/s.");
+        Options.Demand(Cores, value => value is null or (>= 0.1 and <= 1024), "--cores must be from 0.1 to 1,024.");
+        Options.Demand(Retention, value => value is null or (> 0 and <= 36500), "--retention must be above 0 and at most 36,500 days.");
         LinkName.AcceptOnlyFromAmong([.. Link.Presets.Select(link => link.Name)]);
-        Command command = new("plan", "Predict what a cluster will do: throughput, latency, queues, bytes.")
+        Command command = new("plan", BenchLauncher.PlanDescription)
         {
             Witnesses, Options.Cluster, Size, Rate, Publishers, Receivers, LinkName, Bandwidth, Delay, Cores, Shared, Retention, Costs, Validate, Seconds, Seed,
         };
         Options.Demand(
             command,
             result => result.GetResult(Options.Cluster) is null or { Implicit: true } || result.GetResult(Witnesses) is null or { Implicit: true },
-            "choose one of --cluster and --witnesses.");
-        Options.Demand(command, result => !result.GetValue(Validate) || result.GetValue(Publishers) <= 10, "--validate is for at most 10 publishers.");
+            "Use either --cluster or --witnesses, not both.");
+        Options.Demand(command, result => !result.GetValue(Validate) || result.GetValue(Publishers) <= 10, "--validate works with at most 10 publishers.");
         HelpWithExamples.Add(command, """
             Examples:
               bft plan --witnesses 7 --size 1KiB --rate 20000 --link continent --cores 8
-              bft plan --costs costs.json                           measure the stages once, then plan with them
+              bft plan --costs costs.json                           measure the costs once and keep them
               bft plan --costs costs.json --cluster cluster/cluster.yaml --receivers 10 --rate 5000
               bft plan --costs costs.json --bandwidth 100 --delay 20ms --retention 7 --json
-              bft plan --validate --shared --link loopback          a little longer: beside what runs here
+              bft plan --validate --shared --link loopback          check the prediction against a real run
 
-            Stages are measured on this machine, for some two minutes: hashes, signatures, flushes and copies
-            alone, and what a batch, a byte and a message cost each kind of process in real clusters. A plan is a
-            formula; a simulation of the same stages as queues stands beside it. docs/cli.md says what is in them.
+            The command first measures this machine for about two minutes, unless --costs names an existing file.
+            It times hashing, signing, flushing and copying, and what a batch, a byte and a message cost in real
+            clusters. It then predicts the figures with a formula, and shows a queueing simulation beside them.
+            docs/cli.md describes the model.
             """);
         Measurement.Bind(command, interruption, RunAsync);
         return command;
@@ -159,13 +163,13 @@ internal static class PlanCommand
             }
             catch (FormatException error)
             {
-                throw new CommandException(ExitCode.Usage, $"{path} is no file of stage costs: {error.Message} Delete it, and they are measured again.");
+                throw new CommandException(ExitCode.Usage, $"{path} does not contain valid stage costs: {error.Message} Delete the file to measure them again.");
             }
         }
 
         if (path is not null && !Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(path))))
         {
-            throw new CommandException(ExitCode.Usage, $"{path} cannot be written: there is no such folder.");
+            throw new CommandException(ExitCode.Usage, $"Cannot write {path}, because its folder does not exist.");
         }
 
         StageCosts costs = await Calibration.MeasureAsync(view.Bench, session.Interrupted);
@@ -200,7 +204,7 @@ internal static class PlanCommand
 
         if (deployment.Size > deployment.Limits.MessageBytesMax - 1024)
         {
-            throw new CommandException(ExitCode.Usage, $"--size: the cluster takes messages of up to {deployment.Limits.MessageBytesMax} bytes, with what is said about them.");
+            throw new CommandException(ExitCode.Usage, $"--size is too large. The cluster accepts messages of up to {deployment.Limits.MessageBytesMax} bytes, including their metadata.");
         }
 
         return session.Get(Retention) is { } days ? deployment with { RetainAge = TimeSpan.FromDays(days), RetainBytes = null } : deployment;

@@ -150,10 +150,10 @@ internal sealed class PlanView(Session session)
         Row("sent by all", egress);
         Row("written by each witness", plan.WitnessDisk);
         Show(table);
-        session.Say(string.Create(CultureInfo.InvariantCulture, $"Slowest: {plan.Slowest.Name}, {Text(plan.Capacity)} messages/s. ") + (plan.Fits
-            ? string.Create(CultureInfo.InvariantCulture, $"{Text(plan.Rate)}/s fits, at {plan.Rate / plan.Capacity:P0} of it.")
-            : string.Create(CultureInfo.InvariantCulture, $"{Text(plan.Rate)}/s does not fit: the queue grows by {Text(plan.Growth)} messages/s, and publishers wait from {Text(plan.Room / plan.Growth)} s on.")));
-        session.Say(plan.KeptBytes is { } kept ? $"Kept on each witness: {Text(kept / Giga)} GB." : "Kept on each witness: all (no retention).");
+        session.Say(string.Create(CultureInfo.InvariantCulture, $"The slowest stage is '{plan.Slowest.Name}', with {Text(plan.Capacity)} messages/s. ") + (plan.Fits
+            ? string.Create(CultureInfo.InvariantCulture, $"A rate of {Text(plan.Rate)}/s fits and uses {plan.Rate / plan.Capacity:P0} of that.")
+            : string.Create(CultureInfo.InvariantCulture, $"A rate of {Text(plan.Rate)}/s does not fit. The queue grows by {Text(plan.Growth)} messages/s, and publishers have to wait after {Text(plan.Room / plan.Growth)} s.")));
+        session.Say(plan.KeptBytes is { } kept ? $"Each witness keeps {Text(kept / Giga)} GB." : "Each witness keeps all messages, because no retention is set.");
 
         void Row(string name, double perSecond) => table.AddRow(
             name, string.Create(CultureInfo.InvariantCulture, $"{Text(perSecond / Mega)} MB/s, {Text(Plan.PerDay(perSecond) / Giga)} GB a day, {Text(Plan.PerMonth(perSecond) / Giga)} GB in 30 days"), "");

@@ -57,7 +57,7 @@ public sealed class HostileParty
         using SecretBytes seed = KeyFile.Load(Path.Combine(directory, "witness.key"));
         using Ed25519Signer signer = new(seed.Span);
         using X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(Path.Combine(directory, "tls.pem"), Path.Combine(directory, "tls.key"));
-        WitnessIndex self = cluster.Committee.IndexOf(signer.PublicKey) ?? throw new ArgumentException("The key is no witness's.", nameof(directory));
+        WitnessIndex self = cluster.Committee.IndexOf(signer.PublicKey) ?? throw new ArgumentException("The key does not belong to a witness of this cluster.", nameof(directory));
         Junk junk = Junk.Make(cluster, self, signer, new Run(ulong.Parse(run, NumberStyles.HexNumber, CultureInfo.InvariantCulture)), isGarbled);
         HostileParty party = new(cluster, signer, junk, isGarbled);
         await using WebApplication app = party.Build(IPEndPoint.Parse(listen), certificate);

@@ -87,7 +87,7 @@ internal sealed class LoadGroup : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            throw new LoadFailedException($"The first message was not certified within {patience.TotalSeconds:0} s. If the machine is full, try fewer witnesses or publishers.");
+            throw new LoadFailedException($"The first message was not certified within {patience.TotalSeconds:0} s. If the machine is overloaded, try fewer witnesses or publishers.");
         }
 
         await group.WhenAllDeliveredAsync(cancellationToken);
@@ -172,7 +172,7 @@ internal sealed class LoadGroup : IAsyncDisposable
             }
             else if (Monotonic.SecondsSince(movedAt) > Patience.TotalSeconds)
             {
-                throw new LoadFailedException($"Of {Sent} messages {now.Certified} were certified and {now.Delivered} delivered, then nothing moved for {Patience.TotalSeconds:0} s.");
+                throw new LoadFailedException($"The run made no progress for {Patience.TotalSeconds:0} s. Of {Sent} messages, {now.Certified} were certified and {now.Delivered} were delivered.");
             }
         }
     }

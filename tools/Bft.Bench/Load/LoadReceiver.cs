@@ -71,12 +71,12 @@ internal sealed class LoadReceiver : IAsyncDisposable
             ReadOnlySpan<byte> payload = messages[i].Message.Payload.Span;
             if (Payloads.NumberOf(payload) != first + i)
             {
-                throw new LoadFailedException($"Message {Payloads.NumberOf(payload)} came where {first + i} belongs. If the receiver is more than {BenchCluster.RetainBytes >> 30} GiB behind, the witnesses keep no more: try fewer publishers.");
+                throw new LoadFailedException($"Expected message {first + i} but received message {Payloads.NumberOf(payload)}. The witnesses keep only {BenchCluster.RetainBytes >> 30} GiB, so the receiver may have fallen too far behind. Try fewer publishers.");
             }
 
             if (!_payloads.IsWhole(payload))
             {
-                throw new LoadFailedException($"Message {first + i} is not what was sent.");
+                throw new LoadFailedException($"Message {first + i} differs from what was sent.");
             }
         }
     }

@@ -77,7 +77,7 @@ internal static class ContenderRun
             }
             else if (Monotonic.Now - movedAt > PatienceNanoseconds)
             {
-                throw new LoadFailedException($"Of {contender.Sent} messages {now.Acked} were acked and {now.Delivered} delivered, then nothing moved for {PatienceNanoseconds / 1_000_000_000} s.");
+                throw new LoadFailedException($"The run made no progress for {PatienceNanoseconds / 1_000_000_000} s. Of {contender.Sent} messages, {now.Acked} were acknowledged and {now.Delivered} were delivered.");
             }
         }
     }

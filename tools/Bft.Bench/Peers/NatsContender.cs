@@ -1,30 +1,36 @@
+using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
-using System.Text.Json;
 using Bft.Bench.Load;
 using Bft.Bench.Running;
+using NATS.Client.Core;
+using NATS.Client.JetStream;
+using NATS.Client.JetStream.Models;
 
 namespace Bft.Bench.Peers;
 
-/// <summary>JetStream: a stream of three replicas in files, a publisher that awaits every PubAck, and a push consumer as NATS's own clients make it for an ordered reader.</summary>
-/// <remarks>Publisher and consumer are connected to the servers that lead the stream and the consumer: the shortest way that NATS has.</remarks>
+/// <summary>
+/// NATS JetStream through NATS.Net: a stream with three replicas in files, a publisher that checks every
+/// acknowledgement, and a push consumer with flow control.
+/// </summary>
+/// <remarks>The publisher and the consumer connect to their leaders, which is the shortest path that NATS has.</remarks>
 internal sealed class NatsContender : TalliedContender
 {
     private const string Stream = "bench";
     private const string Subject = "bench.in";
     private const string Deliveries = "bench.out";
-    private const string Acks = "bench.ack.";
-    private const string FlowControl = "NATS/1.0 100";
-    private static readonly TimeSpan StartTime = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
+    private const string Acks = "bench.ack";
+    private const int Replicas = 3;
+    private const int FlowControlStatus = 100;
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly NatsServers _servers;
-    private readonly byte[] _subject = Encoding.ASCII.GetBytes(Subject);
-    private readonly byte[] _acks = Encoding.ASCII.GetBytes(Acks);
+    private readonly List<NatsConnection> _connections = [];
+    private readonly List<NatsReceiver> _receivers = []; // A connection holds its subscriptions only weakly.
     private NatsConnection? _publisher;
     private NatsConnection? _consumer;
-    private long _acked; // of the publisher's reading thread
 
     private NatsContender(NatsServers servers, Payloads payloads)
         : base(payloads) => _servers = servers;
@@ -36,137 +42,149 @@ internal sealed class NatsContender : TalliedContender
 
     public override async ValueTask DisposeAsync()
     {
-        _publisher?.Dispose();
-        _consumer?.Dispose();
-        await _servers.DisposeAsync();
+        try
+        {
+            await Task.WhenAll(_connections.Select(connection => connection.DisposeAsync().AsTask()));
+        }
+        finally
+        {
+            await _servers.DisposeAsync();
+        }
+    }
+
+    /// <summary>Checks an acknowledgement such as <c>{"stream":"bench","seq":7}</c>.</summary>
+    /// <remarks>The stream has one publisher, so the sequence number is the count of messages stored so far.</remarks>
+    internal static void OnAck(Tally tally, ReadOnlySpan<byte> ack)
+    {
+        ReadOnlySpan<byte> key = "\"seq\":"u8;
+        if (ack.IndexOf(key) is >= 0 and int at
+            && Utf8Parser.TryParse(ack[(at + key.Length)..], out long sequence, out _)
+            && sequence == tally.Acked + 1
+            && ack.IndexOf("\"error\""u8) < 0)
+        {
+            tally.OnAcked(sequence);
+        }
+        else
+        {
+            tally.Fail(new PeerFailedException(
+                $"JetStream did not acknowledge message {tally.Acked}. It answered '{Encoding.UTF8.GetString(ack)}'."));
+        }
     }
 
     protected override async Task OpenAsync(CancellationToken cancellationToken)
     {
-        using NatsConnection control = await NatsConnection.OpenAsync(_servers.AnyPort, cancellationToken);
-        await WhenCreatedAsync(control, cancellationToken);
-        string leader = await LeaderAsync(control, cancellationToken);
-        JsonElement consumer = await control.RequestAsync(
-            $"$JS.API.CONSUMER.CREATE.{Stream}",
-            $$$"""{"stream_name":"{{{Stream}}}","config":{"deliver_subject":"{{{Deliveries}}}","deliver_policy":"all","ack_policy":"none","max_deliver":1,"replay_policy":"instant","flow_control":true,"idle_heartbeat":5000000000,"num_replicas":1,"mem_storage":true}}""",
-            cancellationToken);
-        string reader = consumer.TryGetProperty("cluster", out JsonElement cluster) && cluster.TryGetProperty("leader", out JsonElement name) ? name.GetString()! : leader;
-
-        _consumer = await NatsConnection.OpenAsync(_servers.PortOf(reader), cancellationToken);
-        _consumer.Subscribe(Deliveries, OnDelivery);
-        _consumer.Flush();
-        _publisher = await NatsConnection.OpenAsync(_servers.PortOf(leader), cancellationToken);
-        _publisher.Subscribe(Acks + "*", OnAck);
-        _publisher.Drained = () => Tally.OnAcked(_acked);
-        foreach (NatsConnection connection in new[] { _consumer, _publisher })
+        NatsJSContext jetStream = new(await ConnectAsync(_servers.AnyPort));
+        string leader = await CreateStreamAsync(jetStream, cancellationToken);
+        ConsumerConfig config = new()
         {
-            _ = connection.Ended.ContinueWith(ended => Tally.Fail(ended.Exception?.InnerException ?? new PeerFailedException("closed")), TaskScheduler.Default);
-        }
+            DeliverSubject = Deliveries,
+            AckPolicy = ConsumerConfigAckPolicy.None,
+            MaxDeliver = 1,
+            FlowControl = true,
+            IdleHeartbeat = TimeSpan.FromSeconds(5),
+            NumReplicas = 1,
+            MemStorage = true,
+        };
+        INatsJSConsumer consumer = await jetStream.CreateOrUpdateConsumerAsync(Stream, config, cancellationToken);
+
+        _consumer = await ConnectAsync(_servers.PortOf(consumer.Info.Cluster?.Leader ?? leader));
+        await SubscribeAsync(_consumer, Deliveries, OnDelivery, cancellationToken);
+        _publisher = await ConnectAsync(_servers.PortOf(leader));
+        await SubscribeAsync(
+            _publisher,
+            Acks,
+            (_, _, ack) =>
+            {
+                OnAck(Tally, ack);
+                return ValueTask.CompletedTask;
+            },
+            cancellationToken);
     }
 
-    /// <summary>The servers must have found one another and elected a leader first.</summary>
-    private static async Task WhenCreatedAsync(NatsConnection control, CancellationToken cancellationToken)
+    /// <summary>Publishes with a reply subject, because JetStream's own method allocates a request for each message.</summary>
+    protected override ValueTask PublishAsync(long number) =>
+        _publisher!.PublishAsync(Subject, Payload, replyTo: Acks, serializer: NatsRawSerializer<byte[]>.Default);
+
+    /// <summary>Retries until the servers have elected a leader and all replicas are current. Returns the leader's name.</summary>
+    private static async Task<string> CreateStreamAsync(NatsJSContext jetStream, CancellationToken cancellationToken)
     {
-        string body = string.Create(CultureInfo.InvariantCulture, $$"""{"name":"{{Stream}}","subjects":["{{Subject}}"],"retention":"limits","discard":"old","storage":"file","num_replicas":3,"max_consumers":-1,"max_msgs":-1,"max_bytes":{{BenchCluster.RetainBytes}},"max_age":0}""");
-        long begin = Environment.TickCount64;
-        while (true)
+        StreamConfig config = new(Stream, [Subject])
+        {
+            Storage = StreamConfigStorage.File,
+            NumReplicas = Replicas,
+            MaxBytes = BenchCluster.RetainBytes,
+        };
+        INatsJSStream? stream = null;
+        string problem = "Its replicas did not catch up.";
+        for (long begin = Environment.TickCount64; Environment.TickCount64 - begin < StartTimeout.TotalMilliseconds;)
         {
             try
             {
-                using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-                patience.CancelAfter(TimeSpan.FromSeconds(5));
-                await control.RequestAsync($"$JS.API.STREAM.CREATE.{Stream}", body, patience.Token);
-                return;
-            }
-            catch (Exception error) when (error is PeerFailedException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
-            {
-                if (Environment.TickCount64 - begin > StartTime.TotalMilliseconds)
+                stream ??= await jetStream.CreateStreamAsync(config, cancellationToken);
+                await stream.RefreshAsync(cancellationToken);
+                if (stream.Info.Cluster is { Leader.Length: > 0, Replicas: { } followers } cluster
+                    && followers.Count(follower => follower.Current) == Replicas - 1)
                 {
-                    throw new PeerFailedException($"No stream after {StartTime.TotalSeconds:0} s: {error.Message}");
+                    return cluster.Leader;
                 }
-
-                await Task.Delay(Look, cancellationToken);
             }
+            catch (NatsException error)
+            {
+                problem = error.Message;
+            }
+
+            await Task.Delay(RetryDelay, cancellationToken);
         }
+
+        throw new PeerFailedException($"The JetStream stream was not ready after {StartTimeout.TotalSeconds:0} s. {problem}");
     }
 
-    /// <summary>Also checks that there are three replicas, and that they are level.</summary>
-    private static async Task<string> LeaderAsync(NatsConnection control, CancellationToken cancellationToken)
+    private async Task<NatsConnection> ConnectAsync(int port)
     {
-        long begin = Environment.TickCount64;
-        while (true)
+        NatsConnection connection = new(new NatsOpts
         {
-            JsonElement cluster = (await control.RequestAsync($"$JS.API.STREAM.INFO.{Stream}", "", cancellationToken)).GetProperty("cluster");
-            if (cluster.TryGetProperty("leader", out JsonElement leader) && leader.GetString() is { Length: > 0 } name
-                && cluster.TryGetProperty("replicas", out JsonElement replicas) && replicas.EnumerateArray().Count(replica => replica.GetProperty("current").GetBoolean()) == 2)
-            {
-                return name;
-            }
-
-            if (Environment.TickCount64 - begin > StartTime.TotalMilliseconds)
-            {
-                throw new PeerFailedException($"The stream has no leader with two followers after {StartTime.TotalSeconds:0} s.");
-            }
-
-            await Task.Delay(Look, cancellationToken);
-        }
+            Url = string.Create(CultureInfo.InvariantCulture, $"nats://127.0.0.1:{port}"),
+            ConnectTimeout = StartTimeout,
+            CommandTimeout = StartTimeout,
+        });
+        _connections.Add(connection);
+        await connection.ConnectAsync();
+        return connection;
     }
 
-    protected override ValueTask PublishAsync(long number)
+    private async Task SubscribeAsync(NatsConnection connection, string subject, NatsHandler handler, CancellationToken cancellationToken)
     {
-        _publisher!.Publish(_subject, _acks, number, Payload);
+        // NATS.Net would reconnect, but the messages that were in flight are lost to the measurement.
+        connection.ConnectionDisconnected += (_, _) => Fail("The NATS server closed the connection.");
+        connection.ServerError += (_, error) => Fail($"The NATS server reported an error: {error.Error}");
+        _receivers.Add(new NatsReceiver(connection, subject, handler));
+        await connection.AddSubAsync(_receivers[^1], cancellationToken);
+        await connection.PingAsync(cancellationToken);
+    }
+
+    private ValueTask OnDelivery(string? replyTo, ReadOnlySequence<byte>? headerBytes, ReadOnlySpan<byte> payload)
+    {
+        if (headerBytes is not { } bytes)
+        {
+            Tally.OnDelivered(payload);
+            return ValueTask.CompletedTask;
+        }
+
+        NatsHeaders headers = [];
+        if (!_consumer!.HeaderParser.ParseHeaders(new SequenceReader<byte>(bytes), headers) || headers.Code != FlowControlStatus)
+        {
+            return Fail($"The JetStream consumer stopped: {Encoding.UTF8.GetString(bytes).Trim()}");
+        }
+
+        // The server sends more once its flow control request is answered. If it is still waiting when a heartbeat is
+        // due, the heartbeat repeats the subject to answer.
+        string? subject = replyTo ?? headers["Nats-Consumer-Stalled"];
+        return subject is null ? ValueTask.CompletedTask : _consumer.PublishAsync(subject);
+    }
+
+    private ValueTask Fail(string problem)
+    {
+        Tally.Fail(new PeerFailedException(problem));
         return ValueTask.CompletedTask;
-    }
-
-    protected override void Flush() => _publisher!.Flush();
-
-    /// <summary>PubAck: {"stream":"bench","seq":N}. The stream is ours alone, so message n has sequence n + 1.</summary>
-    private void OnAck(in NatsFrame message)
-    {
-        ReadOnlySpan<byte> key = "\"seq\":"u8;
-        int at = message.Payload.IndexOf(key);
-        if (at < 0
-            || !Utf8Parser.TryParse(message.Subject[Acks.Length..], out long number, out _)
-            || !Utf8Parser.TryParse(message.Payload[(at + key.Length)..], out long sequence, out _)
-            || message.Payload.IndexOf("\"error\""u8) >= 0
-            || sequence != number + 1 || number != _acked)
-        {
-            Tally.Fail(new PeerFailedException($"Of message {_acked} JetStream says {Encoding.UTF8.GetString(message.Payload)} to {Encoding.UTF8.GetString(message.Subject)}."));
-            return;
-        }
-
-        _acked++;
-    }
-
-    private void OnDelivery(in NatsFrame message)
-    {
-        if (message.Headers.IsEmpty)
-        {
-            Tally.OnDelivered(message.Payload);
-            return;
-        }
-
-        // Flow control: the consumer gets more once it has answered. A heartbeat that tells of a stalled one names the same subject in its headers.
-        if (!message.Headers.StartsWith(Encoding.ASCII.GetBytes(FlowControl)))
-        {
-            Tally.Fail(new PeerFailedException($"JetStream's consumer ends: {Encoding.UTF8.GetString(message.Headers).Trim()}"));
-        }
-        else if (!message.Reply.IsEmpty)
-        {
-            _consumer!.PublishEmpty(message.Reply);
-        }
-        else if (StalledOn(message.Headers) is { IsEmpty: false } subject)
-        {
-            _consumer!.PublishEmpty(subject);
-        }
-    }
-
-    private static ReadOnlySpan<byte> StalledOn(ReadOnlySpan<byte> headers)
-    {
-        ReadOnlySpan<byte> key = "Nats-Consumer-Stalled:"u8;
-        int at = headers.IndexOf(key);
-        ReadOnlySpan<byte> rest = at < 0 ? default : headers[(at + key.Length)..];
-        int end = rest.IndexOf("\r\n"u8);
-        return end < 0 ? default : rest[..end].Trim((byte)' ');
     }
 }

@@ -23,8 +23,8 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
         else
         {
             bool canFlush = await NatsServers.CanFlushAsync(cancellationToken);
-            output.Noted($"nats is {await NatsServers.VersionAsync(cancellationToken)}: JetStream, a stream of 3 replicas in files on 3 servers, no TLS. Acked: a majority has the message; it is flushed later. "
-                + (canFlush ? "nats-flushed is the same with sync_interval: always." : "This version cannot be told to flush before it acks (it refuses sync_interval: always)."));
+            output.Noted($"nats is {await NatsServers.VersionAsync(cancellationToken)}: JetStream, a stream of 3 replicas in files on 3 servers, no TLS. It acknowledges a message when a majority has it, and flushes later. "
+                + (canFlush ? "nats-flushed is the same with sync_interval: always." : "This version cannot flush before it acknowledges, because it does not support sync_interval: always."));
             found.Add(new Peer("nats", "Nats", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: false, payloads, token)));
             if (canFlush)
             {
@@ -38,17 +38,17 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
         }
         else
         {
-            output.Noted($"rabbitmq is {RabbitNodes.Version}: a quorum queue on 3 nodes, publisher confirms, no TLS. Acked: a majority has flushed the message.");
+            output.Noted($"rabbitmq is {RabbitNodes.Version}: a quorum queue on 3 nodes, publisher confirms, no TLS. It acknowledges a message when a majority has flushed it.");
             found.Add(new Peer("rabbitmq", "Rabbitmq", MayFail: true, RabbitContender.StartAsync));
         }
 
         if (smart is null)
         {
-            output.Noted("bft-smart is left out: --bft-smart DIR names a build of it.");
+            output.Noted("bft-smart is left out: --bft-smart DIR was not given.");
         }
         else
         {
-            output.Noted("bft-smart is BFT-SMaRt: 4 replicas, TLS between them, an unsigned ordered request for each message, at most 2,048 in flight. Acked: it is ordered and 2 replicas have it in memory. "
+            output.Noted("bft-smart is BFT-SMaRt: 4 replicas, TLS between them, an unsigned ordered request for each message, at most 2,048 in flight. It acknowledges a message when it is ordered and 2 replicas have it in memory. "
                 + "bft-smart-flushed is the same with a log on disk, flushed before a reply.");
             found.Add(new Peer("bft-smart", "BftSmart", MayFail: true, (payloads, token) => SmartContender.StartAsync(smart, isFlushed: false, payloads, token)));
             found.Add(new Peer("bft-smart-flushed", "BftSmartFlushed", MayFail: true, (payloads, token) => SmartContender.StartAsync(smart, isFlushed: true, payloads, token)));

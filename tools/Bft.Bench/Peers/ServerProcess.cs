@@ -81,7 +81,7 @@ internal sealed class ServerProcess : IAsyncDisposable
         {
             if (_shell.HasExited || Environment.TickCount64 - begin > limit.TotalMilliseconds)
             {
-                throw new PeerFailedException($"{_program} {(_shell.HasExited ? "ended" : $"takes no connections after {limit.TotalSeconds:0} s")}: {Said()}");
+                throw new PeerFailedException($"{_program} {(_shell.HasExited ? "ended" : $"did not accept a connection within {limit.TotalSeconds:0} s")}: {Said()}");
             }
 
             await Task.Delay(Look, cancellationToken);

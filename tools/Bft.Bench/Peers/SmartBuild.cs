@@ -20,7 +20,7 @@ public sealed class SmartBuild(string folder)
     {
         if (Array.Find([Jar, KeyStore], file => !File.Exists(PathOf(file))) is { } missing)
         {
-            return $"'{folder}' is no build of BFT-SMaRt 2.0: it has no {missing}. Name the folder that holds lib and config; Gradle leaves it in build/install.";
+            return $"'{folder}' is not a build of BFT-SMaRt 2.0, because it has no {missing}. Give the folder that contains lib and config, which Gradle writes under build/install.";
         }
 
         return java is null ? "BFT-SMaRt needs java and javac, 11 or later, on PATH (Debian, Ubuntu: apt-get install default-jdk-headless)." : null;

@@ -61,7 +61,7 @@ internal sealed class SmartContender : TalliedContender
             }
             catch (Exception error) when (error is IOException or ObjectDisposedException)
             {
-                Tally.Fail(new PeerFailedException($"BFT-SMaRt's {party} ended."));
+                Tally.Fail(new PeerFailedException($"The BFT-SMaRt {party} exited unexpectedly."));
             }
         },
         CancellationToken.None,

@@ -50,7 +50,7 @@ internal sealed class Tally(Payloads payloads)
 
         if (count < before || count > Sent)
         {
-            Fail(new PeerFailedException($"Message {count} was acked when {before} had been, of {Sent} sent."));
+            Fail(new PeerFailedException($"The count of acknowledged messages went from {before} to {count}, but {Sent} were sent."));
             return;
         }
 
@@ -70,11 +70,11 @@ internal sealed class Tally(Payloads payloads)
         long number = _delivered;
         if (Payloads.NumberOf(payload) != number)
         {
-            Fail(new PeerFailedException($"Message {Payloads.NumberOf(payload)} came where {number} belongs."));
+            Fail(new PeerFailedException($"Expected message {number} but received message {Payloads.NumberOf(payload)}."));
         }
         else if (!payloads.IsWhole(payload))
         {
-            Fail(new PeerFailedException($"Message {number} is not what was sent."));
+            Fail(new PeerFailedException($"Message {number} differs from what was sent."));
         }
         else
         {

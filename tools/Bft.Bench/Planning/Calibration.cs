@@ -16,7 +16,7 @@ public static class Calibration
         output.Doing("hashing and signing");
         StageCosts costs = Fit(runs, $"{Machine.Here().Processor}, {Machine.Here().Date}", StageTimer.HashPerByte(), StageTimer.Signatures(), Environment.ProcessorCount);
         return costs.WhyIllegal() is { } reason
-            ? throw new LoadFailedException($"This machine was too busy for its stages to be measured ({reason}) Try again when it does less.")
+            ? throw new LoadFailedException($"The measured costs are not usable: {reason} Try again when the machine is less busy.")
             : costs;
     }
 

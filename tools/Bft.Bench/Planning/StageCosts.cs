@@ -80,7 +80,7 @@ public sealed record StageCosts
     {
         try
         {
-            StageCosts costs = JsonSerializer.Deserialize<StageCosts>(json, Format) ?? throw new FormatException("it is empty.");
+            StageCosts costs = JsonSerializer.Deserialize<StageCosts>(json, Format) ?? throw new FormatException("The file is empty.");
             return costs.WhyIllegal() is { } reason ? throw new FormatException(reason) : costs;
         }
         catch (JsonException error)
@@ -99,11 +99,11 @@ public sealed record StageCosts
             HashPerByte, Sign, Verify, Flush, WritePerByte, CrossPerFrame, CrossPerByte, CertifiedRest, DeliveredRest, WireBytesPerPair, DiskBytesPerBatch,
             .. new[] { Publisher, Witness, Serve, Receiver }.SelectMany(work => new[] { work.PerBatch, work.PerPeer, work.PerByte, work.PerMessage }),
         ];
-        return !all.All(cost => cost is >= 0 and < 1e6) ? "each cost is a number from 0 on."
-            : BeforeShare is not (>= 0 and <= 1) ? "beforeShare is from 0 to 1."
-            : ProcessorShare is not (> 0 and <= 1) ? "processorShare is above 0 and at most 1."
-            : WireBytesPerByte is not (>= 1 and < 100) || DiskBytesPerByte is not (>= 1 and < 100) ? "a body's bytes cross and are written at least once: wireBytesPerByte and diskBytesPerByte are at least 1."
-            : Witness.PerBatch <= 0 || Publisher.PerBatch <= 0 ? "a batch costs something: perBatch of publisher and witness is above 0."
+        return !all.All(cost => cost is >= 0 and < 1e6) ? "Each cost must be at least 0 and below 1,000,000."
+            : BeforeShare is not (>= 0 and <= 1) ? "beforeShare must be from 0 to 1."
+            : ProcessorShare is not (> 0 and <= 1) ? "processorShare must be above 0 and at most 1."
+            : WireBytesPerByte is not (>= 1 and < 100) || DiskBytesPerByte is not (>= 1 and < 100) ? "wireBytesPerByte and diskBytesPerByte must be at least 1 and below 100."
+            : Witness.PerBatch <= 0 || Publisher.PerBatch <= 0 ? "perBatch must be above 0 for the publisher and the witness."
             : null;
     }
 }

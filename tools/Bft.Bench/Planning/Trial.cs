@@ -32,12 +32,12 @@ internal sealed record Trial(double Batches, double Bytes, double Messages, doub
         double? clients = run.After.Client?.CpuSeconds - run.Before.Client?.CpuSeconds;
         if (run.After.BatchSizes.Count == 0 || witness is null || clients is null)
         {
-            throw new LoadFailedException("While stages were measured nothing was certified, or a witness ended.");
+            throw new LoadFailedException("Could not measure the costs, because no batch was certified or a witness exited.");
         }
 
         if (run.After.WireBytes is null)
         {
-            throw new LoadFailedException("What is sent on links cannot be counted: `ss` is missing. Install iproute2.");
+            throw new LoadFailedException("Counting network traffic needs the program `ss`. Install iproute2.");
         }
 
         double disk = run.After.Witnesses.Zip(run.Before.Witnesses).Sum(pair => (double)((pair.First?.WrittenBytes - pair.Second?.WrittenBytes) ?? 0)) / witnesses;

@@ -210,7 +210,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         File = ClusterFile.Load(ClusterPath);
         if (File.PolicyFor(Topic)?.RetainBytes != RetainBytes)
         {
-            throw new InvalidOperationException("The cluster.yaml that bft init made has no policy to limit.");
+            throw new InvalidOperationException("Could not set the retention limit in the generated cluster.yaml.");
         }
 
         if (hasSlowLinks)
@@ -238,7 +238,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         await witness.Ended;
         if (_witnesses[index] == witness)
         {
-            _failed.TrySetException(new LoadFailedException($"Witness {index} ended by itself: {witness.LastLine}"));
+            _failed.TrySetException(new LoadFailedException($"Witness {index} exited unexpectedly: {witness.LastLine}"));
             _ = _failed.Task.Exception; // whoever waits for something is told; nobody has to
         }
     }

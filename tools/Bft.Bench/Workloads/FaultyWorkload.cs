@@ -71,7 +71,7 @@ internal static class FaultyWorkload
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new LoadFailedException($"The witness that had been faulty has not caught up, or is still banned, after {LevelTime.TotalMinutes:0} minutes.");
+            throw new LoadFailedException($"The previously faulty witness is still behind or banned after {LevelTime.TotalMinutes:0} minutes.");
         }
     }
 

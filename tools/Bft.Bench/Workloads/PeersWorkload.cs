@@ -84,7 +84,7 @@ internal static class PeersWorkload
                 }
                 catch (Exception error) when (contender.MayFail && !cancellationToken.IsCancellationRequested)
                 {
-                    output.Noted($"{turn}, {what}: no figure. {error.Message}");
+                    output.Noted($"{turn}, {what}: the measurement failed. {error.Message}");
                     await (started?.DisposeAsync() ?? ValueTask.CompletedTask);
                     started = null;
                 }

@@ -39,7 +39,7 @@ internal static class ReceiptWorkload
             long begin = Monotonic.Now;
             if (!new ReceiptVerifier(cluster.File.Committee, Ed25519.Instance).TryVerify(receipts[i], out _, out RejectReason reason))
             {
-                throw new LoadFailedException($"A receipt was refused: {reason}.");
+                throw new LoadFailedException($"A receipt failed verification: {reason}.");
             }
 
             if (begin >= measureAt)
