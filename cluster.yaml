@@ -1,26 +1,28 @@
-# An example with every setting. Each party of a cluster has such a file; there is no secret in it. `bft init` writes one with keys of your own;
-# whose private halves these here were, nobody knows any more. docs/operations.md says more about each part.
+# An example that shows every setting; docs/configuration.md is the reference. Every witness and client needs a
+# copy of such a file, and it contains no secrets. The private keys for this example do not exist, so create your
+# own cluster with `bft init`.
 
-# Name, nonce, witness keys and limits make the cluster id, which every signature names: change one of them and it is another cluster.
+# The name, nonce, limits and witness keys determine the cluster id. Changing any of them makes a different cluster.
 cluster: "feed"
 nonce: "771ab17a4c2b6b601399efc239cef3d8550c9126be823086182f40413fa77376"
 
-# Part of the cluster id, so that no two parties judge a batch differently. These are the defaults. Bytes, but for the counts.
+# Size limits. These are the defaults.
 limits:
   batchBytesMax: 4194304
   messageBytesMax: 2097152
   messageCountMax: 65536
-  tableBytesMax: 262144         # of a batch: where its chunks begin, and their hashes
-  windowSlots: 256              # batches of a stream that may be uncertified at a time
-  windowBytes: 33554432         # and their bytes
+  tableBytesMax: 262144         # bytes of a batch's chunk table
+  windowSlots: 256              # uncertified batches per stream
+  windowBytes: 33554432         # total bytes of those batches
 
-# 3f + 1, at best run by different organisations; of four one may fail in any way. In the order of their index.
+# The witnesses, in index order from 0. A cluster of 3f + 1 tolerates f faulty witnesses, so four tolerate one.
+# Ideally, a different organisation runs each.
 witnesses:
   - address: https://w0.a.example:7400
-    key: "5767a1f6333d846458d7d5c20f1a099d20c2ad02c4a916177d9da2f075f18767"   # Ed25519; signs its acknowledgements
-    pin: "16c8455f641b8b5c35acc6632d36d1a1a803d420e6528249e9e3f935f5479f4e"   # SHA-256 of its TLS certificate's public key info; names in certificates count for nothing
-    # unix: /run/bft/w0.sock    # its socket, for parties on its host; plain text, guarded by its folder
-    # nextPin: "…"              # of the TLS key that will replace it: both are good meanwhile
+    key: "5767a1f6333d846458d7d5c20f1a099d20c2ad02c4a916177d9da2f075f18767"   # Ed25519 public key
+    pin: "16c8455f641b8b5c35acc6632d36d1a1a803d420e6528249e9e3f935f5479f4e"   # SHA-256 of its TLS public key
+    # unix: /run/bft/w0.sock    # a Unix socket, without TLS, for processes on the same host
+    # nextPin: "…"              # a second accepted pin while the TLS key is being replaced
   - address: https://w1.b.example:7400
     key: "dea75182fece9af9ef99498a3eced1c8fe67ed6e32364bc0d55b3b87c7d96cde"
     pin: "639579d8adb8b2a560eaaa27934ef9460a5ef1451deb1e5ede5651c23d41ff07"
@@ -31,42 +33,43 @@ witnesses:
     key: "68bcada7677a8b40011b03ad053cb3a50bc7a36f93585949b7c74a4890f243a9"
     pin: "b171eed10e1c210b6903efc26749dcc510a6d0922d63c036f091b2e607de36e5"
 
-# Who may connect. A party proves its key; the name is what topics call it.
+# The clients that may connect, with their public keys. `bft identity NAME` creates another one.
 clients:
   - name: "publisher"
     key: "e18a086660c91ef72bb88b8048649955d7ded6ed2edd2b9c5a89b4f5a301eac6"
-    weight: 4                   # its share as a publisher where there is not enough for all; 1 to 1,000, 1 by default
-    messagesPerSecond: 50000    # the most that each witness takes of it; what is above waits. No limit by default
+    weight: 4                   # relative share when publishers compete; 1 to 1000, default 1
+    messagesPerSecond: 50000    # rate limits at each witness; excess messages wait. Default: no limit
     bytesPerSecond: 20000000
   - name: "reader"
     key: "cd198fb7a66c02d68639391e2fc2aab40eb95b2f410453b1760fc9ad85f5b1e6"
   - name: "auditor"
     key: "ad73cecbf8693090859d917794e50f4e4afac49450cc9492ae941814037c00d4"
 
-# Who may do what: a topic's name, or the beginning of names and *. The best fit counts; "*" in a list means all clients. What stands nowhere is refused.
+# Who may publish to and read each topic. An entry is a topic name, or a prefix followed by *. An exact name wins,
+# then the longest prefix. A topic without a matching entry is refused. In a list, "*" means all clients.
 topics:
   "release/*":
     publish: ["publisher"]
     read: ["*"]
-    retainBytes: 10000000000    # the oldest bodies go first; all are kept by default
-    retainAge: 30d              # s, m, h or d
-    retainHistoryAge: 365d      # statements and certificates, also of bodies that are gone
+    retainBytes: 10000000000    # per topic; the oldest messages are deleted first. Default: keep everything
+    retainAge: 30d              # the unit is s, m, h or d
+    retainHistoryAge: 365d      # how long certificates are kept, even after their messages are deleted
   "audit":
     publish: ["publisher"]
     read: ["auditor"]
 
-# The rest is each witness's own choice, and may differ between them.
+# The remaining settings apply to the witness that reads this file, and may differ between witnesses.
 
-# How publishers share it.
+# How the witness divides its capacity between publishers.
 sharing:
-  by: bytes                     # and 4 KiB for each batch, which is the default; or messages
-  messagesPerSecond: 1000000    # the most that it takes of all together. No limit by default
+  by: bytes                     # measure shares in bytes (the default) or in messages
+  messagesPerSecond: 1000000    # rate limits for all publishers together. Default: no limit
   bytesPerSecond: 200000000
 
-# Who may connect to it. These are the defaults.
+# Connection limits. These are the defaults. A change takes effect when the witness restarts.
 edge:
-  connectionsMax: 512           # with a proven key
-  connectionsPerAddressMax: 384 # IPv6: of one /64
-  strangersMax: 128             # beside these, with no key proven yet
-  perKeyMax: 128                # connections, and calls (each publisher and subscription is one), of one key
-  unreadBytesMax: 201326592     # of requests that nobody has taken yet
+  connectionsMax: 512           # authenticated connections
+  connectionsPerAddressMax: 384 # from one IPv4 address or IPv6 /64 network
+  strangersMax: 128             # unauthenticated connections, in addition to connectionsMax
+  perKeyMax: 128                # connections, and calls, per key; each publisher or subscription is one call
+  unreadBytesMax: 201326592     # request bytes received but not yet processed

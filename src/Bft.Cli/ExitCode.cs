@@ -50,7 +50,7 @@ internal enum ExitCode
     /// <summary>`node`: the disk refused a write or flush, is full, or lost the data directory.</summary>
     NodeDisk = NodeExitCode.Disk,
 
-    /// <summary>`node`: the crypto library is missing or too lax.</summary>
+    /// <summary>`node`: the bundled libsodium could not be loaded or failed its self-test.</summary>
     NodeCrypto = NodeExitCode.Crypto,
 
     /// <summary>`node`: another process uses the data directory.</summary>
@@ -71,24 +71,24 @@ internal static class ExitCodes
     /// <summary>Each code with what it says, in the order of the numbers.</summary>
     public static IReadOnlyList<(ExitCode Code, string Meaning)> Table { get; } =
     [
-        (ExitCode.Ok, "done"),
-        (ExitCode.Usage, "the command line, cluster.yaml or a key file is wrong; nothing was done"),
+        (ExitCode.Ok, "success"),
+        (ExitCode.Usage, "invalid command line, cluster.yaml or key file; nothing was done"),
         (ExitCode.Unreachable, "no witness could be reached"),
-        (ExitCode.Machine, "this machine refused: disk, permission, missing library, a cursor in use or damaged"),
-        (ExitCode.Invalid, "not valid: receipt, payload, line above the limit, refused message or key"),
-        (ExitCode.UnderQuorum, "fewer witnesses than a quorum answered, or acknowledge"),
-        (ExitCode.Evidence, "evidence of a fault was met, or is held by the witnesses"),
-        (ExitCode.Slower, "bench --compare: a figure lost more than 10 % against the published ones; plan --validate: a prediction is off by more than 25 %"),
-        (ExitCode.Timeout, "the time given by --timeout is over"),
-        (ExitCode.NodeSettings, "node: cluster.yaml or an option cannot be used"),
-        (ExitCode.NodeKey, "node: a key or certificate is missing, open to others, or not the one in cluster.yaml"),
-        (ExitCode.NodePortTaken, "node: another process listens on its port or Unix socket"),
+        (ExitCode.Machine, "local error: disk, permissions, crypto library, or a cursor that is in use or damaged"),
+        (ExitCode.Invalid, "verification failed, a message is too large, or a message, topic or key was refused"),
+        (ExitCode.UnderQuorum, "fewer than a quorum of witnesses answered or are acknowledging batches"),
+        (ExitCode.Evidence, "evidence of a faulty publisher or witness was found"),
+        (ExitCode.Slower, "bench --compare: a result is over 10 % worse; plan --validate: a prediction is over 25 % off"),
+        (ExitCode.Timeout, "timed out without progress (see --timeout)"),
+        (ExitCode.NodeSettings, "node: invalid cluster.yaml or option"),
+        (ExitCode.NodeKey, "node: a key or certificate is missing, accessible to others, or does not match cluster.yaml"),
+        (ExitCode.NodePortTaken, "node: the port or Unix socket is already in use"),
         (ExitCode.NodeForeignData, "node: the data directory belongs to another cluster or witness"),
-        (ExitCode.NodeJournalDamaged, "node: records that were durable are damaged or lost"),
-        (ExitCode.NodeDisk, "node: the disk refused a write, is full, or lost the data directory"),
-        (ExitCode.NodeCrypto, "node: libsodium is missing or too lax"),
-        (ExitCode.NodeDataInUse, "node: another process uses the data directory"),
-        (ExitCode.Bug, "a bug of this program; please report it"),
+        (ExitCode.NodeJournalDamaged, "node: journal records are damaged or missing"),
+        (ExitCode.NodeDisk, "node: a disk write failed, the disk is full, or the data directory disappeared"),
+        (ExitCode.NodeCrypto, "node: the bundled libsodium could not be loaded or failed its self-test"),
+        (ExitCode.NodeDataInUse, "node: another process is using the data directory"),
+        (ExitCode.Bug, "internal error; please report it"),
         (ExitCode.Interrupted, "interrupted (Ctrl-C)"),
         (ExitCode.Terminated, "terminated (SIGTERM)"),
     ];

@@ -15,20 +15,21 @@ internal static class Options
 
     public static Option<bool> Quiet { get; } = new("--quiet", "-q")
     {
-        Description = "Print errors and what was asked for, nothing else.",
+        Description = "Print only results, errors and warnings about skipped messages.",
         Recursive = true,
     };
 
     public static Option<string?> Cluster { get; } = new("--cluster", "-c")
     {
         HelpName = "FILE",
-        Description = "The cluster's cluster.yaml, or its directory. Default: BFT_CLUSTER.",
+        Description = "Path of cluster.yaml, or of its directory. Default: $BFT_CLUSTER.",
     };
 
     public static Option<string?> Identity { get; } = new("--identity", "-i")
     {
         HelpName = "FILE|NAME",
-        Description = "Who you are: an identity.key, or a name under clients/ beside cluster.yaml. Default: BFT_IDENTITY, else the only one there.",
+        Description = "The client key to use: a key file, or a name in the clients/ directory next to cluster.yaml. "
+            + "Default: $BFT_IDENTITY, or the only client in that directory.",
     };
 
     /// <summary>How long to wait; null: for ever.</summary>
@@ -43,7 +44,7 @@ internal static class Options
                 return time;
             }
 
-            result.AddError($"'{result.Tokens[0].Value}' is no time: write seconds, or a number with ms, s, m or h (for instance 30s).");
+            result.AddError(NotADuration(result.Tokens[0].Value));
             return null;
         },
     };
@@ -56,7 +57,7 @@ internal static class Options
         CustomParser = result =>
         {
             TimeSpan? time = TryParseTime(result.Tokens[0].Value);
-            Demand(time is not null, $"'{result.Tokens[0].Value}' is no time: write seconds, or a number with ms, s, m or h.", result.AddError);
+            Demand(time is not null, NotADuration(result.Tokens[0].Value), result.AddError);
             return time;
         },
     };
@@ -89,6 +90,9 @@ internal static class Options
             // A value is not even of its type, which the parser tells.
         }
     }
+
+    private static string NotADuration(string text) =>
+        $"'{text}' is not a valid duration. Write a positive number with an optional unit (ms, s, m or h), such as 30s.";
 
     internal static TimeSpan? TryParseTime(string text)
     {

@@ -22,7 +22,7 @@ internal static class UsageProblem
         parse.UnmatchedTokens is [var unknown, ..] ? Unknown(parse.CommandResult.Command, unknown)
         : OptionInPlaceOfArgument(parse) is { } option ? Unknown(parse.CommandResult.Command, option)
         : parse.Errors is [var error, ..] ? Sentence(error)
-        : parse.CommandResult.Children.Select(WithoutName).FirstOrDefault(name => name is not null) is { } nameless ? $"{nameless} is empty, and names no file."
+        : parse.CommandResult.Children.Select(WithoutName).FirstOrDefault(name => name is not null) is { } nameless ? $"{nameless} is empty, but must be a path."
         : null;
 
     /// <summary>A variable that is not set makes an empty word of what should name a file.</summary>
@@ -34,9 +34,9 @@ internal static class UsageProblem
     };
 
     private static string Unknown(Command command, string word) =>
-        word.StartsWith('-') ? $"there is no option '{word}'."
-        : command.Subcommands.Count > 0 ? $"there is no command '{word}'; there are {string.Join(", ", command.Subcommands.Where(one => !one.Hidden).Select(one => one.Name))}."
-        : $"'{word}' is one word too many; put quotes around what has spaces.";
+        word.StartsWith('-') ? $"unknown option '{word}'."
+        : command.Subcommands.Count > 0 ? $"unknown command '{word}'. The commands are {string.Join(", ", command.Subcommands.Where(one => !one.Hidden).Select(one => one.Name))}."
+        : $"unexpected argument '{word}'. Put quotes around values that contain spaces.";
 
     /// <summary>The parser takes `publish --mesage` for a topic. After `--` it is one.</summary>
     private static string? OptionInPlaceOfArgument(ParseResult parse) =>

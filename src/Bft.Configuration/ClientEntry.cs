@@ -2,19 +2,26 @@ using Bft.Crypto;
 
 namespace Bft.Configuration;
 
-/// <summary>A publisher or receiver that the cluster knows.</summary>
-/// <param name="Name">What topic policies call it.</param>
-/// <param name="Key">Its Ed25519 key.</param>
+/// <summary>A publisher or subscriber listed under <c>clients</c> in cluster.yaml.</summary>
+/// <param name="Name">The name that topic policies use for this client.</param>
+/// <param name="Key">The client's Ed25519 public key.</param>
 public sealed record ClientEntry(string Name, PublicKey Key)
 {
     public const int WeightMax = 1000;
 
-    /// <summary>Its share of what publishers share, beside those of others that want more than there is. <value>Default 1, to 1,000.</value></summary>
+    /// <summary>The client's relative share of a witness's capacity when publishers compete for it.</summary>
+    /// <value>From 1 to 1,000. The default is 1.</value>
     public int Weight { get; init; } = 1;
 
-    /// <summary>Most messages that each witness takes of it; what is above waits. Unit: messages per second. <value>Default: null, no limit; at least 1.</value></summary>
+    /// <summary>
+    /// The most messages per second that each witness accepts from this client. Excess messages wait.
+    /// </summary>
+    /// <value>At least 1. The default, null, means no limit.</value>
     public long? MessagesPerSecond { get; init; }
 
-    /// <summary>The same in bytes, with 4 KiB for each batch. Unit: bytes per second. <value>Default: null, no limit; at least 1.</value></summary>
+    /// <summary>
+    /// The most bytes per second that each witness accepts from this client. Each batch counts 4 KiB extra.
+    /// </summary>
+    /// <value>At least 1. The default, null, means no limit.</value>
     public long? BytesPerSecond { get; init; }
 }

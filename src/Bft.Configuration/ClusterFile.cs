@@ -5,14 +5,16 @@ using Bft.Protocol.Model;
 
 namespace Bft.Configuration;
 
-/// <summary>A cluster.yaml: who the witnesses are and where, which clients are known, and who may do what in which topic.</summary>
+/// <summary>
+/// The contents of cluster.yaml: the witnesses, the clients, and who may publish to and read each topic.
+/// </summary>
 /// <remarks>
-/// Name, nonce, witness keys and limits make the cluster id, so all parties must have them alike. Addresses, pins, clients and topics are
-/// not part of it: each witness judges by its own copy.
+/// The name, nonce, witness keys and limits determine the cluster id, so they must be the same in every copy.
+/// Addresses, pins, clients and topics are not part of the id; each witness enforces its own copy.
 /// </remarks>
 public sealed class ClusterFile
 {
-    /// <summary>Largest file that is read. Unit: bytes.</summary>
+    /// <summary>The maximum size of the file, in bytes.</summary>
     public const int LengthMax = 1024 * 1024;
 
     private readonly Dictionary<PublicKey, ClientEntry> _clients;
@@ -28,31 +30,35 @@ public sealed class ClusterFile
         _clients = clients.ToDictionary(client => client.Key);
     }
 
+    /// <summary>The settings that determine the cluster id.</summary>
     public Genesis Genesis { get; }
 
+    /// <summary>The witnesses' public keys and the quorum size, as needed to verify receipts and evidence.</summary>
     public Committee Committee { get; }
 
+    /// <summary>The size limits for messages and batches.</summary>
     public ClusterLimits Limits => Genesis.Limits;
 
-    /// <summary>In the order of their index.</summary>
+    /// <summary>The witnesses, in index order.</summary>
     public IReadOnlyList<WitnessEntry> Witnesses { get; }
 
+    /// <summary>The clients that may connect.</summary>
     public IReadOnlyList<ClientEntry> Clients { get; }
 
-    /// <summary>In the order of the file.</summary>
+    /// <summary>The topic policies, in file order.</summary>
     public IReadOnlyList<TopicPolicy> Topics { get; }
 
-    /// <summary>How publishers share a witness.</summary>
+    /// <summary>How a witness divides its capacity between publishers.</summary>
     public SharingPolicy Sharing { get; internal init; } = new();
 
-    /// <summary>Who may connect to a witness, as far as it is not as by default.</summary>
+    /// <summary>A witness's connection limits.</summary>
     public EdgePolicy Edge { get; internal init; } = new();
 
     /// <summary>64 hexadecimal digits.</summary>
     internal string Nonce { get; }
 
-    /// <summary>Reads and checks a file.</summary>
-    /// <exception cref="ClusterFileException">The file is missing, too large, no YAML, or says something illegal or contradictory.</exception>
+    /// <summary>Reads and validates a cluster.yaml file.</summary>
+    /// <exception cref="ClusterFileException">The file is missing, unreadable, too large or invalid.</exception>
     public static ClusterFile Load(string path)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
@@ -64,14 +70,14 @@ public sealed class ClusterFile
             int length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
             if (length > LengthMax)
             {
-                throw new ClusterFileException(path, 0, $"the file is larger than {LengthMax} bytes");
+                throw new ClusterFileException(path, 0, $"the file is larger than {LengthMax} bytes.");
             }
 
             return Parse(Text(bytes, length, path), path);
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {
-            throw new ClusterFileException(path, 0, "there is no such file; `bft init --out DIR` makes one, and --cluster or BFT_CLUSTER names it", error);
+            throw new ClusterFileException(path, 0, "no such file. Check the path, or create a cluster with `bft init --out DIR`.", error);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -85,28 +91,32 @@ public sealed class ClusterFile
         using StreamReader reader = new(new MemoryStream(bytes, 0, length));
         string text = reader.ReadToEnd();
         int wrong = text.AsSpan().IndexOfAny('\0', '\ufffd');
-        return wrong < 0 ? text : throw new ClusterFileException(path, 1 + text.AsSpan(0, wrong).Count('\n'), "this line is not in UTF-8; save the file in that encoding");
+        return wrong < 0 ? text : throw new ClusterFileException(path, 1 + text.AsSpan(0, wrong).Count('\n'), "this line is not valid UTF-8. Save the file as UTF-8.");
     }
 
-    /// <summary>Checks the text of a file.</summary>
-    /// <param name="text">YAML.</param>
-    /// <param name="name">What messages call it.</param>
-    /// <exception cref="ClusterFileException">As for <see cref="Load"/>.</exception>
+    /// <summary>Parses and validates the text of a cluster.yaml file.</summary>
+    /// <param name="text">The YAML text.</param>
+    /// <param name="name">The file name to show in error messages.</param>
+    /// <exception cref="ClusterFileException">The text is invalid.</exception>
     public static ClusterFile Parse(string text, string name) => new ClusterFileReader(name).Read(text);
 
-    /// <summary>The client with this key; null when it is unknown.</summary>
+    /// <summary>Returns the client with this public key, or null if there is none.</summary>
     public ClientEntry? ClientOf(PublicKey key) => _clients.GetValueOrDefault(key);
 
-    /// <summary>Some policy covers the topic; without one nobody may use it.</summary>
+    /// <summary>Returns whether a policy matches the topic. Nobody may use a topic without a policy.</summary>
     public bool HasPolicyFor(Topic topic) => PolicyFor(topic) is not null;
 
+    /// <summary>Returns whether the client with this key may publish to the topic.</summary>
     public bool MayPublish(Topic topic, PublicKey key) => PolicyFor(topic)?.Publishers.Contains(key) ?? false;
 
+    /// <summary>Returns whether the client with this key may subscribe to the topic.</summary>
     public bool MayRead(Topic topic, PublicKey key) => PolicyFor(topic)?.Readers.Contains(key) ?? false;
 
-    /// <summary>The text of a file that says the same.</summary>
+    /// <summary>Returns these settings as the text of a cluster.yaml file.</summary>
     public string ToYaml() => ClusterFileWriter.Write(this);
 
-    /// <summary>The policy with the best fit: a whole name, else the longest beginning.</summary>
+    /// <summary>
+    /// Returns the policy for a topic: an exact match, otherwise the longest matching prefix, otherwise null.
+    /// </summary>
     public TopicPolicy? PolicyFor(Topic topic) => Topics.Where(policy => policy.FitOf(topic) >= 0).MaxBy(policy => policy.FitOf(topic));
 }

@@ -58,7 +58,7 @@ internal sealed class ClusterFileReader(string file)
             stream.Load(new StringReader(text));
             return stream.Documents.Count == 1 && stream.Documents[0].RootNode is YamlMappingNode root
                 ? root
-                : throw new ClusterFileException(file, 0, "the file holds no mapping; `bft init` makes one to start from");
+                : throw new ClusterFileException(file, 0, "the file is empty or is not a YAML mapping. `bft init` creates a valid one.");
         }
         catch (YamlException error)
         {
@@ -67,7 +67,7 @@ internal sealed class ClusterFileReader(string file)
         catch (Exception error) when (error is InvalidOperationException or ArgumentException or FormatException or OverflowException)
         {
             // The parser's own mistakes about some malformed files.
-            throw new ClusterFileException(file, 0, $"this is no YAML: {error.Message}", error);
+            throw new ClusterFileException(file, 0, $"invalid YAML: {error.Message}", error);
         }
     }
 
@@ -78,10 +78,10 @@ internal sealed class ClusterFileReader(string file)
         string[] lines = text.Split('\n');
         int tab = Array.FindIndex(lines, line => Indentation(line).Contains('\t'));
         int noBreak = Array.FindIndex(lines, line => Indentation(line).Contains('\u00a0') || line.Contains(":\u00a0", StringComparison.Ordinal));
-        return tab >= 0 ? new ClusterFileException(file, tab + 1, "a tab indents this line; YAML takes spaces only", error)
-            : noBreak >= 0 ? new ClusterFileException(file, noBreak + 1, "a no-break space stands in this line, as web pages have them; type the space anew", error)
-            : error.Message.StartsWith(Twice, StringComparison.Ordinal) ? new ClusterFileException(file, (int)error.Start.Line, $"'{error.Message[Twice.Length..]}' stands twice", error)
-            : new ClusterFileException(file, (int)error.Start.Line, $"this is no YAML; look at the indentation and quotes here: {error.Message}", error);
+        return tab >= 0 ? new ClusterFileException(file, tab + 1, "this line is indented with a tab. YAML allows only spaces.", error)
+            : noBreak >= 0 ? new ClusterFileException(file, noBreak + 1, "this line contains a no-break space. Replace it with a normal space.", error)
+            : error.Message.StartsWith(Twice, StringComparison.Ordinal) ? new ClusterFileException(file, (int)error.Start.Line, $"'{error.Message[Twice.Length..]}' appears twice.", error)
+            : new ClusterFileException(file, (int)error.Start.Line, $"invalid YAML. Check the indentation and quotes: {error.Message}", error);
 
         static ReadOnlySpan<char> Indentation(string line) => line.AsSpan(0, line.Length - line.AsSpan().TrimStart().Length);
     }
@@ -98,22 +98,22 @@ internal sealed class ClusterFileReader(string file)
             depth += node.NestingIncrease;
             if (node is AnchorAlias or NodeEvent { Anchor.IsEmpty: false })
             {
-                throw new ClusterFileException(file, (int)node.Start.Line, "anchors and aliases are refused; write the value out, and * in quotes");
+                throw new ClusterFileException(file, (int)node.Start.Line, "YAML anchors and aliases are not supported. Write the value in full, and put * in quotes.");
             }
 
             if (node is NodeEvent { Tag.IsEmpty: false })
             {
-                throw new ClusterFileException(file, (int)node.Start.Line, "tags are refused; write the value alone");
+                throw new ClusterFileException(file, (int)node.Start.Line, "YAML tags are not supported. Remove the tag.");
             }
 
             if (node is DocumentStart && ++documents > 1)
             {
-                throw new ClusterFileException(file, (int)node.Start.Line, "a second document begins here; the file has one");
+                throw new ClusterFileException(file, (int)node.Start.Line, "a second YAML document starts here, but only one is allowed.");
             }
 
             if (depth > DepthMax)
             {
-                throw new ClusterFileException(file, (int)node.Start.Line, "the file is nested too deeply");
+                throw new ClusterFileException(file, (int)node.Start.Line, "the file is nested too deeply.");
             }
         }
     }
@@ -123,13 +123,13 @@ internal sealed class ClusterFileReader(string file)
         Dictionary<string, YamlNode> fields = Fields(node, ["address", "unix", "key", "pin", "nextPin"], "a witness");
         if (index >= CommitteeSize.Max)
         {
-            throw Fault(node, $"a cluster has at most {CommitteeSize.Max} witnesses");
+            throw Fault(node, $"a cluster can have at most {CommitteeSize.Max} witnesses.");
         }
 
         YamlNode addressNode = Required(fields, "address", node);
         if (!Uri.TryCreate(Text(addressNode), UriKind.Absolute, out Uri? address) || address.Scheme != Uri.UriSchemeHttps || address.AbsolutePath != "/")
         {
-            throw Fault(addressNode, $"'{Text(addressNode)}' is no address; write https://HOST:PORT, and a Unix socket beside it under unix:");
+            throw Fault(addressNode, $"'{Text(addressNode)}' is not a valid address. Write https://HOST:PORT. A Unix socket goes under 'unix'.");
         }
 
         return new WitnessEntry(
@@ -152,12 +152,12 @@ internal sealed class ClusterFileReader(string file)
         string name = Text(nameNode);
         if (Protocol.Model.Topic.WhyIllegal(name) is not null)
         {
-            throw Fault(nameNode, $"a client's name has at most {Protocol.Model.Topic.LengthMax} bytes, and no control characters");
+            throw Fault(nameNode, $"a client name must be at most {Protocol.Model.Topic.LengthMax} bytes long, with no control characters.");
         }
 
         if (name == AllClients)
         {
-            throw Fault(nameNode, $"'{AllClients}' means all clients where topics name them; no single one can have that name");
+            throw Fault(nameNode, $"'{AllClients}' cannot be a client name, because it means all clients in 'publish' and 'read'.");
         }
 
         return new ClientEntry(name, Key(Required(fields, "key", node)))
@@ -177,7 +177,7 @@ internal sealed class ClusterFileReader(string file)
             {
                 "bytes" => ShareBy.Bytes,
                 "messages" => ShareBy.Messages,
-                string other => throw Fault(by, $"'{other}' is neither bytes nor messages"),
+                string other => throw Fault(by, $"'by' must be bytes or messages, not '{other}'."),
             },
             MessagesPerSecond = Amount(fields, "messagesPerSecond"),
             BytesPerSecond = Amount(fields, "bytesPerSecond"),
@@ -202,7 +202,9 @@ internal sealed class ClusterFileReader(string file)
     private long? Amount(Dictionary<string, YamlNode> fields, string key, long max = long.MaxValue, long min = 1) =>
         !fields.TryGetValue(key, out YamlNode? node) ? null
         : long.TryParse(Text(node), NumberStyles.None, CultureInfo.InvariantCulture, out long amount) && amount >= min && amount <= max ? amount
-        : throw Fault(node, $"'{Text(node)}' is no {key}; write a whole number from {min}{(max < long.MaxValue ? $" to {max}" : " on")}");
+        : throw Fault(
+            node,
+            $"{key} must be a whole number {(max < long.MaxValue ? $"from {min} to {max}" : $"of at least {min}")}, not '{Text(node)}'.");
 
     private TopicPolicy[] Topics(YamlNode node, ClientEntry[] clients)
     {
@@ -212,7 +214,7 @@ internal sealed class ClusterFileReader(string file)
             string plain = pattern.EndsWith('*') ? pattern[..^1] : pattern;
             if ((plain.Length > 0 && Protocol.Model.Topic.WhyIllegal(plain) is not null) || plain.Contains('*', StringComparison.Ordinal) || pattern.Length == 0)
             {
-                throw Fault(value, $"'{pattern}' is no topic: write a name, or the beginning of names followed by *");
+                throw Fault(value, $"'{pattern}' is not a valid topic pattern. Write a topic name, or a prefix followed by *.");
             }
 
             Dictionary<string, YamlNode> fields = Fields(value, ["publish", "read", "retainBytes", "retainAge", "retainHistoryAge"], $"topic '{pattern}'");
@@ -224,12 +226,12 @@ internal sealed class ClusterFileReader(string file)
             };
             if (topic.RetainHistoryAge < topic.RetainAge)
             {
-                throw Fault(fields["retainHistoryAge"], "retainHistoryAge is at least retainAge: what is left of a batch does not go before its body");
+                throw Fault(fields["retainHistoryAge"], "retainHistoryAge must be at least retainAge.");
             }
 
             if (topic is { RetainHistoryAge: not null, RetainAge: null, RetainBytes: null })
             {
-                throw Fault(fields["retainHistoryAge"], "retainHistoryAge is about batches whose bodies are cut, and here none is: add retainAge or retainBytes");
+                throw Fault(fields["retainHistoryAge"], "retainHistoryAge applies only after messages are deleted. Add retainAge or retainBytes.");
             }
 
             topics.Add(topic);
@@ -241,7 +243,7 @@ internal sealed class ClusterFileReader(string file)
     private long? Retained(Dictionary<string, YamlNode> fields) =>
         !fields.TryGetValue("retainBytes", out YamlNode? node) ? null
         : long.TryParse(Text(node), NumberStyles.None, CultureInfo.InvariantCulture, out long bytes) ? bytes
-        : throw Fault(node, $"'{Text(node)}' is no number of bytes");
+        : throw Fault(node, $"retainBytes must be a whole number of bytes without a unit, such as 10000000000, not '{Text(node)}'.");
 
     /// <summary>A whole number and its unit: s, m, h or d.</summary>
     private TimeSpan? Duration(Dictionary<string, YamlNode> fields, string key)
@@ -255,7 +257,7 @@ internal sealed class ClusterFileReader(string file)
         int seconds = text[^1] switch { 's' => 1, 'm' => 60, 'h' => 3600, 'd' => 86400, _ => 0 };
         return seconds > 0 && int.TryParse(text.AsSpan(0, text.Length - 1), NumberStyles.None, CultureInfo.InvariantCulture, out int count) && (long)count * seconds <= SecondsMax
             ? TimeSpan.FromSeconds((long)count * seconds)
-            : throw Fault(node, $"'{text}' is no duration; write a whole number and s, m, h or d, as in 30d, at most 36500d");
+            : throw Fault(node, $"'{text}' is not a valid duration. Write a whole number and a unit (s, m, h or d), such as 30d, at most 36500d.");
     }
 
     /// <summary>Names of clients, or <c>"*"</c> for all that the file names.</summary>
@@ -273,7 +275,7 @@ internal sealed class ClusterFileReader(string file)
             ClientEntry[] named = name == AllClients ? clients : [.. clients.Where(client => string.Equals(client.Name, name, StringComparison.Ordinal))];
             if (named.Length == 0 && name != AllClients)
             {
-                throw Fault(item, $"no client is named '{name}'; add it under clients, or strike it off here");
+                throw Fault(item, $"unknown client '{name}'. Add it under 'clients', or remove it from this list.");
             }
 
             keys.UnionWith(named.Select(client => client.Key));
@@ -300,7 +302,7 @@ internal sealed class ClusterFileReader(string file)
         int Number(string key, int byDefault) =>
             !fields.TryGetValue(key, out YamlNode? value) ? byDefault
             : int.TryParse(Text(value), NumberStyles.None, CultureInfo.InvariantCulture, out int number) ? number
-            : throw Fault(value, $"'{Text(value)}' is no number of bytes or slots");
+            : throw Fault(value, $"{key} must be a whole number without a unit, such as {byDefault}, not '{Text(value)}'.");
     }
 
     private PublicKey Key(YamlNode node)
@@ -308,7 +310,7 @@ internal sealed class ClusterFileReader(string file)
         PublicKey key = new(Hex(node, PublicKey.Length, "key"));
         return Ed25519.Instance.IsAcceptableKey(key)
             ? key
-            : throw Fault(node, "this is no acceptable Ed25519 key: it is no point of the main subgroup, and anybody could sign for it");
+            : throw Fault(node, "this is not a valid Ed25519 public key. Check that it was copied correctly.");
     }
 
     private byte[] Hex(YamlNode node, int length, string what)
@@ -316,25 +318,25 @@ internal sealed class ClusterFileReader(string file)
         string text = Text(node);
         return text.Length == 2 * length && text.All(char.IsAsciiHexDigit)
             ? Convert.FromHexString(text)
-            : throw Fault(node, $"a {what} is {2 * length} hexadecimal digits");
+            : throw Fault(node, $"a {what} must be {2 * length} hexadecimal digits.");
     }
 
     private string Text(YamlNode node) =>
-        node is YamlScalarNode { Value: { Length: > 0 } value } ? value : throw Fault(node, "a plain value is missing here");
+        node is YamlScalarNode { Value: { Length: > 0 } value } ? value : throw Fault(node, "expected a single, non-empty value here.");
 
     private IList<YamlNode> Sequence(YamlNode node, string what) =>
-        node is YamlSequenceNode sequence ? sequence.Children : throw Fault(node, $"{what} is to be a list: a line that begins with - for each");
+        node is YamlSequenceNode sequence ? sequence.Children : throw Fault(node, $"{what} must be a list. Start each item on its own line with '- '.");
 
     private IEnumerable<(string Key, YamlNode Value)> Pairs(YamlNode node, string what)
     {
         if (node is not YamlMappingNode mapping)
         {
-            throw Fault(node, $"{what} is to be a mapping: lines of name: value");
+            throw Fault(node, $"{what} must be a mapping, written as 'key: value' lines.");
         }
 
         if (mapping.Children.Keys.FirstOrDefault(key => key is YamlScalarNode { Value: "<<" }) is { } merge)
         {
-            throw Fault(merge, "merge keys are refused; write the values out");
+            throw Fault(merge, "YAML merge keys are not supported. Write the values in full.");
         }
 
         return mapping.Children.Select(pair => (Text(pair.Key), pair.Value));
@@ -347,7 +349,7 @@ internal sealed class ClusterFileReader(string file)
         {
             if (!known.Contains(key, StringComparer.Ordinal))
             {
-                throw Fault(value, $"{what} has no key '{key}'; it knows {string.Join(", ", known)}");
+                throw Fault(value, $"unknown key '{key}' in {what}. The valid keys are {string.Join(", ", known)}.");
             }
 
             fields.Add(key, value);
@@ -357,7 +359,7 @@ internal sealed class ClusterFileReader(string file)
     }
 
     private YamlNode Required(Dictionary<string, YamlNode> fields, string key, YamlNode parent) =>
-        fields.TryGetValue(key, out YamlNode? node) ? node : throw Fault(parent, $"'{key}' is missing");
+        fields.TryGetValue(key, out YamlNode? node) ? node : throw Fault(parent, $"the required key '{key}' is missing.");
 
     private void RequireDistinct(IEnumerable<string> values, YamlNode? node, string what)
     {
@@ -366,7 +368,7 @@ internal sealed class ClusterFileReader(string file)
         {
             if (!seen.Add(value))
             {
-                throw Fault(node!, $"the {what} '{value}' stands twice");
+                throw Fault(node!, $"the {what} '{value}' appears twice.");
             }
         }
     }

@@ -11,13 +11,13 @@ internal static class ClusterFileWriter
     {
         StringBuilder text = new();
         text.Append(CultureInfo.InvariantCulture, $"""
-            # A Bft cluster. Every party has this file; there is no secret in it.
-            # Name, nonce, witness keys and limits make the cluster id {file.Genesis.Cluster}:
-            # change one of them and it is another cluster.
+            # A Bft cluster. Every witness and client needs a copy of this file. It contains no secrets.
+            # Cluster id: {file.Genesis.Cluster}
+            # Changing the name, the nonce, the limits or a witness key changes the id and makes a different cluster.
             cluster: {Quoted(file.Genesis.Name)}
             nonce: "{file.Nonce}"
 
-            # Bytes, but for the counts. The same for all parties, so that no two judge a batch differently.
+            # Size limits, in bytes. messageCountMax counts messages per batch, and windowSlots counts batches.
             limits:
               batchBytesMax: {file.Limits.BatchBytesMax}
               messageBytesMax: {file.Limits.MessageBytesMax}
@@ -26,8 +26,9 @@ internal static class ClusterFileWriter
               windowSlots: {file.Limits.WindowSlots}
               windowBytes: {file.Limits.WindowBytes}
 
-            # In the order of their index. key: Ed25519, signs acks. pin: SHA-256 of the TLS certificate's public key info; nextPin: of the one to come.
-            # unix: its socket, for parties on its host that may open it; plain text, guarded by the folder that it is in. The others use the address.
+            # The witnesses, in index order from 0. 'key' is the Ed25519 public key that verifies a witness's signatures.
+            # 'pin' is the SHA-256 hash of its TLS public key. Optional are 'nextPin', a second pin for a key rotation,
+            # and 'unix', the path of a Unix socket for processes on the witness's host.
             witnesses:
 
             """);
@@ -43,7 +44,13 @@ internal static class ClusterFileWriter
             text.Append(Line("nextPin", witness.NextPin is { } next ? $"\"{next}\"" : null));
         }
 
-        text.Append("\n# Who may connect; a party proves its key. weight (1 without it) is its share as a publisher beside others; messagesPerSecond and bytesPerSecond limit it.\nclients:");
+        text.Append("""
+
+            # The clients that may connect, with their public keys. `bft identity NAME` creates another one.
+            # Optional are 'weight', a publisher's relative share under load (default 1), and the rate limits
+            # 'messagesPerSecond' and 'bytesPerSecond'.
+            clients:
+            """);
         text.Append(file.Clients.Count == 0 ? " []\n" : "\n");
         foreach (ClientEntry client in file.Clients)
         {
@@ -53,7 +60,13 @@ internal static class ClusterFileWriter
             text.Append(Line("bytesPerSecond", Number(client.BytesPerSecond)));
         }
 
-        text.Append("\n# Who may do what: a topic's name, or the beginning of names and *. The best fit counts; \"*\" in a list means all clients.\n# retainBytes, retainAge and retainHistoryAge (s, m, h or d) limit what a witness keeps of the topic; without them it keeps all.\ntopics:");
+        text.Append("""
+
+            # Who may publish to and read each topic. An entry is a topic name, or a prefix followed by *. An exact name
+            # wins, then the longest prefix. In a list, "*" means all clients. Witnesses keep everything unless an entry
+            # sets 'retainBytes' or 'retainAge' (such as 30d); 'retainHistoryAge' also expires the certificates.
+            topics:
+            """);
         text.Append(file.Topics.Count == 0 ? " {}\n" : "\n");
         foreach (TopicPolicy topic in file.Topics)
         {
@@ -65,7 +78,7 @@ internal static class ClusterFileWriter
 
         if (file.Sharing != new SharingPolicy())
         {
-            text.Append("\n# How publishers share a witness: by bytes (with 4 KiB for each batch) or by messages; and the most that it takes of all together.\nsharing:\n  by: ");
+            text.Append("\n# How a witness divides its capacity between publishers, and rate limits for all of them together.\nsharing:\n  by: ");
             text.Append(file.Sharing.By == ShareBy.Messages ? "messages\n" : "bytes\n");
             text.Append(Line("messagesPerSecond", Number(file.Sharing.MessagesPerSecond), "  "));
             text.Append(Line("bytesPerSecond", Number(file.Sharing.BytesPerSecond), "  "));
@@ -73,7 +86,7 @@ internal static class ClusterFileWriter
 
         if (file.Edge != new EdgePolicy())
         {
-            text.Append("\n# Who may connect to a witness: connections in all, from one address, without a proven key, of one key; and request bytes that lie unread.\nedge:\n");
+            text.Append("\n# Each witness's connection limits. A change takes effect when the witness restarts.\nedge:\n");
             text.Append(Line("connectionsMax", Number(file.Edge.ConnectionsMax), "  "));
             text.Append(Line("connectionsPerAddressMax", Number(file.Edge.ConnectionsPerAddressMax), "  "));
             text.Append(Line("strangersMax", Number(file.Edge.StrangersMax), "  "));

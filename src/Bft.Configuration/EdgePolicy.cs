@@ -1,6 +1,7 @@
 namespace Bft.Configuration;
 
-/// <summary>How many may be connected to a witness, and how much may lie unread. A witness's own choice: no part of the cluster id, and read when it starts.</summary>
+/// <summary>A witness's connection limits: the <c>edge</c> section of cluster.yaml.</summary>
+/// <remarks>A witness reads these limits at start only. They are not part of the cluster id.</remarks>
 public sealed record EdgePolicy
 {
     public const int ConnectionsByDefault = 512;
@@ -8,18 +9,27 @@ public sealed record EdgePolicy
     public const int ConnectionsMost = 65_536;
     public const long UnreadBytesMin = 32L * 1024 * 1024;
 
-    /// <summary>Most connections of clients and peers; what else is counted in connections and calls follows it. <value>Default: null, 512; 16 to 65,536.</value></summary>
+    /// <summary>The most authenticated connections from clients and peers. The limits on calls scale with it.</summary>
+    /// <value>From 16 to 65,536. The default, null, means 512.</value>
     public int? ConnectionsMax { get; init; }
 
-    /// <summary>Most connections from one address (for IPv6: one /64). <value>Default: null, three quarters of <see cref="ConnectionsMax"/>; 1 to that.</value></summary>
+    /// <summary>The most connections from one IPv4 address or one IPv6 /64 network.</summary>
+    /// <value>From 1 to <see cref="ConnectionsMax"/>. The default, null, means three quarters of it.</value>
     public int? ConnectionsPerAddressMax { get; init; }
 
-    /// <summary>Most connections, beside these, on which no key is proven yet. <value>Default: null, a quarter of <see cref="ConnectionsMax"/>; 1 to that.</value></summary>
+    /// <summary>The most unauthenticated connections, in addition to <see cref="ConnectionsMax"/>.</summary>
+    /// <value>From 1 to <see cref="ConnectionsMax"/>. The default, null, means a quarter of it.</value>
     public int? StrangersMax { get; init; }
 
-    /// <summary>Most connections, and most calls, of one key: each publisher is a call, and each subscription. <value>Default: null, 128; 2 to 1,024.</value></summary>
+    /// <summary>
+    /// The most connections, and the most calls, per key. Each publisher and each subscription is one call.
+    /// </summary>
+    /// <value>From 2 to 1,024. The default, null, means 128.</value>
     public int? PerKeyMax { get; init; }
 
-    /// <summary>Request bytes, over all connections, that arrived and that nobody has taken yet. Unit: bytes. <value>Default: null, 192 MiB; at least 32 MiB.</value></summary>
+    /// <summary>
+    /// The most request bytes, over all connections, that the witness has received but not yet processed.
+    /// </summary>
+    /// <value>At least 32 MiB. The default, null, means 192 MiB.</value>
     public long? UnreadBytesMax { get; init; }
 }

@@ -4,16 +4,16 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Configuration;
 
-/// <summary>Makes the cluster.yaml of a new cluster (`bft init`).</summary>
+/// <summary>Creates the settings of a new cluster, as <c>bft init</c> does.</summary>
 public static class NewCluster
 {
-    /// <summary>One policy for all topics: each client may publish and read.</summary>
+    /// <summary>Creates settings in which each of the given clients may publish to and read every topic.</summary>
     /// <param name="name">The cluster's name.</param>
-    /// <param name="nonce">32 random bytes.</param>
-    /// <param name="witnesses">In the order of their index.</param>
-    /// <param name="clients">Known from the start.</param>
-    /// <param name="limits">Part of the cluster id.</param>
-    /// <exception cref="ArgumentException">As for <see cref="Genesis"/>.</exception>
+    /// <param name="nonce">32 random bytes that make the cluster id unique.</param>
+    /// <param name="witnesses">The witnesses, in index order.</param>
+    /// <param name="clients">The initial clients.</param>
+    /// <param name="limits">The size limits, which become part of the cluster id.</param>
+    /// <exception cref="ArgumentException">The name, nonce, witnesses or limits are invalid.</exception>
     public static ClusterFile Create(string name, ReadOnlySpan<byte> nonce, IReadOnlyList<WitnessEntry> witnesses, IReadOnlyList<ClientEntry> clients, ClusterLimits limits)
     {
         SortedSet<PublicKey> all = [.. clients.Select(client => client.Key)];

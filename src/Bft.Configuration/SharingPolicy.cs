@@ -1,24 +1,33 @@
 namespace Bft.Configuration;
 
-/// <summary>What the publishers' shares are measured in.</summary>
+/// <summary>The unit in which a witness measures each publisher's share.</summary>
 public enum ShareBy
 {
-    /// <summary>Bytes, and 4 KiB for each batch: what a batch costs a witness.</summary>
+    /// <summary>Bytes, plus 4 KiB per batch for the fixed cost of a batch.</summary>
     Bytes,
 
-    /// <summary>Messages, however large.</summary>
+    /// <summary>Messages, regardless of their size.</summary>
     Messages,
 }
 
-/// <summary>How a witness shares itself out between publishers. A witness's own choice: no part of the cluster id.</summary>
+/// <summary>
+/// How a witness divides its capacity between publishers: the <c>sharing</c> section of cluster.yaml.
+/// </summary>
+/// <remarks>These settings are not part of the cluster id.</remarks>
 public sealed record SharingPolicy
 {
-    /// <summary><value>Default: bytes.</value></summary>
+    /// <summary>The unit in which shares are measured. The default is bytes.</summary>
     public ShareBy By { get; init; }
 
-    /// <summary>Most messages taken of all publishers together; what is above waits, in fair order. Unit: messages per second. <value>Default: null, no limit; at least 1.</value></summary>
+    /// <summary>
+    /// The most messages per second that the witness accepts from all publishers together. Excess messages wait.
+    /// </summary>
+    /// <value>At least 1. The default, null, means no limit.</value>
     public long? MessagesPerSecond { get; init; }
 
-    /// <summary>The same in bytes, with 4 KiB for each batch. Unit: bytes per second. <value>Default: null, no limit; at least 1.</value></summary>
+    /// <summary>
+    /// The most bytes per second that the witness accepts from all publishers together. Each batch counts 4 KiB extra.
+    /// </summary>
+    /// <value>At least 1. The default, null, means no limit.</value>
     public long? BytesPerSecond { get; init; }
 }

@@ -3,19 +3,26 @@ using Bft.Protocol.Model;
 
 namespace Bft.Configuration;
 
-/// <summary>Who may publish and who may read in the topics that a pattern covers.</summary>
-/// <param name="Pattern">A topic's name, or the beginning of names followed by <c>*</c>; <c>*</c> alone covers all.</param>
-/// <param name="Publishers">Keys that may publish.</param>
-/// <param name="Readers">Keys that may read.</param>
+/// <summary>The access rules and retention for the topics that match a pattern.</summary>
+/// <param name="Pattern">A topic name, or a prefix followed by <c>*</c>. A lone <c>*</c> matches every topic.</param>
+/// <param name="Publishers">The keys of the clients that may publish.</param>
+/// <param name="Readers">The keys of the clients that may subscribe.</param>
 public sealed record TopicPolicy(string Pattern, IReadOnlySet<PublicKey> Publishers, IReadOnlySet<PublicKey> Readers)
 {
-    /// <summary>S2: most body bytes of certified batches that a witness keeps of a topic; the oldest go first. <value>Default: null, no limit.</value></summary>
+    /// <summary>
+    /// The most bytes of certified messages that a witness keeps per topic. It deletes the oldest first.
+    /// </summary>
+    /// <value>The default, null, means no limit.</value>
     public long? RetainBytes { get; init; }
 
-    /// <summary>S2: how long a witness keeps a certified body. <value>Default: null, for ever.</value></summary>
+    /// <summary>How long a witness keeps certified messages.</summary>
+    /// <value>The default, null, means forever.</value>
     public TimeSpan? RetainAge { get; init; }
 
-    /// <summary>S2: how long a witness keeps statements and certificates, also of bodies that it has cut; at least <see cref="RetainAge"/>. <value>Default: null, for ever.</value></summary>
+    /// <summary>
+    /// How long a witness keeps the signed statements and certificates of batches whose messages it has deleted.
+    /// </summary>
+    /// <value>At least <see cref="RetainAge"/>. The default, null, means forever.</value>
     public TimeSpan? RetainHistoryAge { get; init; }
 
     /// <summary>How well the pattern fits: longer is better, a whole name best; below 0 when it does not cover the topic.</summary>

@@ -2,7 +2,8 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol;
 
-/// <summary>Limits that decide acceptance. They are part of the cluster id, so that no two correct parties judge a batch differently.</summary>
+/// <summary>The size limits of a cluster: the <c>limits</c> section of cluster.yaml.</summary>
+/// <remarks>They are part of the cluster id, so that all witnesses and clients accept the same batches.</remarks>
 public sealed record ClusterLimits
 {
     private const int KiB = 1024;
@@ -10,33 +11,48 @@ public sealed record ClusterLimits
 
     public static ClusterLimits Default { get; } = new();
 
-    /// <summary>Largest batch body. Unit: bytes. <value>Default 4 MiB, from 64 KiB to 16 MiB.</value></summary>
+    /// <summary>The maximum size of a batch's body, in bytes.</summary>
+    /// <value>From 64 KiB to 16 MiB. The default is 4 MiB.</value>
     public int BatchBytesMax { get; init; } = 4 * MiB;
 
-    /// <summary>Largest message record: payload, key, headers and their lengths. Unit: bytes. <value>Default 2 MiB; below <see cref="BatchBytesMax"/> − <see cref="TableBytesMax"/>.</value></summary>
+    /// <summary>
+    /// The maximum size of an encoded message, in bytes, including its key, headers and length fields.
+    /// </summary>
+    /// <value>
+    /// From 1 KiB to <see cref="BatchBytesMax"/> minus <see cref="TableBytesMax"/>. The default is 2 MiB.
+    /// </value>
     public int MessageBytesMax { get; init; } = 2 * MiB;
 
-    /// <summary>Most messages in a batch. <value>Default 65,536, from 1 to 1,048,576.</value></summary>
+    /// <summary>The maximum number of messages in a batch.</summary>
+    /// <value>From 1 to 1,048,576. The default is 65,536.</value>
     public int MessageCountMax { get; init; } = 64 * KiB;
 
-    /// <summary>Largest chunk table. Unit: bytes. <value>Default 256 KiB, from 1 KiB to half of <see cref="BatchBytesMax"/>.</value></summary>
+    /// <summary>
+    /// The maximum size, in bytes, of a batch's chunk table, which says where each message is in the body.
+    /// </summary>
+    /// <value>From 1 KiB to half of <see cref="BatchBytesMax"/>. The default is 256 KiB.</value>
     public int TableBytesMax { get; init; } = 256 * KiB;
 
-    /// <summary>W: most batches of a stream above its highest covered slot, and the longest reach of one ack. <value>Default 256, from 1 to 4,096.</value></summary>
+    /// <summary>
+    /// The maximum number of uncertified batches in a stream (W in the protocol). It is also the most batches that one
+    /// acknowledgement can cover.
+    /// </summary>
+    /// <value>From 1 to 4,096. The default is 256.</value>
     public int WindowSlots { get; init; } = 256;
 
-    /// <summary>B: most body bytes of a stream above its highest covered slot. Unit: bytes. <value>Default 32 MiB; at least <see cref="BatchBytesMax"/>.</value></summary>
+    /// <summary>The maximum total size of the uncertified batches in a stream, in bytes (B in the protocol).</summary>
+    /// <value>From <see cref="BatchBytesMax"/> to 1 GiB. The default is 32 MiB.</value>
     public long WindowBytes { get; init; } = 32 * MiB;
 
-    /// <summary>What is wrong with these limits, as a sentence that names the limit; null when they are legal.</summary>
+    /// <summary>Returns a sentence that describes the first invalid limit, or null if all are valid.</summary>
     public string? WhyIllegal()
     {
-        return BatchBytesMax is < 64 * KiB or > 16 * MiB ? "batchBytesMax is from 64 KiB to 16 MiB."
-            : TableBytesMax < KiB || TableBytesMax > BatchBytesMax / 2 ? "tableBytesMax is from 1 KiB to half of batchBytesMax."
-            : MessageBytesMax < KiB || MessageBytesMax > BatchBytesMax - TableBytesMax ? "messageBytesMax is from 1 KiB to batchBytesMax − tableBytesMax."
-            : MessageCountMax is < 1 or > MiB ? "messageCountMax is from 1 to 1,048,576."
-            : WindowSlots is < 1 or > 4 * KiB ? "windowSlots is from 1 to 4,096."
-            : WindowBytes < BatchBytesMax || WindowBytes > 1024L * MiB ? "windowBytes is from batchBytesMax to 1 GiB."
+        return BatchBytesMax is < 64 * KiB or > 16 * MiB ? "batchBytesMax must be from 64 KiB to 16 MiB."
+            : TableBytesMax < KiB || TableBytesMax > BatchBytesMax / 2 ? "tableBytesMax must be from 1 KiB to half of batchBytesMax."
+            : MessageBytesMax < KiB || MessageBytesMax > BatchBytesMax - TableBytesMax ? "messageBytesMax must be from 1 KiB to batchBytesMax minus tableBytesMax."
+            : MessageCountMax is < 1 or > MiB ? "messageCountMax must be from 1 to 1,048,576."
+            : WindowSlots is < 1 or > 4 * KiB ? "windowSlots must be from 1 to 4,096."
+            : WindowBytes < BatchBytesMax || WindowBytes > 1024L * MiB ? "windowBytes must be from batchBytesMax to 1 GiB."
             : null;
     }
 }

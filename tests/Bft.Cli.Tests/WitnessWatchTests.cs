@@ -20,8 +20,8 @@ public sealed class WitnessWatchTests : IDisposable
 
     /// <summary>One may lie; a second one makes it true.</summary>
     [Theory]
-    [InlineData(1, "Try `bft status`")]
-    [InlineData(2, "Set this machine's clock right, and publish again.")]
+    [InlineData(1, "Check `bft status`")]
+    [InlineData(2, "Correct this machine's clock and publish again.")]
     public void That_the_clock_was_ahead_is_believed_of_f_plus_1_witnesses(int saying, string advice)
     {
         WitnessWatch watch = WatchOfFour();

@@ -151,7 +151,7 @@ public sealed class ClusterFileTests
             }
 
             ClusterFileException error = Assert.Throws<ClusterFileException>(() => ClusterFile.Load(path));
-            Assert.Contains("not in UTF-8", error.Message, StringComparison.Ordinal);
+            Assert.Contains("not valid UTF-8", error.Message, StringComparison.Ordinal);
             Assert.Equal(encoding == "latin1" ? 4 : 1, error.Line);
         }
         finally
@@ -192,57 +192,57 @@ public sealed class ClusterFileTests
     }
 
     [Theory]
-    [InlineData("cluster: \"demo\"", "cluster: \"demo\"\ncolour: red", "no key 'colour'")]
+    [InlineData("cluster: \"demo\"", "cluster: \"demo\"\ncolour: red", "unknown key 'colour'")]
     [InlineData("name: \"bob\"", "name: \"bob\"\n    weight: 0", "from 1 to 1000")]
-    [InlineData("name: \"bob\"", "name: \"bob\"\n    messagesPerSecond: fast", "no messagesPerSecond")]
-    [InlineData("topics:", "sharing:\n  by: hours\ntopics:", "neither bytes nor messages")]
-    [InlineData("topics:", "edge:\n  connections: 1000\ntopics:", "no key 'connections'")]
+    [InlineData("name: \"bob\"", "name: \"bob\"\n    messagesPerSecond: fast", "messagesPerSecond must be a whole number")]
+    [InlineData("topics:", "sharing:\n  by: hours\ntopics:", "must be bytes or messages")]
+    [InlineData("topics:", "edge:\n  connections: 1000\ntopics:", "unknown key 'connections'")]
     [InlineData("topics:", "edge:\n  connectionsMax: 15\ntopics:", "from 16 to 65536")]
     [InlineData("topics:", "edge:\n  connectionsMax: 100000\ntopics:", "from 16 to 65536")]
     [InlineData("topics:", "edge:\n  connectionsMax: 100\n  connectionsPerAddressMax: 101\ntopics:", "from 1 to 100")]
     [InlineData("topics:", "edge:\n  strangersMax: 513\ntopics:", "from 1 to 512")]
     [InlineData("topics:", "edge:\n  perKeyMax: 1\ntopics:", "from 2 to 1024")]
-    [InlineData("topics:", "edge:\n  unreadBytesMax: 1000\ntopics:", "from 33554432 on")]
-    [InlineData("cluster: \"demo\"", "cluster: \"demo\"\ncluster: \"demo\"", "'cluster' stands twice")]
-    [InlineData("  windowSlots: 256", "\twindowSlots: 256", "a tab indents this line")]
-    [InlineData("  windowSlots: 256", "\u00a0 windowSlots: 256", "a no-break space stands in this line")]
-    [InlineData("windowSlots: 256", "windowSlots:\u00a0256", "a no-break space stands in this line")]
-    [InlineData("  windowSlots: 256", "   windowSlots: 256", "look at the indentation")]
-    [InlineData("publish: [\"alice\"", "publish: [*, \"alice\"", "no YAML")]
-    [InlineData("cluster: \"demo\"", "cluster: ", "plain value is missing")]
-    [InlineData("windowSlots: 256", "windowSlots: many", "no number")]
-    [InlineData("windowSlots: 256", "windowSlots: 0", "windowSlots is from")]
-    [InlineData("https://127.0.0.1:7000", "http://127.0.0.1:7000", "write https://")]
-    [InlineData("https://127.0.0.1:7000", "nowhere", "write https://")]
-    [InlineData("https://127.0.0.1:7000", "https://127.0.0.1:7000/path", "write https://")]
-    [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7000", "stands twice")]
-    [InlineData("name: \"bob\"", "name: \"alice\"", "the client name 'alice' stands twice")]
+    [InlineData("topics:", "edge:\n  unreadBytesMax: 1000\ntopics:", "at least 33554432")]
+    [InlineData("cluster: \"demo\"", "cluster: \"demo\"\ncluster: \"demo\"", "'cluster' appears twice")]
+    [InlineData("  windowSlots: 256", "\twindowSlots: 256", "indented with a tab")]
+    [InlineData("  windowSlots: 256", "\u00a0 windowSlots: 256", "contains a no-break space")]
+    [InlineData("windowSlots: 256", "windowSlots:\u00a0256", "contains a no-break space")]
+    [InlineData("  windowSlots: 256", "   windowSlots: 256", "Check the indentation")]
+    [InlineData("publish: [\"alice\"", "publish: [*, \"alice\"", "invalid YAML")]
+    [InlineData("cluster: \"demo\"", "cluster: ", "expected a single, non-empty value")]
+    [InlineData("windowSlots: 256", "windowSlots: many", "windowSlots must be a whole number")]
+    [InlineData("windowSlots: 256", "windowSlots: 0", "windowSlots must be from")]
+    [InlineData("https://127.0.0.1:7000", "http://127.0.0.1:7000", "Write https://")]
+    [InlineData("https://127.0.0.1:7000", "nowhere", "Write https://")]
+    [InlineData("https://127.0.0.1:7000", "https://127.0.0.1:7000/path", "Write https://")]
+    [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7000", "appears twice")]
+    [InlineData("name: \"bob\"", "name: \"alice\"", "the client name 'alice' appears twice")]
     [InlineData("name: \"bob\"", "name: \"*\"", "means all clients")]
-    [InlineData("https://127.0.0.1:7001", "unix:/run/bft/w1.sock", "a Unix socket beside it under unix:")]
+    [InlineData("https://127.0.0.1:7001", "unix:/run/bft/w1.sock", "A Unix socket goes under 'unix'")]
     [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7001\n    unix: w1.sock", "no path from the root on")]
     [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7001\n    unix: /run/../w1.sock", "no path from the root on")]
     [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7001\n    unix: /run//w1.sock", "no path from the root on")]
     [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7001\n    unix: /run/bft/", "no path from the root on")]
     [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7001\n    unix: \"/run/\\u0000w1.sock\"", "no control characters")]
     [InlineData("https://127.0.0.1:7001", "https://127.0.0.1:7001\n    unix: /123456789/123456789/123456789/123456789/123456789/123456789/123456789/123456789/123456789/123456789/1234567", "at most 107 bytes, and this one 108")]
-    [InlineData("publish: [\"alice\"", "publish: [\"mallory\"", "no client is named 'mallory'")]
-    [InlineData("\"*\":", "\"a*b\":", "is no topic")]
-    [InlineData("\"*\":", "\"\":", "plain value is missing")]
-    [InlineData("\"*\":", "\"a\\u0000*\":", "is no topic")]
-    [InlineData("\"*\":", "\"*\":\n    retainBytes: much", "no number of bytes")]
-    [InlineData("\"*\":", "\"*\":\n    retainAge: 30", "no duration")]
-    [InlineData("\"*\":", "\"*\":\n    retainAge: 5w", "no duration")]
+    [InlineData("publish: [\"alice\"", "publish: [\"mallory\"", "unknown client 'mallory'")]
+    [InlineData("\"*\":", "\"a*b\":", "is not a valid topic pattern")]
+    [InlineData("\"*\":", "\"\":", "expected a single, non-empty value")]
+    [InlineData("\"*\":", "\"a\\u0000*\":", "is not a valid topic pattern")]
+    [InlineData("\"*\":", "\"*\":\n    retainBytes: much", "whole number of bytes")]
+    [InlineData("\"*\":", "\"*\":\n    retainAge: 30", "not a valid duration")]
+    [InlineData("\"*\":", "\"*\":\n    retainAge: 5w", "not a valid duration")]
     [InlineData("\"*\":", "\"*\":\n    retainAge: 2d\n    retainHistoryAge: 1d", "at least retainAge")]
-    [InlineData("\"*\":", "\"*\":\n    retainHistoryAge: 1d", "add retainAge or retainBytes")]
+    [InlineData("\"*\":", "\"*\":\n    retainHistoryAge: 1d", "Add retainAge or retainBytes")]
     [InlineData("- name: \"alice\"", "- name: &a \"alice\"", "anchors and aliases")]
     [InlineData("pin: \"", "pin: \"zz", "hexadecimal digits")]
     [InlineData("nonce: \"00", "nonce: \"zz", "64 hexadecimal digits")]
     [InlineData("nonce: \"00", "nonce: \"", "64 hexadecimal digits")]
     [InlineData("- name: \"alice\"", "- name: *a", "anchors and aliases")]
-    [InlineData("cluster: \"demo\"", "cluster: !!str demo", "tags are refused")]
-    [InlineData("limits:", "limits: !limits", "tags are refused")]
-    [InlineData("\"*\":", "<<: {publish: []}\n  \"*\":", "merge keys are refused")]
-    [InlineData("topics:", "---\ntopics:", "a second document begins here")]
+    [InlineData("cluster: \"demo\"", "cluster: !!str demo", "tags are not supported")]
+    [InlineData("limits:", "limits: !limits", "tags are not supported")]
+    [InlineData("\"*\":", "<<: {publish: []}\n  \"*\":", "merge keys are not supported")]
+    [InlineData("topics:", "---\ntopics:", "a second YAML document starts here")]
     [InlineData("\"*\":", "\"*\":\n    retainAge: 2147483647d", "at most 36500d")]
     [InlineData("- name: \"alice\"", "- name: \"al\\u0000ice\"", "no control characters")]
     [InlineData("windowSlots: 256", "windowSlots: [[[[[[[[[[[[256]]]]]]]]]]]]", "nested too deeply")]
@@ -265,7 +265,7 @@ public sealed class ClusterFileTests
         ClusterFileException error = Assert.Throws<ClusterFileException>(
             () => ClusterFile.Parse(Replaced(Made().ToYaml(), Keys[0].ToString(), smallOrder), "x"));
 
-        Assert.Contains("no acceptable Ed25519 key", error.Message, StringComparison.Ordinal);
+        Assert.Contains("not a valid Ed25519 public key", error.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -276,7 +276,7 @@ public sealed class ClusterFileTests
         ClusterFileException error = Assert.Throws<ClusterFileException>(
             () => ClusterFile.Parse(Replaced(Made().ToYaml(), Keys[second].ToString(), Keys[first].ToString()), "x"));
 
-        Assert.Contains("stands twice", error.Message, StringComparison.Ordinal);
+        Assert.Contains("appears twice", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -290,7 +290,7 @@ public sealed class ClusterFileTests
 
         ClusterFileException error = Assert.Throws<ClusterFileException>(() => ClusterFile.Parse(text, "x"));
 
-        Assert.Contains("the Unix socket '/run/bft/w0.sock' stands twice", error.Message, StringComparison.Ordinal);
+        Assert.Contains("the Unix socket '/run/bft/w0.sock' appears twice", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

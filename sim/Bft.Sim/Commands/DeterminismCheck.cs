@@ -12,7 +12,7 @@ internal static class DeterminismCheck
         string hash = logs[0].LastOrDefault(line => line.StartsWith("hash ", StringComparison.Ordinal)) ?? "no hash";
         if (Divergence.Between(logs[0], logs[1]) is { } difference)
         {
-            Console.Out.WriteLine($"Two processes differ; {difference}");
+            Console.Out.WriteLine($"The two processes wrote different logs; {difference}");
             return ExitCodes.Of(Divergence.Checker);
         }
 

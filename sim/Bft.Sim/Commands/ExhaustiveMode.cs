@@ -28,7 +28,7 @@ internal static class ExhaustiveMode
 
     public static async Task<int> RunAsync(SimInvocation sim)
     {
-        SimInvocation.Refuse(sim.Has(SimOptions.Seed) || sim.Has(SimOptions.Seeds) || sim.Has(SimOptions.Time), "the exhaustive search takes no seeds and no time: it ends when it has seen all.");
+        SimInvocation.Refuse(sim.Has(SimOptions.Seed) || sim.Has(SimOptions.Seeds) || sim.Has(SimOptions.Time), "--profile exhaustive visits every state, so it takes no --seed, --seeds or --time.");
         List<ExhaustiveReport> reports = [];
         foreach (ExhaustiveOptions scope in Scopes)
         {

@@ -41,7 +41,7 @@ internal sealed class FailureKeeper(SimInvocation sim)
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // What was found, maybe in hours, is still to be said: its seed repeats it.
-            await Console.Error.WriteLineAsync($"bft sim: the failure of seed {finding.Request.Seed} cannot be kept: {error.Message}");
+            await Console.Error.WriteLineAsync($"bft sim: could not save the failure of seed {finding.Request.Seed}: {error.Message}");
         }
     }
 

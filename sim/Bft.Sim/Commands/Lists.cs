@@ -7,7 +7,7 @@ internal static class Lists
 
     public static Task<int> PlantsAsync(SimInvocation sim)
     {
-        SimInvocation.Refuse(PlantedBugs.All.Count == 0, "this build has no planted bugs; start it as ./bft sim --list-plants.");
+        SimInvocation.Refuse(PlantedBugs.All.Count == 0, "this build has no planted bugs. Run ./bft sim --list-plants in a checkout.");
         return Print(PlantedBugs.All);
     }
 

@@ -78,7 +78,7 @@ internal static class ManyRuns
     private static string Line(Summary summary) =>
         $"{(summary.ExitCode == 0 ? "ok    " : "FAILED")}  {summary.Profile} ({summary.Tally.Runs} runs)"
         + string.Concat(summary.Tally.Failures.Select(finding => "\n" + SummaryText.OfFinding(finding)))
-        + (summary.ExitCode == (int)ExitCode.NothingSeen ? "\n        a violation must be seen there, and none was" : "");
+        + (summary.ExitCode == (int)ExitCode.NothingSeen ? "\n        this scenario must cause a violation, but no checker reported one" : "");
 
     private static async Task KeepAsync(SimInvocation sim, Tally tally)
     {

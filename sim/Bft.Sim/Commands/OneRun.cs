@@ -10,7 +10,7 @@ internal static class OneRun
         Artefact? artefact = sim.Get(SimOptions.Replay) is { } file ? ArtefactFile.Load(file) : null;
         foreach (string plant in artefact?.Plants ?? [])
         {
-            SimInvocation.Refuse(!PlantedBugs.Active.Contains(plant, StringComparer.Ordinal) && !PlantedBugs.TryPlant(plant), $"this failure had the bug '{plant}' planted; start it as ./bft sim --plant {plant} --replay {sim.Get(SimOptions.Replay)}.");
+            SimInvocation.Refuse(!PlantedBugs.Active.Contains(plant, StringComparer.Ordinal) && !PlantedBugs.TryPlant(plant), $"this failure needs the planted bug '{plant}'. Run ./bft sim --plant {plant} --replay {sim.Get(SimOptions.Replay)}.");
         }
 
         RunSource? source = artefact is null ? RunSource.Of(sim) : null;
@@ -31,7 +31,7 @@ internal static class OneRun
         if (sim.Get(SimOptions.Html) is { } picture && (artefact is not null || finding is not { IsExpected: false } || sim.Get(SimOptions.NoShrink)))
         {
             await File.WriteAllTextAsync(picture, Picture.Of(result));
-            sim.Say($"picture in {picture}");
+            sim.Say($"Wrote the diagram to {picture}");
         }
 
         Tally tally = new();
@@ -50,7 +50,7 @@ internal static class OneRun
         string? expected = artefact?.Minimal?.Hash ?? artefact?.Hash;
         if (expected is not null && expected != result.Hash)
         {
-            sim.Say($"This run is not the one that was kept (hash {expected}): the code changed since {artefact!.Version}.");
+            sim.Say($"This run differs from the saved one (hash {expected}) because the code has changed since {artefact!.Version}.");
         }
 
         int code = Code(sim, tally, Expectations.MustBeSeen(request) && finding is null);

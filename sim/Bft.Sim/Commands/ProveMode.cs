@@ -17,7 +17,7 @@ internal static class ProveMode
     {
         string? only = sim.Get(SimOptions.Plant);
         string[] bugs = [.. PlantedBugs.All.Select(bug => bug.Name).Concat(Checkers.Canaries).Where(name => only is null || name == only)];
-        SimInvocation.Refuse(bugs.Length == 0, $"there is no planted bug '{only}'; --list-plants has them all.");
+        SimInvocation.Refuse(bugs.Length == 0, $"unknown planted bug '{only}'. See --list-plants.");
         int searches = sim.Get(SimOptions.Full) ? FullSearches : 1;
         ulong first = sim.Get(SimOptions.Seeds)?.First ?? 1;
         sim.Say("found  recorded  seeds  checker               events  first found in     bug");
@@ -48,7 +48,7 @@ internal static class ProveMode
         }
         else if (inOrder.Count(proof => proof.IsRecordedRunFailing == false) is var stale and > 0)
         {
-            sim.Say($"{stale} recorded runs no longer find their bug; if plans or messages changed, record them anew: --prove --record sim/Bft.Sim/Proving/recorded.txt");
+            sim.Say($"{stale} recorded runs no longer find their bug. If plans or messages changed, record them again with: --prove --record sim/Bft.Sim/Proving/recorded.txt");
         }
 
         if (sim.IsJson)
@@ -87,7 +87,7 @@ internal static class ProveMode
 #else
     public static Task<int> RunAsync(SimInvocation sim)
     {
-        SimInvocation.Refuse(true, "this build has no planted bugs; start it as ./bft sim --prove.");
+        SimInvocation.Refuse(true, "this build has no planted bugs. Run ./bft sim --prove in a checkout.");
         return Task.FromResult((int)ExitCode.Usage);
     }
 #endif

@@ -17,11 +17,11 @@ internal sealed record RunSource(string Name, Func<ulong, RunRequest> Request)
 
         if (sim.Get(SimOptions.Scenario) is { } scenario)
         {
-            return Of(Scenarios.Find(scenario) ?? throw new CommandException(ExitCode.Usage, $"there is no scenario '{scenario}'; --list has them all."));
+            return Of(Scenarios.Find(scenario) ?? throw new CommandException(ExitCode.Usage, $"unknown scenario '{scenario}'. See --list."));
         }
 
         string profile = sim.Get(SimOptions.Profile) ?? Profiles.Default;
-        SimInvocation.Refuse(Profiles.All.All(known => known.Name != profile), $"there is no profile '{profile}'; there are {string.Join(", ", Profiles.All.Select(known => known.Name))}.");
+        SimInvocation.Refuse(Profiles.All.All(known => known.Name != profile), $"unknown profile '{profile}'. The profiles are {string.Join(", ", Profiles.All.Select(known => known.Name))}.");
         return new RunSource(profile, seed => new RunRequest(seed, Profiles.Draw(profile, seed)) { Profile = profile });
     }
 

@@ -9,7 +9,9 @@ internal static class SimCommand
 {
     public static RootCommand Create(Interruption interruption, Func<RunRequest, bool, RunResult> perform)
     {
-        RootCommand command = new("Whole clusters on one thread, from one seed: the code of witness and client, with Byzantine parties, crashes, bad disks and bad networks.")
+        RootCommand command = new(
+            "Simulate whole clusters deterministically from a seed. The real witness and client code runs against "
+            + "Byzantine parties, crashes, and disk and network faults.")
         {
             SimOptions.Seed, SimOptions.Seeds, SimOptions.Time, SimOptions.Profile, SimOptions.Scenario, SimOptions.Plan, SimOptions.Replay,
             SimOptions.List, SimOptions.PrintPlan, SimOptions.Log, SimOptions.Html, SimOptions.Json, SimOptions.Keep, SimOptions.NoShrink, SimOptions.ShrinkTime,
@@ -17,12 +19,12 @@ internal static class SimCommand
         };
         HelpWithExamples.Add(command, $"""
             Examples:
-              bft sim --seeds 1..1000                          a thousand runs; failures are shrunk, drawn and kept
+              bft sim --seeds 1..1000                          run 1,000 seeds; shrink and save any failures
               bft sim --time 10m --profile storage
-              bft sim --seed 7 --log | less                    one run, a line per event
-              bft sim --seed 7 --html run.html                 one run as a picture
+              bft sim --seed 7 --log | less                    read the events of one run
+              bft sim --seed 7 --html run.html                 draw one run as a sequence diagram
               bft sim --scenario all
-              bft sim --print-plan --seed 7 > my.yaml          a plan to change, then: bft sim --plan my.yaml
+              bft sim --print-plan --seed 7 > my.yaml          write a plan to edit and pass to --plan
               bft sim --replay bft-sim-failures/FILE.json --log
 
             Profiles:
@@ -38,14 +40,14 @@ internal static class SimCommand
     /// <summary>What was asked for.</summary>
     private static Func<SimInvocation, Task<int>> Choose(SimInvocation sim)
     {
-        SimInvocation.Refuse(sim.Has(SimOptions.Seed) && (sim.Has(SimOptions.Seeds) || sim.Has(SimOptions.Time)), "--seed is one run; --seeds and --time are many. Choose one.");
-        SimInvocation.Refuse(sim.Get(SimOptions.Log) && sim.IsJson, "choose one of --log and --json.");
-        SimInvocation.Refuse(new Option[] { SimOptions.Profile, SimOptions.Scenario, SimOptions.Plan, SimOptions.Replay }.Count(sim.Has) > 1, "choose one of --profile, --scenario, --plan and --replay.");
-        SimInvocation.Refuse(sim.Get(SimOptions.Failures) < 1, "--failures is at least 1.");
-        SimInvocation.Refuse(sim.Get(SimOptions.Threads) is < 1 or > 1024, "--threads is from 1 to 1024.");
+        SimInvocation.Refuse(sim.Has(SimOptions.Seed) && (sim.Has(SimOptions.Seeds) || sim.Has(SimOptions.Time)), "--seed cannot be combined with --seeds or --time.");
+        SimInvocation.Refuse(sim.Get(SimOptions.Log) && sim.IsJson, "use only one of --log and --json.");
+        SimInvocation.Refuse(new Option[] { SimOptions.Profile, SimOptions.Scenario, SimOptions.Plan, SimOptions.Replay }.Count(sim.Has) > 1, "use only one of --profile, --scenario, --plan and --replay.");
+        SimInvocation.Refuse(sim.Get(SimOptions.Failures) < 1, "--failures must be at least 1.");
+        SimInvocation.Refuse(sim.Get(SimOptions.Threads) is < 1 or > 1024, "--threads must be from 1 to 1024.");
         if (sim.Get(SimOptions.Plant) is { } name)
         {
-            SimInvocation.Refuse(!PlantedBugs.TryPlant(name), PlantedBugs.All.Count == 0 ? "this build has no planted bugs; start it as ./bft sim." : $"no planted bug is named '{name}' (--list-plants).");
+            SimInvocation.Refuse(!PlantedBugs.TryPlant(name), PlantedBugs.All.Count == 0 ? "this build has no planted bugs. Run ./bft sim in a checkout." : $"unknown planted bug '{name}'. See --list-plants.");
         }
 
         bool isOne = sim.Has(SimOptions.Seed) || sim.Has(SimOptions.Replay);
@@ -74,8 +76,8 @@ internal static class SimCommand
             return ExhaustiveMode.RunAsync;
         }
 
-        SimInvocation.Refuse(!isOne && (sim.Get(SimOptions.Log) || sim.Has(SimOptions.Html)), "--log and --html show one run: say which with --seed N or --replay FILE.");
-        SimInvocation.Refuse(sim.Get(SimOptions.CheckDeterminism) && !isOne, "--check-determinism compares one run with itself: say which with --seed N.");
+        SimInvocation.Refuse(!isOne && (sim.Get(SimOptions.Log) || sim.Has(SimOptions.Html)), "--log and --html need a single run. Pass --seed N or --replay FILE.");
+        SimInvocation.Refuse(sim.Get(SimOptions.CheckDeterminism) && !isOne, "--check-determinism needs a single run. Pass --seed N.");
         return sim.Get(SimOptions.CheckDeterminism) ? DeterminismCheck.RunAsync : isOne ? OneRun.RunAsync : ManyRuns.RunAsync;
     }
 }

@@ -64,7 +64,7 @@ internal sealed class SimInvocation(ParseResult parse, Interruption interruption
         }
         catch (Exception error)
         {
-            return Report(ExitCode.Bug, $"this is a bug; please report it with these lines.\n{error}");
+            return Report(ExitCode.Bug, $"internal error. Please report it with the details below.\n{error}");
         }
     }
 

@@ -10,71 +10,134 @@ internal readonly record struct SeedRange(ulong First, ulong Last);
 /// <summary>All options of `bft sim`.</summary>
 internal static class SimOptions
 {
-    public static readonly Option<ulong?> Seed = new("--seed") { HelpName = "N", Description = "One run." };
+    public static readonly Option<ulong?> Seed = new("--seed")
+    {
+        HelpName = "N",
+        Description = "Simulate one run with this seed.",
+    };
 
     public static readonly Option<SeedRange?> Seeds = new("--seeds")
     {
         HelpName = "A..B",
-        Description = "Many runs, on all cores. Default: 1..100.",
+        Description = "Simulate one run per seed in this range. Default: 1..100.",
         CustomParser = ParseRange,
     };
 
     public static readonly Option<TimeSpan?> Time = new("--time")
     {
         HelpName = "TIME",
-        Description = "Runs seeds from 1 on (or those of --seeds) until the time is over: 90s, 10m, 1h.",
+        Description = "Keep running seeds, from 1 or from --seeds, for this long, such as 90s, 10m or 1h.",
         CustomParser = ParseTime,
     };
 
-    public static readonly Option<string?> Profile = new("--profile") { HelpName = "NAME", Description = $"How a seed becomes a cluster with its faults. Default: {Profiles.Default}." };
+    public static readonly Option<string?> Profile = new("--profile")
+    {
+        HelpName = "NAME",
+        Description = $"Which kinds of clusters and faults to generate from the seeds. Default: {Profiles.Default}.",
+    };
 
-    public static readonly Option<string?> Scenario = new("--scenario") { HelpName = "NAME", Description = "A run with a plot (--list), or 'all'. Default seeds: 1..20 of each." };
+    public static readonly Option<string?> Scenario = new("--scenario")
+    {
+        HelpName = "NAME",
+        Description = "Run a scripted scenario (see --list), or 'all'. Each runs with seeds 1..20 by default.",
+    };
 
-    public static readonly Option<string?> Plan = new("--plan") { HelpName = "FILE.yaml", Description = "Your own cluster, load and fault weights, instead of a profile." };
+    public static readonly Option<string?> Plan = new("--plan")
+    {
+        HelpName = "FILE.yaml",
+        Description = "Read the cluster, load and fault rates from this file instead of a profile.",
+    };
 
-    public static readonly Option<string?> Replay = new("--replay") { HelpName = "FILE.json", Description = "The smallest run of a failure that was kept." };
+    public static readonly Option<string?> Replay = new("--replay")
+    {
+        HelpName = "FILE.json",
+        Description = "Replay a saved failure in its shrunk form.",
+    };
 
-    public static readonly Option<bool> List = new("--list") { Description = "The scenarios." };
+    public static readonly Option<bool> List = new("--list") { Description = "List the scenarios." };
 
-    public static readonly Option<bool> PrintPlan = new("--print-plan") { Description = "Print the plan of the seed and profile as a file for --plan; run nothing." };
+    public static readonly Option<bool> PrintPlan = new("--print-plan")
+    {
+        Description = "Print the plan for the seed and profile in the format of --plan, without running it.",
+    };
 
-    public static readonly Option<bool> Log = new("--log") { Description = "One line per event. With --seed or --replay." };
+    public static readonly Option<bool> Log = new("--log")
+    {
+        Description = "Print one line per event. Needs --seed or --replay.",
+    };
 
-    public static readonly Option<string?> Html = new("--html") { HelpName = "FILE", Description = "The run as a picture: a lane per party, messages as arrows. With --seed or --replay." };
+    public static readonly Option<string?> Html = new("--html")
+    {
+        HelpName = "FILE",
+        Description = "Write the run as an HTML sequence diagram. Needs --seed or --replay.",
+    };
 
-    public static readonly Option<bool> Json = new("--json") { Description = "One JSON object instead of text." };
+    public static readonly Option<bool> Json = new("--json") { Description = "Print one JSON object instead of text." };
 
-    public static readonly Option<string> Keep = new("--keep") { HelpName = "DIR", Description = "Where failures are kept.", DefaultValueFactory = _ => "bft-sim-failures" };
+    public static readonly Option<string> Keep = new("--keep")
+    {
+        HelpName = "DIR",
+        Description = "Directory in which to save failures.",
+        DefaultValueFactory = _ => "bft-sim-failures",
+    };
 
-    public static readonly Option<bool> NoShrink = new("--no-shrink") { Description = "Keep failures as they are." };
+    public static readonly Option<bool> NoShrink = new("--no-shrink")
+    {
+        Description = "Save failures without shrinking them to a smaller run.",
+    };
 
     public static readonly Option<TimeSpan?> ShrinkTime = new("--shrink-time")
     {
         HelpName = "TIME",
-        Description = "How long one failure is shrunk at most. Default: 20s.",
+        Description = "Time limit for shrinking one failure. Default: 20s.",
         CustomParser = ParseTime,
     };
 
     public static readonly Option<int> Failures = new("--failures")
     {
         HelpName = "N",
-        Description = "Begin no more runs after so many failures.",
+        Description = "Stop starting new runs after this many failures.",
         DefaultValueFactory = _ => 10,
     };
 
-    public static readonly Option<int?> Threads = new("--threads") { HelpName = "N", Description = "Default: all cores. What is reported does not depend on it." };
+    public static readonly Option<int?> Threads = new("--threads")
+    {
+        HelpName = "N",
+        Description = "Number of threads; the results do not depend on it. Default: one per core.",
+    };
 
-    public static readonly Option<bool> CheckDeterminism = new("--check-determinism") { Description = "Run --seed in two fresh processes and compare them line by line." };
+    public static readonly Option<bool> CheckDeterminism = new("--check-determinism")
+    {
+        Description = "Run --seed in two fresh processes and compare them line by line.",
+    };
 
-    public static readonly Option<string?> Plant = new("--plant") { HelpName = "NAME", Description = "Switch a planted bug on." };
+    public static readonly Option<string?> Plant = new("--plant")
+    {
+        HelpName = "NAME",
+        Description = "Turn on a deliberately planted bug (see --list-plants).",
+    };
 
-    public static readonly Option<bool> ListPlants = new("--list-plants") { Description = "The bugs that can be planted." };
+    public static readonly Option<bool> ListPlants = new("--list-plants")
+    {
+        Description = "List the bugs that can be planted.",
+    };
 
-    public static readonly Option<bool> Prove = new("--prove") { Description = "Plant each bug and find it." };
+    public static readonly Option<bool> Prove = new("--prove")
+    {
+        Description = "Test the simulator: plant each bug in turn and check that it is found.",
+    };
 
-    public static readonly Option<bool> Full = new("--full") { Description = "With --prove: the median of five searches." };
+    public static readonly Option<bool> Full = new("--full")
+    {
+        Description = "With --prove, report the median of five searches.",
+    };
 
-    public static readonly Option<string?> Record = new("--record") { HelpName = "FILE", Description = "With --prove: write the runs that found the bugs (sim/Bft.Sim/Proving/recorded.txt)." };
+    public static readonly Option<string?> Record = new("--record")
+    {
+        HelpName = "FILE",
+        Description = "With --prove, save the runs that found the bugs, in the format of "
+            + "sim/Bft.Sim/Proving/recorded.txt.",
+    };
 
     private static SeedRange? ParseRange(ArgumentResult result)
     {
@@ -87,7 +150,7 @@ internal static class SimOptions
             return new SeedRange(first, last);
         }
 
-        result.AddError($"'{result.Tokens[0].Value}' is no range of seeds: write FIRST..LAST, for instance 1..1000.");
+        result.AddError($"'{result.Tokens[0].Value}' is not a valid seed range. Write FIRST..LAST, such as 1..1000.");
         return null;
     }
 
@@ -107,7 +170,7 @@ internal static class SimOptions
             return TimeSpan.FromSeconds(number * seconds);
         }
 
-        result.AddError($"'{text}' is no time: write seconds, or a number with ms, s, m or h (for instance 10m).");
+        result.AddError($"'{text}' is not a valid duration. Write a positive number with an optional unit (ms, s, m or h), such as 10m.");
         return null;
     }
 }

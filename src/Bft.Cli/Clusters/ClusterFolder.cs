@@ -29,7 +29,9 @@ internal sealed record ClusterFolder(string ClusterFilePath)
         string? path = session.Get(Options.Cluster) ?? Variable(ClusterVariable);
         return path switch
         {
-            null => throw new CommandException(ExitCode.Usage, "which cluster? Name its file with --cluster DIR/cluster.yaml or in BFT_CLUSTER; `bft init` makes one."),
+            null => throw new CommandException(
+                ExitCode.Usage,
+                "no cluster was given. Pass --cluster DIR/cluster.yaml or set BFT_CLUSTER. `bft init` creates a cluster."),
             _ when Directory.Exists(path) => new ClusterFolder(Path.Combine(path, ClusterFileName)),
             _ => new ClusterFolder(path),
         };
@@ -57,19 +59,23 @@ internal sealed record ClusterFolder(string ClusterFilePath)
             return File.Exists(named) ? named
                 : Directory.Exists(named) ? Path.Combine(named, IdentityFileName)
                 : !named.Contains('/', StringComparison.Ordinal) && File.Exists(ClientKey(named)) ? ClientKey(named)
-                : throw new CommandException(ExitCode.Usage, $"there is no identity '{named}': neither such a file nor {ClientKey(named)}. {KnownIdentities()}");
+                : throw new CommandException(
+                    ExitCode.Usage,
+                    $"identity '{named}' was not found, neither as a file nor at {ClientKey(named)}. {KnownIdentities()}");
         }
 
         string[] names = ClientNames();
         return names.Length == 1
             ? ClientKey(names[0])
-            : throw new CommandException(ExitCode.Usage, $"which identity? {KnownIdentities()} Choose one with --identity NAME or FILE, or in BFT_IDENTITY.");
+            : throw new CommandException(
+                ExitCode.Usage,
+                $"no identity was given. {KnownIdentities()} Pass --identity with a name or a key file, or set BFT_IDENTITY.");
     }
 
     /// <summary>Why a client cannot be called so here, where its name is a folder's; null when it can.</summary>
     public static string? WhyNoClient(string name) =>
         name.Length is 0 or > 64 || name.StartsWith('.') || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-            ? $"'{name}' is no name for a client; write up to 64 letters, digits, '-', '_' and '.'."
+            ? $"'{name}' is not a valid client name. Use 1 to 64 letters, digits, '-', '_' or '.', and do not start with '.'."
             : null;
 
     private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
@@ -80,7 +86,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
 
     private string KnownIdentities() => ClientNames() switch
     {
-        [] => $"There is none under {Clients}.",
-        string[] names => $"Under {Clients} there is: {string.Join(", ", names)}.",
+        [] => $"There are no identities in {Clients}.",
+        string[] names => $"Identities in {Clients}: {string.Join(", ", names)}.",
     };
 }

@@ -124,7 +124,8 @@ internal sealed class ClusterMaker
             .FirstOrDefault(path => File.Exists(path) || Directory.Exists(path));
         if (taken is not null)
         {
-            throw new CommandException(ExitCode.Usage, $"{taken} exists, and nothing is ever overwritten. Choose another directory with --out.");
+            throw new CommandException(
+                ExitCode.Usage, $"{taken} already exists and will not be overwritten. Choose another directory with --out.");
         }
     }
 

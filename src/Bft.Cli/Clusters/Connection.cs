@@ -55,7 +55,7 @@ internal sealed class Connection : IAsyncDisposable
     {
         if (Bft.Protocol.Model.Topic.WhyIllegal(name) is { } reason)
         {
-            throw new CommandException(ExitCode.Usage, $"'{name}' is no topic. {reason}");
+            throw new CommandException(ExitCode.Usage, $"'{name}' is not a valid topic name. {reason}");
         }
 
         Topic topic = new(name);
@@ -63,11 +63,12 @@ internal sealed class Connection : IAsyncDisposable
             ? topic
             : throw new CommandException(
                 ExitCode.Invalid,
-                $"no policy of cluster.yaml covers topic '{name}'; it has {PatternList()}. Add one under topics, at every witness and here.");
+                $"topic '{name}' matches no entry under 'topics' in cluster.yaml (entries: {PatternList()}). "
+                + "Add it to this cluster.yaml and to every witness's copy.");
     }
 
     /// <summary>What the identity is called in cluster.yaml, for messages.</summary>
-    public string IdentityName => Cluster.ClientOf(Client.Identity)?.Name ?? $"key {Client.Identity}, which cluster.yaml does not name,";
+    public string IdentityName => Cluster.ClientOf(Client.Identity)?.Name ?? $"key {Client.Identity} (not in cluster.yaml)";
 
     /// <summary>Two statements of one publisher for one slot, as a third party would judge them.</summary>
     /// <exception cref="InvalidOperationException">They do not contradict each other.</exception>
@@ -76,7 +77,7 @@ internal sealed class Connection : IAsyncDisposable
         PublisherEquivocation evidence = new(SignedStatement.From(first), SignedStatement.From(second));
         return new EvidenceVerifier(Cluster.Committee, Ed25519.Instance).TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason)
             ? verified
-            : throw new InvalidOperationException($"Two originals of one slot are no evidence: {reason}.");
+            : throw new InvalidOperationException($"Two signed batches for one slot failed verification as evidence: {reason}.");
     }
 
     public ValueTask DisposeAsync() => Client.DisposeAsync();

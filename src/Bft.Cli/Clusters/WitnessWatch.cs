@@ -34,7 +34,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 _answering[reached.Witness.Value] = true;
                 if (_problems.TryRemove(reached.Witness.Value, out _))
                 {
-                    session.Note($"Witness {reached.Witness.Value} is back.");
+                    session.Note($"Connected to witness {reached.Witness.Value} again.");
                 }
 
                 break;
@@ -44,22 +44,29 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 // Told of each new dial that fails; a person wants to know of the first one.
                 if (_answering.TryRemove(lost.Witness.Value, out _))
                 {
-                    session.Note($"Witness {lost.Witness.Value} is lost: {Sentence(lost.Reason)}");
+                    session.Note($"Lost the connection to witness {lost.Witness.Value}: {Sentence(lost.Reason)}");
                 }
 
                 _problems[lost.Witness.Value] = lost.Reason;
                 break;
             case WrongPin wrong:
-                session.Note($"Witness {wrong.Witness.Value} shows another TLS key ({wrong.Seen}) than cluster.yaml says ({wrong.Expected}): it was renewed, or somebody stands in between.");
+                session.Note(
+                    $"Witness {wrong.Witness.Value} presented a TLS key with pin {wrong.Seen}, but cluster.yaml expects "
+                    + $"{wrong.Expected}. Either its key was replaced and cluster.yaml needs the new pin, "
+                    + "or the connection is being intercepted.");
                 break;
             case SocketPassedOver passed:
-                session.Note($"Witness {passed.Witness.Value} is spoken to at its address, and not on its socket {passed.Path}: {passed.Reason}");
+                session.Note(
+                    $"Connecting to witness {passed.Witness.Value} over TCP because its Unix socket {passed.Path} "
+                    + $"cannot be used: {passed.Reason}");
                 break;
             case WitnessMisbehaved misbehaved:
-                session.Note($"Witness {misbehaved.Witness.Value} misbehaves: {misbehaved.What}");
+                session.Note($"Witness {misbehaved.Witness.Value} misbehaved: {misbehaved.What}");
                 break;
             case WitnessesAsked asked:
-                session.Note($"{asked.Answers} of the witnesses have said what they hold of this publisher; it takes {asked.Needed} before anything is signed.");
+                session.Note(
+                    "Waiting for the witnesses to report this publisher's earlier batches before publishing: "
+                    + $"{asked.Answers} of the required {asked.Needed} have answered.");
                 break;
             case JournalTrouble trouble:
                 session.Note(trouble.What);
@@ -68,11 +75,13 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 _holdingBack[ahead.Witness.Value] = ahead;
                 break;
             case SlotsSkipped skipped:
-                Session.Warn($"Stream {skipped.Stream}: the witnesses no longer keep {skipped.First} to {skipped.Floor.Preceding}; skipped.");
+                Session.Warn(
+                    $"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of stream {skipped.Stream}: "
+                    + "the witnesses no longer retain them.");
                 OnSkipped(skipped);
                 break;
             case EvidenceSeen seen:
-                session.Note($"Evidence of a fault was met: {seen.Evidence}. It is kept in {evidence.Save(seen.Evidence)}");
+                session.Note($"Found evidence of a fault: {seen.Evidence}. Saved it to {evidence.Save(seen.Evidence)}");
                 break;
             default:
                 break;
@@ -85,13 +94,19 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         string time = string.Create(CultureInfo.InvariantCulture, $"{limit.TotalSeconds:0.###} s");
         return Answering switch
         {
-            0 => new CommandException(ExitCode.Unreachable, $"no witness could be reached within {time}. {Missing()} Start them (`bft node --help`), or correct the addresses in cluster.yaml."),
+            0 => new CommandException(
+                ExitCode.Unreachable,
+                $"no witness could be reached within {time}. {Missing()} "
+                + "Start the witnesses (see `bft node --help`), or correct their addresses in cluster.yaml."),
             int answering when answering < Quorum => new CommandException(
-                ExitCode.UnderQuorum, $"{answering} of {cluster.Witnesses.Count} witnesses answer, and a quorum is {Quorum}. {Missing()} Start those that are missing; `bft status` shows them."),
+                ExitCode.UnderQuorum,
+                $"only {answering} of {cluster.Witnesses.Count} witnesses answered, and a quorum is {Quorum}. {Missing()} "
+                + "Start the missing witnesses; `bft status` lists them."),
             _ when _holdingBack.Count >= cluster.Committee.Size.OneCorrect => new CommandException(
                 ExitCode.Timeout,
-                $"{what} for {time}: this run was begun under a clock that is more than a day ahead of the witnesses'. Set this machine's clock right, and publish again."),
-            _ => new CommandException(ExitCode.Timeout, $"{what} for {time}. Try `bft status`, or wait longer with --timeout."),
+                $"{what} for {time}: this publisher started with a clock more than a day ahead of the witnesses' clocks. "
+                + "Correct this machine's clock and publish again."),
+            _ => new CommandException(ExitCode.Timeout, $"{what} for {time}. Check `bft status`, or raise --timeout."),
         };
     }
 

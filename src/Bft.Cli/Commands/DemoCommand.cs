@@ -9,21 +9,27 @@ internal static class DemoCommand
     private static readonly Option<string?> Input = new("--input")
     {
         HelpName = "FILE",
-        Description = "The lines to publish. Default: a log that ships with Bft (12,000 quotes).",
+        Description = "Publish the lines of this file. Default: a bundled sample of 12,000 lines.",
     };
 
-    private static readonly Option<bool> Keep = new("--keep") { Description = "Leave the cluster's folder, with keys, journals and evidence, behind." };
+    private static readonly Option<bool> Keep = new("--keep")
+    {
+        Description = "Keep the demo's directory with its keys, journals and evidence.",
+    };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("demo", "See it work on this machine: four witnesses, two receivers, a crash, a forgery and a liar.") { Input, Keep };
+        Command command = new("demo", "Run a local four-witness cluster through a crash, forgeries and a faulty publisher.")
+        {
+            Input, Keep,
+        };
         HelpWithExamples.Add(command, """
             Examples:
               bft demo
               bft demo --input /var/log/syslog --keep
 
-            Four witnesses run as processes of their own, on free ports of 127.0.0.1, in a temporary
-            folder. Nothing is left behind, unless --keep.
+            The demo starts four witness processes on free ports of 127.0.0.1, with their data in a temporary
+            directory. It stops them at the end, and deletes the directory unless you pass --keep.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -34,12 +40,12 @@ internal static class DemoCommand
         string input = session.Get(Input) ?? Path.Combine(AppContext.BaseDirectory, "samples", "rates.log");
         if (!File.Exists(input))
         {
-            throw new CommandException(ExitCode.Usage, $"{input}: there is no such file. Name another with --input FILE.");
+            throw new CommandException(ExitCode.Usage, $"{input}: no such file. Pass an existing file to --input.");
         }
 
         if (new FileInfo(input).Length == 0)
         {
-            throw new CommandException(ExitCode.Usage, $"{input} is empty. Name a file with lines with --input FILE.");
+            throw new CommandException(ExitCode.Usage, $"{input} is empty. Pass a file with at least one line to --input.");
         }
 
         await using DemoCluster cluster = new(session.Get(Keep));

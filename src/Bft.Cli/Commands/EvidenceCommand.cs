@@ -13,22 +13,30 @@ internal static class EvidenceCommand
     private static readonly Option<string?> Export = new("--export")
     {
         HelpName = "DIR",
-        Description = "Write each piece to a file there, for 'bft verify' and for others.",
+        Description = "Save each piece of evidence as a file in this directory, for `bft verify`.",
     };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("evidence", "List who is proven faulty, from the evidence that the witnesses hold.") { Options.Cluster, Options.Identity, Connection.AnswerTime, Export };
+        Command command = new("evidence", "List the publishers and witnesses that are proven faulty.")
+        {
+            Options.Cluster, Options.Identity, Connection.AnswerTime, Export,
+        };
         HelpWithExamples.Add(command, """
             Examples:
               bft evidence --cluster cluster/cluster.yaml
               bft evidence --export proofs; bft verify proofs/witness-2-….evidence
               bft evidence --json
 
-            Each piece is verified here before it is listed: a lying witness can hide evidence, not invent it.
+            Evidence is a pair of conflicting signatures by one publisher or witness. This command fetches it from
+            the witnesses and verifies it locally, so a faulty witness can hide evidence but cannot invent it.
 
-            Exit codes: 0 when a quorum answers and holds none, 13 when there is some, 12 when fewer answer and hold
-            none, 2 when nobody answers, 10 when they refuse this key.
+            Exit codes:
+               0  a quorum of witnesses answered, and none has evidence
+               2  no witness answered
+              10  the witnesses refused this identity
+              12  fewer than a quorum answered, and none has evidence
+              13  evidence was found
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -63,7 +71,7 @@ internal static class EvidenceCommand
 
         int answering = answers.Count(answer => answer.Problem is null);
         int quorum = connection.Cluster.Committee.Size.Quorum;
-        session.Say($"{pieces} proven fault{(pieces == 1 ? "" : "s")}; {answering} of {answers.Length} witnesses answered in full.");
+        session.Say($"{pieces} proven fault{(pieces == 1 ? "" : "s")}; {answering} of {answers.Length} witnesses sent a complete answer.");
         if (session.IsJson)
         {
             session.Json.Write("cluster", fields =>

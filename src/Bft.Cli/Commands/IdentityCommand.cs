@@ -7,23 +7,27 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft identity`: a key for one more client of a cluster that is there already.</summary>
 internal static class IdentityCommand
 {
-    private static readonly Argument<string> Name = new("NAME") { Description = "What cluster.yaml will call the client." };
+    private static readonly Argument<string> Name = new("NAME") { Description = "The client's name in cluster.yaml." };
 
     private static readonly Option<string?> Out = new("--out", "-o")
     {
         HelpName = "DIR",
-        Description = "Where identity.key is made. Default: clients/NAME beside cluster.yaml.",
+        Description = "Directory for the new identity.key. Default: clients/NAME next to cluster.yaml.",
     };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("identity", "Make the key of one more client, and say what to put into cluster.yaml.") { Name, Options.Cluster, Out };
+        Command command = new("identity", "Create a key for a new client and print its cluster.yaml entry.")
+        {
+            Name, Options.Cluster, Out,
+        };
         HelpWithExamples.Add(command, """
             Examples:
-              bft identity alice --out alice     on her own machine, which the key then never leaves
+              bft identity alice --out alice
               bft identity alice --cluster cluster/cluster.yaml
 
-            The client is admitted once it stands in every witness's cluster.yaml, and each was sent SIGHUP.
+            Run the first form on the client's own machine, so that the private key never leaves it. The client can
+            connect once you have added the entry to every copy of cluster.yaml and sent SIGHUP to each witness.
             """);
         Session.Bind(command, interruption, session => Task.FromResult(Run(session)));
         return command;
@@ -50,7 +54,10 @@ internal static class IdentityCommand
             return ExitCode.Ok;
         }
 
-        session.Note($"Made {path}: whoever has it is {name}. Put these lines below 'clients:' in everybody's cluster.yaml, name {name} under its topics, and send each witness SIGHUP:");
+        session.Note(
+            $"Created {path}. Keep it secret: anyone who has it can act as {name}.\n"
+            + $"In every copy of cluster.yaml, add the entry below under 'clients' and add {name} to the\n"
+            + "'publish' or 'read' lists of its topics. Then send SIGHUP to each witness.");
         session.Answer($"""
               - name: "{name}"
                 key: "{key}"

@@ -14,28 +14,30 @@ internal static class InitCommand
     private static readonly Option<int> Witnesses = new("--witnesses", "-n")
     {
         HelpName = "N",
-        Description = $"Witnesses, from {CommitteeSize.Min} to {CommitteeSize.Max}; of n, (n − 1) / 3 may fail in any way.",
+        Description = $"Number of witnesses, from {CommitteeSize.Min} to {CommitteeSize.Max}. A cluster of 3f + 1 "
+            + "tolerates f faulty witnesses.",
         DefaultValueFactory = _ => CommitteeSize.Min,
     };
 
     private static readonly Option<string> Out = new("--out", "-o")
     {
         HelpName = "DIR",
-        Description = "Where to; nothing in it is overwritten.",
+        Description = "Output directory. Existing files are never overwritten.",
         DefaultValueFactory = _ => "cluster",
     };
 
     private static readonly Option<string> Name = new("--name")
     {
         HelpName = "NAME",
-        Description = "The cluster's name, part of its id.",
+        Description = "The cluster's name. It is part of the cluster id and cannot change later.",
         DefaultValueFactory = _ => "bft",
     };
 
     private static readonly Option<string[]> Host = new("--host")
     {
         HelpName = "HOST",
-        Description = "Where the witnesses listen. Once: all there, on ports that follow one another. Once per witness: each on --port.",
+        Description = "Host name or IP address of the witnesses. Give it once to put all witnesses on one host with "
+            + "consecutive ports, or once per witness to use --port on each host.",
         DefaultValueFactory = _ => ["127.0.0.1"],
     };
 
@@ -49,19 +51,20 @@ internal static class InitCommand
     private static readonly Option<string?> Unix = new("--unix")
     {
         HelpName = "DIR",
-        Description = "Each witness also has a Unix socket, DIR/wI.sock, for parties on its host. Only the witness's user may write to DIR. Default: none has.",
+        Description = "Also give each witness a Unix socket (DIR/w0.sock, DIR/w1.sock, ...) for processes on its "
+            + "host. Only the witness's user may have write access to DIR.",
     };
 
     private static readonly Option<string[]> Client = new("--client")
     {
         HelpName = "NAME",
-        Description = "An identity to make, for publishing and receiving; may be given more than once.",
+        Description = "Name of a client to create, with access to all topics. Repeat it for more clients.",
         DefaultValueFactory = _ => ["client"],
     };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("init", "Make a new cluster: keys, TLS certificates, client identities and cluster.yaml.")
+        Command command = new("init", "Create a cluster: keys, TLS certificates, client identities and cluster.yaml.")
         {
             Witnesses, Out, Name, Host, Port, Unix, Client,
         };
@@ -85,7 +88,7 @@ internal static class InitCommand
         string name = session.Get(Name);
         if (Topic.WhyIllegal(name) is not null)
         {
-            throw new CommandException(ExitCode.Usage, "--name has 1 to 255 bytes and no control characters.");
+            throw new CommandException(ExitCode.Usage, "--name must be 1 to 255 bytes long, without control characters.");
         }
 
         ClusterFile file = ClusterMaker.Make(folder, name, addresses, clients, Sockets(session.Get(Unix)));
@@ -107,13 +110,13 @@ internal static class InitCommand
         CommitteeSize size = file.Committee.Size;
         string path = Screen.Quoted(folder.ClusterFilePath);
         session.Say($"""
-            Made a cluster in {directory}: of {size.Count} witnesses {size.Quorum} make a quorum, {size.FaultyMax} may fail.
-              cluster.yaml        who is who, for every party; holds no secret
-              {$"witness-0 … {size.Count - 1}",-18}  keys; give each directory to its own machine
-              {"clients/" + clients[0] + (clients.Length > 1 ? " …" : ""),-18}  identity.key, for publishing and receiving
-            Its id is {file.Genesis.Cluster}
+            Created a cluster of {size.Count} witnesses in {directory}. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.
+              cluster.yaml        shared by all witnesses and clients; contains no secrets
+              {$"witness-0 … {size.Count - 1}",-18}  private keys; move each to its witness's machine
+              {"clients/" + clients[0] + (clients.Length > 1 ? " …" : ""),-18}  private key for publishing and subscribing
+            Cluster id: {file.Genesis.Cluster}
 
-            Next, the first line once for each witness (--index 0 to {size.Count - 1}):
+            Next, start each witness (--index 0 to {size.Count - 1}), then publish and subscribe:
               {Screen.Program} node --cluster {path} --index 0
               {Screen.Program} publish news --cluster {path} --message hello
               {Screen.Program} subscribe news --cluster {path} --from earliest
@@ -125,18 +128,23 @@ internal static class InitCommand
     {
         if (witnesses is < CommitteeSize.Min or > CommitteeSize.Max)
         {
-            throw new CommandException(ExitCode.Usage, $"--witnesses is from {CommitteeSize.Min} to {CommitteeSize.Max}: fewer cannot bear one that fails in any way.");
+            throw new CommandException(
+                ExitCode.Usage,
+                $"--witnesses must be from {CommitteeSize.Min} to {CommitteeSize.Max}. "
+                + $"It takes {CommitteeSize.Min} to tolerate one faulty witness.");
         }
 
         if (hosts.Length != 1 && hosts.Length != witnesses)
         {
-            throw new CommandException(ExitCode.Usage, $"--host is given once, or once per witness ({witnesses} times), but not {hosts.Length} times.");
+            throw new CommandException(
+                ExitCode.Usage, $"--host must be given once, or once per witness ({witnesses} times), not {hosts.Length} times.");
         }
 
         int last = hosts.Length == 1 ? port + witnesses - 1 : port;
         if (port < 1 || last > ushort.MaxValue)
         {
-            throw new CommandException(ExitCode.Usage, $"--port: the ports {port} to {last} are not all from 1 to 65535.");
+            throw new CommandException(
+                ExitCode.Usage, $"--port: the witnesses would use ports {port} to {last}, but ports must be from 1 to 65535.");
         }
 
         return [.. Enumerable.Range(0, witnesses).Select(index => hosts.Length == 1 ? Address(hosts[0], port + index) : Address(hosts[index], port))];
@@ -146,7 +154,7 @@ internal static class InitCommand
     {
         if (directory is not { Length: > 0 })
         {
-            return directory is null ? null : throw new CommandException(ExitCode.Usage, "--unix names a directory.");
+            return directory is null ? null : throw new CommandException(ExitCode.Usage, "--unix is empty, but must be a directory.");
         }
 
         string full = Path.GetFullPath(directory);
@@ -157,7 +165,8 @@ internal static class InitCommand
 
     private static Uri Address(string host, int port) =>
         Uri.CheckHostName(host) is UriHostNameType.Unknown or UriHostNameType.Basic
-            ? throw new CommandException(ExitCode.Usage, $"--host: '{host}' is no host; write a name or an address without port.")
+            ? throw new CommandException(
+                ExitCode.Usage, $"--host: '{host}' is not a valid host. Write a host name or an IP address, without a port.")
             : new UriBuilder(Uri.UriSchemeHttps, host, port).Uri;
 
     private static string[] Clients(string[] names)
@@ -167,6 +176,6 @@ internal static class InitCommand
             throw new CommandException(ExitCode.Usage, $"--client: {reason}");
         }
 
-        return names.Distinct(StringComparer.Ordinal).Count() == names.Length ? names : throw new CommandException(ExitCode.Usage, "--client: a name stands twice.");
+        return names.Distinct(StringComparer.Ordinal).Count() == names.Length ? names : throw new CommandException(ExitCode.Usage, "--client: the same name was given twice.");
     }
 }

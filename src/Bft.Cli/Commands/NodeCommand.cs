@@ -14,43 +14,48 @@ internal static class NodeCommand
     private static readonly Option<int?> Index = new("--index")
     {
         HelpName = "I",
-        Description = "Which witness of cluster.yaml, from 0; its keys and data are in witness-I/ beside it. Not needed with --key.",
+        Description = "Which witness to run: its position in cluster.yaml, from 0. Its keys and data are in "
+            + "witness-I/ next to cluster.yaml. Not needed with --key.",
     };
 
     private static readonly Option<string?> Key = new("--key")
     {
         HelpName = "FILE",
-        Description = "Its Ed25519 key; tls.pem and tls.key are beside it. Default: witness-I/witness.key beside cluster.yaml.",
+        Description = "The witness's private key. tls.pem and tls.key must be in the same directory. Default: "
+            + "witness-I/witness.key next to cluster.yaml.",
     };
 
     private static readonly Option<string?> Data = new("--data")
     {
         HelpName = "DIR",
-        Description = "Its journal, made if it is missing. Default: data/ beside the key.",
+        Description = "Data directory; created if it is missing. Default: data/ next to the key.",
     };
 
     private static readonly Option<bool> DataLost = new("--data-lost")
     {
-        Description = "What it had stored is lost, and its folder empty: it acks nothing for two days, and so never contradicts what it has forgotten.",
+        Description = "Start with an empty data directory after losing the old one. The witness acknowledges "
+            + "nothing for two days, so that it cannot contradict what it signed before.",
     };
 
     private static readonly Option<string?> Listen = new("--listen")
     {
         HelpName = "IP:PORT",
-        Description = "Where to listen. Default: its address in cluster.yaml.",
+        Description = "Address to listen on. Default: taken from the witness's address in cluster.yaml.",
     };
 
     private static readonly Option<int> Scrub = new("--scrub")
     {
         HelpName = "MIB",
-        Description = "How many MiB of its old records it reads again per second, looking for damage; 0: none. Default: 16.",
+        Description = "Rate, in MiB per second, at which stored records are read again to find disk damage. 0 turns "
+            + "this off.",
         DefaultValueFactory = _ => 16,
     };
 
     private static readonly Option<string?> Metrics = new("--metrics")
     {
         HelpName = "IP:PORT",
-        Description = "Where GET /metrics is answered in Prometheus' format, without TLS, to all who reach it. Default: nowhere.",
+        Description = "Serve Prometheus metrics at /metrics on this address, without TLS or authentication. "
+            + "Default: off.",
     };
 
     /// <summary>For those that start witnesses (the demo, tests): a witness without its starter would run for ever.</summary>
@@ -64,9 +69,9 @@ internal static class NodeCommand
               bft node --cluster cluster/cluster.yaml --index 0
               bft node --cluster cluster.yaml --key /etc/bft/witness.key --data /var/lib/bft --listen 0.0.0.0:7400
 
-            It says "ready" on standard output once it serves, and ends cleanly, with exit code 0,
-            on SIGTERM or Ctrl-C. SIGHUP makes it read cluster.yaml and its TLS certificate again.
-            Failures have exit codes 30 to 37 (bft --help). Each line begins with the time, unless systemd adds it.
+            The witness logs to standard output, and prints a line containing "ready" once it accepts connections.
+            SIGHUP reloads cluster.yaml and the TLS certificate. SIGTERM or Ctrl-C stops it cleanly with exit code 0.
+            Failures use exit codes 30 to 37 (see bft --help).
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -103,7 +108,7 @@ internal static class NodeCommand
             Listen = session.Get(Listen) is { } listen ? EndPoint("--listen", listen) : null,
             Metrics = session.Get(Metrics) is { } metrics ? EndPoint("--metrics", metrics) : null,
             ScrubBytesPerSecond = session.Get(Scrub) is >= 0 and var rate
-                ? rate * 1024L * 1024 : throw new CommandException(ExitCode.NodeSettings, "--scrub: a rate is not below 0."),
+                ? rate * 1024L * 1024 : throw new CommandException(ExitCode.NodeSettings, "--scrub must not be negative."),
         };
     }
 
@@ -111,7 +116,7 @@ internal static class NodeCommand
     {
         if (index is not { } number)
         {
-            throw new CommandException(ExitCode.NodeSettings, "which witness? Say --index I, or --key FILE.");
+            throw new CommandException(ExitCode.NodeSettings, "no witness was given. Pass --index I or --key FILE.");
         }
 
         int count = CountOf(folder);
@@ -140,7 +145,9 @@ internal static class NodeCommand
     private static IPEndPoint EndPoint(string option, string text) =>
         IPEndPoint.TryParse(text, out IPEndPoint? endPoint) && endPoint.Port != 0
             ? endPoint
-            : throw new CommandException(ExitCode.NodeSettings, $"{option}: '{text}' is no address; write IP:PORT, for instance 0.0.0.0:7400 or [::]:7400.");
+            : throw new CommandException(
+                ExitCode.NodeSettings,
+                $"{option}: '{text}' is not a valid address. Write IP:PORT, such as 0.0.0.0:7400 or [::]:7400.");
 
     internal static async Task StopWithInputAsync(CancellationTokenSource stop)
     {

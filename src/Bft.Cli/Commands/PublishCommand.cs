@@ -19,7 +19,7 @@ internal static class PublishCommand
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("publish", "Publish messages, and return when a quorum of witnesses has certified all of them.")
+        Command command = new("publish", "Publish messages and wait until a quorum of witnesses has certified them.")
         {
             PublishOptions.Topic, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, PublishOptions.Compress, PublishOptions.Timeout,
         };
@@ -29,8 +29,10 @@ internal static class PublishCommand
               bft publish rates --cluster cluster/cluster.yaml --lines rates.log --receipt rates.receipt
               tail -f app.log | bft publish log --lines -
 
-            Runs of one identity continue one stream (its journal is beside identity.key); a second
-            run at the same time has a stream of its own.
+            Without --lines, --message or --file, all of standard input is published as one message.
+
+            Successive runs with the same identity and topic append to the same stream; the publisher keeps its
+            position in a journal next to identity.key. Concurrent runs each get a stream of their own.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -48,7 +50,10 @@ internal static class PublishCommand
         Topic topic = connection.Topic(session.Get(PublishOptions.Topic));
         if (!connection.Cluster.MayPublish(topic, connection.Client.Identity))
         {
-            throw new CommandException(ExitCode.Invalid, $"the policy of topic '{topic}' does not let {connection.IdentityName} publish. Choose another --identity, or add it under topics in cluster.yaml, at every witness.");
+            throw new CommandException(
+                ExitCode.Invalid,
+                $"{connection.IdentityName} is not allowed to publish to topic '{topic}'. Use another --identity, "
+                + "or add this client to the topic's 'publish' list in every copy of cluster.yaml.");
         }
 
         string? receiptPath = session.Get(PublishOptions.Receipt);
@@ -114,7 +119,7 @@ internal static class PublishCommand
     {
         (ExitCode code, string message) = Failures.Of(cause);
         string evidence = cause is JournalLostException { Proof: { Ours: { } ours, Shown: { } shown } }
-            ? $" Both originals are in {connection.Evidence.Save(connection.EvidenceOf(ours, shown))}."
+            ? $" The two conflicting batches are saved in {connection.Evidence.Save(connection.EvidenceOf(ours, shown))}."
             : "";
         return new CommandException(code, $"{message}{evidence} {await EndAsync(run)}");
     }
@@ -126,18 +131,21 @@ internal static class PublishCommand
         (long sent, long certified) = (run.Sent, run.Certified);
         if (certified == sent)
         {
-            return sent == 0 ? "Nothing was published." : $"Certified before: {Counted.Messages(certified)}, all that was sent.";
+            return sent == 0 ? "Nothing was published." : $"Everything sent so far ({Counted.Messages(certified)}) was certified.";
         }
 
         string known = certified == 0
-            ? $"{Counted.Messages(sent)} sent, of which none is known to be certified"
-            : $"Certified before: {Counted.Messages(certified)}, the first of {sent.ToString("N0", CultureInfo.InvariantCulture)} sent";
+            ? $"Sent {Counted.Messages(sent)}; none is known to be certified."
+            : string.Create(CultureInfo.InvariantCulture, $"Sent {Counted.Messages(sent)}; the first {certified:N0} got certified.");
         return known + run.Kept switch
         {
-            null => "; the next run on this topic may finish what was signed.",
-            long kept when kept == sent => "; the next run on this topic finishes the rest.",
-            long kept when kept == certified => ". The rest is in no journal: send it again.",
-            long kept => $"; the next run on this topic goes on up to message {kept.ToString("N0", CultureInfo.InvariantCulture)}. What came after it is in no journal: send it again.",
+            null => " The next publish to this topic may still complete the batches that were already signed.",
+            long kept when kept == sent => " The rest is in the journal, and the next publish to this topic completes it.",
+            long kept when kept == certified => " The uncertified messages were not saved; publish them again.",
+            long kept => string.Create(
+                CultureInfo.InvariantCulture,
+                $" The next publish to this topic completes messages up to number {kept:N0}. "
+                + $"The later ones were not saved; publish them again."),
         };
     }
 
@@ -203,7 +211,7 @@ internal static class PublishCommand
         if (receiptPath is not null && run.Certified > 0)
         {
             string cluster = session.Get(Options.Cluster) is { } named ? $" --cluster {Screen.Quoted(named)}" : "";
-            session.Say($"  Receipts are in {receiptPath}; check them with: {Screen.Program} verify {Screen.Quoted(receiptPath)}{cluster}");
+            session.Say($"  Saved the receipts to {receiptPath}. Check them with: {Screen.Program} verify {Screen.Quoted(receiptPath)}{cluster}");
         }
     }
 }

@@ -49,10 +49,17 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
 
         console.WriteLine();
         console.MarkupLine(
-            IsRefused ? $"[red]✗[/] {_refusing} of {answers.Length} witnesses refuse this key: choose another --identity, or add it under clients in every witness's cluster.yaml."
-            : _answering < Quorum ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answer, but a quorum is {Quorum}: nothing can be certified until more are back."
-            : _serving < Quorum ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answer, but only {_serving} acknowledge, and a quorum is {Quorum}: nothing can be certified until more do."
-            : $"[green]✓[/] {_answering} of {answers.Length} witnesses answer, and {_serving} acknowledge; a quorum is {Quorum}.");
+            IsRefused
+                ? $"[red]✗[/] {_refusing} of {answers.Length} witnesses refused this identity. "
+                    + "Use another --identity, or add it under 'clients' in every witness's cluster.yaml."
+            : _answering < Quorum
+                ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answered, but a quorum is {Quorum}. "
+                    + "Nothing can be published until more are reachable."
+            : _serving < Quorum
+                ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answered and {_serving} can acknowledge batches, "
+                    + $"but a quorum is {Quorum}. Nothing can be published until more are serving."
+            : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving} can acknowledge batches; "
+                + $"a quorum is {Quorum}.");
         foreach (WitnessHealth telling in answers.Where(answer => answer.Status is { Text.Length: > 0 }))
         {
             console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {telling.Status!.Text.EscapeMarkup()}.[/]"));
@@ -60,7 +67,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
 
         foreach (WitnessHealth damaged in answers.Where(answer => answer.Status is { DamagedCount: > 0 }))
         {
-            console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {damaged.Witness.Value} cannot read {damaged.Status!.DamagedCount:N0} of its records[/]; it fetches them from the others. Look at its disk."));
+            console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {damaged.Witness.Value} cannot read {damaged.Status!.DamagedCount:N0} of its records[/] and is fetching them from its peers. Check its disk."));
         }
 
         foreach (WitnessHealth silent in answers.Where(answer => answer.Status is null))
@@ -116,12 +123,12 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
 
     private Table Witnesses(int longest)
     {
-        Table table = NewTable("", "Witness", "State", ">Mark", ">Streams", ">Journal", ">Evidence", ">Peers", ">Up");
+        Table table = NewTable("", "Witness", "State", ">Commits", ">Streams", ">Journal", ">Evidence", ">Peers", ">Uptime");
         foreach (WitnessHealth answer in answers)
         {
             if (answer.Status is not { } status)
             {
-                table.AddRow(Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)), Cut(AddressOf(answer), longest), new Markup(answer.IsRefusal ? "[red]refuses[/]" : "[red]no answer[/]"));
+                table.AddRow(Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)), Cut(AddressOf(answer), longest), new Markup(answer.IsRefusal ? "[red]refused[/]" : "[red]no answer[/]"));
                 continue;
             }
 

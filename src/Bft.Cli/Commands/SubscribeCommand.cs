@@ -12,7 +12,7 @@ internal static class SubscribeCommand
 {
     public static Command Create(Interruption interruption)
     {
-        Command command = new("subscribe", "Write a topic's messages, each verified here: signed by its publisher, certified by a quorum.")
+        Command command = new("subscribe", "Print a topic's messages after verifying that a quorum certified them.")
         {
             SubscribeOptions.Topic, Options.Cluster, Options.Identity, SubscribeOptions.From, SubscribeOptions.Cursor, SubscribeOptions.Count,
             SubscribeOptions.Raw, SubscribeOptions.Output, SubscribeOptions.Timeout,
@@ -23,8 +23,9 @@ internal static class SubscribeCommand
               bft subscribe rates --from earliest --count 12000 --raw > rates.log
               bft subscribe orders --cursor ledger --json | ledger
 
-            A line of text begins with publisher, batch and position: "client 4:17". What would steer
-            a terminal is shown as \x1b; --raw writes the bytes as they are.
+            Each line starts with the publisher, the batch number and the position in the batch, such as
+            "client 4:17". Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex.
+            Use --raw to get the exact bytes.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -36,9 +37,9 @@ internal static class SubscribeCommand
         string? cursor = session.Get(SubscribeOptions.Cursor);
         string from = session.Get(SubscribeOptions.From);
         long? count = session.Get(SubscribeOptions.Count);
-        string? problem = isRaw && session.IsJson ? "choose one of --raw and --json."
+        string? problem = isRaw && session.IsJson ? "use only one of --raw and --json."
             : from == SubscribeOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
-            : count < 1 ? "--count is at least 1."
+            : count < 1 ? "--count must be at least 1."
             : null;
         SubscriptionOptions options = new() { From = from == SubscribeOptions.Latest ? StartFrom.Latest : StartFrom.Earliest, CursorName = cursor };
         if ((problem ?? options.WhyIllegal()) is { } wrong)
@@ -50,7 +51,10 @@ internal static class SubscribeCommand
         Topic topic = connection.Topic(session.Get(SubscribeOptions.Topic));
         if (!connection.Cluster.MayRead(topic, connection.Client.Identity))
         {
-            throw new CommandException(ExitCode.Invalid, $"the policy of topic '{topic}' does not let {connection.IdentityName} read. Choose another --identity, or add it under topics in cluster.yaml, at every witness.");
+            throw new CommandException(
+                ExitCode.Invalid,
+                $"{connection.IdentityName} is not allowed to read topic '{topic}'. Use another --identity, "
+                + "or add this client to the topic's 'read' list in every copy of cluster.yaml.");
         }
 
         await using Stream output = session.Get(SubscribeOptions.Output) is { } path
@@ -59,7 +63,7 @@ internal static class SubscribeCommand
         using MessageWriter writer = new(output, isRaw ? MessageFormat.Raw : session.IsJson ? MessageFormat.Json : MessageFormat.Text, connection.Cluster, isKept: cursor is not null);
         connection.Watch.OnSkipped = writer.Skip;
         // A slow reader of the output is no silent topic.
-        await using Patience patience = new(connection.Watch, session.Get(SubscribeOptions.Timeout), null, () => !writer.IsBusy, "no message came", session.Interrupted)
+        await using Patience patience = new(connection.Watch, session.Get(SubscribeOptions.Timeout), null, () => !writer.IsBusy, "no message arrived", session.Interrupted)
         {
             IsUnwanted = () => output is StandardOutput && StandardOutput.IsUnread,
         };
@@ -85,7 +89,7 @@ internal static class SubscribeCommand
         catch (ForkException fork)
         {
             string[] kept = [.. fork.Evidence.Select(connection.Evidence.Save)];
-            throw new CommandException(ExitCode.Evidence, $"{fork.Message} The evidence is kept in: {string.Join(", ", kept)}. {Delivered(writer)}");
+            throw new CommandException(ExitCode.Evidence, $"{fork.Message} The evidence is saved in: {string.Join(", ", kept)}. {Delivered(writer)}");
         }
 
         Summarize(session, writer);
@@ -118,13 +122,13 @@ internal static class SubscribeCommand
         }
     }
 
-    private static string Delivered(MessageWriter writer) => $"Delivered before: {Counted.Messages(writer.Count)}.";
+    private static string Delivered(MessageWriter writer) => $"Received {Counted.Messages(writer.Count)} so far.";
 
     private static void Summarize(Session session, MessageWriter writer)
     {
         if (!session.IsJson)
         {
-            session.Note($"✓ {Counted.Messages(writer.Count)}, {Counted.Bytes(writer.Bytes)}, each verified. SHA-256 {writer.Sha256}");
+            session.Note($"✓ Received and verified {Counted.Messages(writer.Count)} ({Counted.Bytes(writer.Bytes)}). SHA-256 {writer.Sha256}");
             return;
         }
 

@@ -14,17 +14,20 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft verify`: does this receipt or this evidence hold? Offline, with nothing but cluster.yaml.</summary>
 internal static class VerifyCommand
 {
-    private static readonly Argument<string> Proof = new("FILE") { Description = "A receipt file (publish --receipt) or evidence; - for standard input." };
+    private static readonly Argument<string> Proof = new("FILE")
+    {
+        Description = "A receipt file from `bft publish --receipt`, or an evidence file. Use - for standard input.",
+    };
 
     private static readonly Option<string?> Payload = new("--payload", "-p")
     {
         HelpName = "FILE",
-        Description = "Demand that the messages, one after the other, are exactly the bytes of this file.",
+        Description = "Also check that the concatenated messages equal this file, byte for byte.",
     };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("verify", "Check a receipt or evidence offline, with nothing but cluster.yaml.") { Proof, Options.Cluster, Payload };
+        Command command = new("verify", "Verify a receipt or evidence offline, using only cluster.yaml.") { Proof, Options.Cluster, Payload };
         HelpWithExamples.Add(command, """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
@@ -32,8 +35,8 @@ internal static class VerifyCommand
               bft verify 0001.evidence --cluster cluster/cluster.yaml
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
-            A receipt proves that a quorum of witnesses took these messages, not that a given
-            receiver read them. Evidence that holds exits with 0, what does not hold with 10.
+            A receipt proves that a quorum of witnesses certified the messages. It does not prove that any
+            subscriber read them. The exit code is 0 for a valid receipt or valid evidence, and 10 otherwise.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -75,13 +78,13 @@ internal static class VerifyCommand
     {
         if (session.Get(Payload) is not null)
         {
-            throw new CommandException(ExitCode.Usage, "this is evidence, which has no payload; leave --payload away.");
+            throw new CommandException(ExitCode.Usage, "this file is evidence, which has no payload. Remove --payload.");
         }
 
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
         if (!verifier.TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason))
         {
-            throw new CommandException(ExitCode.Invalid, $"the evidence proves nothing: {RejectSentence.Of(reason)}.");
+            throw new CommandException(ExitCode.Invalid, $"the evidence is invalid: {RejectSentence.Of(reason)}.");
         }
 
         EvidenceReport.Of(verified, cluster).Show(session, "verified", heldBy: []);
@@ -99,18 +102,21 @@ internal static class VerifyCommand
             session.Interrupted.ThrowIfCancellationRequested();
             if (!verifier.TryVerify(receipt, out VerifiedReceipt? verified, out RejectReason reason))
             {
-                throw new CommandException(ExitCode.Invalid, $"receipt {receipts.Count} (at byte {receipts.Offset}) proves nothing: {RejectSentence.Of(reason)}.");
+                throw new CommandException(ExitCode.Invalid, $"receipt {receipts.Count} (at byte {receipts.Offset}) is invalid: {RejectSentence.Of(reason)}.");
             }
 
             if (summary.Add(verified, comparison) is { } repeated)
             {
-                throw new CommandException(ExitCode.Invalid, $"receipt {receipts.Count} (at byte {receipts.Offset}) proves message {repeated} of its batch once more: a message counts once.");
+                throw new CommandException(
+                    ExitCode.Invalid,
+                    $"receipt {receipts.Count} (at byte {receipts.Offset}) repeats message {repeated} of its batch. "
+                    + "A receipt file may contain each message only once.");
             }
         }
 
         if (receipts.Count == 0)
         {
-            throw new CommandException(ExitCode.Invalid, "the file is empty, so it proves nothing.");
+            throw new CommandException(ExitCode.Invalid, "the file is empty.");
         }
 
         comparison?.Complete();

@@ -78,14 +78,14 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
         // A list is what was asked for; `bft verify` answers with its exit code, too.
         Action<string> tell = heldBy.Count > 0 ? session.Answer : session.Say;
         tell($"""
-            ✓ Evidence holds: {Sentence}
+            ✓ Valid evidence: {Sentence}
               Key     {Offender}
               Slot    sequence {Slot.Sequence} of stream {Slot.Stream}{(Topic is null ? "" : $", topic {Topic}")}
               First   batch {First}
               Second  batch {Second}
               {(heldBy.Count > 0
-                ? $"Held by witness {string.Join(", ", heldBy)}{(file is null ? "; --export writes it to a file." : $"; written to {file}")}"
-                : "Both are in the file with their signatures: anybody with cluster.yaml can check this.")}
+                ? $"Held by witness {string.Join(", ", heldBy)}{(file is null ? ". Use --export to save it." : $". Saved to {file}")}"
+                : "The file contains both signatures, so anyone with cluster.yaml can verify it.")}
             """);
     }
 

@@ -21,8 +21,8 @@ internal sealed class PayloadComparison(string path) : IDisposable
                 throw new CommandException(
                     ExitCode.Invalid,
                     read < expected.Length && same == read
-                        ? $"the receipts hold, but {path} ends after {_compared} bytes and they prove more."
-                        : $"the receipts hold, but they prove other bytes than {path} has: they differ first at byte {_compared}.");
+                        ? $"the receipts are valid, but {path} is shorter than the messages: it ends after {_compared} bytes."
+                        : $"the receipts are valid, but {path} differs from the messages at byte {_compared}.");
             }
 
             payload = payload[same..];
@@ -34,7 +34,9 @@ internal sealed class PayloadComparison(string path) : IDisposable
     {
         if (_file.ReadByte() >= 0)
         {
-            throw new CommandException(ExitCode.Invalid, $"the receipts hold, but they prove the first {_compared} bytes of {path} only, which has {_file.Length}.");
+            throw new CommandException(
+                ExitCode.Invalid,
+                $"the receipts are valid, but they cover only the first {_compared} of the {_file.Length} bytes in {path}.");
         }
     }
 

@@ -69,6 +69,6 @@ internal sealed class ReceiptFileReader(Stream file)
     private CommandException NoReceipt() => new(
         ExitCode.Invalid,
         Count == 0
-            ? "the file holds neither a receipt nor evidence, or it is damaged."
-            : $"after {Count} receipts, at byte {Offset}, the file holds no receipt: it was cut or damaged.");
+            ? "the file is not a receipt or evidence file, or it is damaged."
+            : $"the file is truncated or damaged at byte {Offset}, after receipt {Count}.");
 }

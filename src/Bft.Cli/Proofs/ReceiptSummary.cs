@@ -93,17 +93,17 @@ internal sealed class ReceiptSummary
             return;
         }
 
-        session.Say($"✓ The receipt holds: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(_proven.Count)}.");
+        session.Say($"✓ Valid receipt: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(_proven.Count)}.");
         foreach (StreamHeader stream in _streams.Values.DistinctBy(stream => (stream.Topic, stream.Publisher)))
         {
-            session.Say($"  Topic {stream.Topic}, published by {cluster.ClientOf(stream.Publisher)?.Name ?? "a key that cluster.yaml does not name:"} {stream.Publisher}");
+            session.Say($"  Topic {stream.Topic}, published by {cluster.ClientOf(stream.Publisher)?.Name ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
         }
 
         session.Say($"  Certified by at least {_witnessesMin} of {cluster.Committee.Size.Count} witnesses (a quorum is {quorum}).");
-        session.Say(_isCompared ? $"  The payload is exactly these messages; SHA-256 {sha256}" : $"  SHA-256 of the messages, one after the other: {sha256}");
+        session.Say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
         if (_unreadable > 0)
         {
-            session.Say($"  {Counted.Messages(_unreadable)} more, published so that no receiver can read them.");
+            session.Say($"  Also certified, but malformed and unreadable: {Counted.Messages(_unreadable)}.");
         }
     }
 }

@@ -5,25 +5,38 @@ namespace Bft.Cli.Publishing;
 /// <summary>The options of `bft publish`.</summary>
 internal static class PublishOptions
 {
-    public static Argument<string> Topic { get; } = new("TOPIC") { Description = "Where to publish." };
+    public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to publish to." };
 
     public static Option<string?> Lines { get; } = new("--lines", "-l")
     {
         HelpName = "FILE|-",
-        Description = "Each line is a message, with its line feed; - is standard input.",
+        Description = "Publish each line of this file as a message, including its line feed. Use - for standard input.",
     };
 
-    public static Option<string?> Message { get; } = new("--message", "-m") { HelpName = "TEXT", Description = "One message: this text." };
+    public static Option<string?> Message { get; } = new("--message", "-m")
+    {
+        HelpName = "TEXT",
+        Description = "Publish this text as one message.",
+    };
 
-    public static Option<string?> OneFile { get; } = new("--file", "-f") { HelpName = "FILE", Description = "One message: this file. Without any of the three: standard input is one message." };
+    public static Option<string?> OneFile { get; } = new("--file", "-f")
+    {
+        HelpName = "FILE",
+        Description = "Publish this file as one message.",
+    };
 
     public static Option<string?> Receipt { get; } = new("--receipt", "-r")
     {
         HelpName = "FILE",
-        Description = "Write receipts that prove every message of this run offline (`bft verify`); about as large as the messages.",
+        Description = "Save receipts, which prove to `bft verify` that the messages were certified. The file is "
+            + "about as large as the messages.",
     };
 
-    public static Option<bool> Compress { get; } = new("--compress") { Description = "Store and send messages as LZ4 where that is smaller. Readers must know it: those of Bft do." };
+    public static Option<bool> Compress { get; } = new("--compress")
+    {
+        Description = "Compress batches with LZ4 when that saves space. Subscribers must support LZ4; Bft's own do.",
+    };
 
-    public static Option<TimeSpan?> Timeout { get; } = Options.Timeout("Give up when nothing could be certified for this long. Default: 60s, or 10s while no witness was reached at all.");
+    public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
+        "Give up when nothing is certified for this long. Default: 60s, or 10s if no witness has been reached yet.");
 }

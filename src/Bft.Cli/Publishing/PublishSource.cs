@@ -15,11 +15,12 @@ internal sealed class PublishSource(Session session)
     {
         int given = (Lines is null ? 0 : 1) + (Message is null ? 0 : 1) + (OneFile is null ? 0 : 1);
         string? path = Lines ?? OneFile;
-        return given > 1 ? "choose one of --lines, --message and --file."
+        return given > 1 ? "use only one of --lines, --message and --file."
             : path is null or StandardInput ? null
-            : Directory.Exists(path) ? $"{path} is a directory; name a file."
-            : !File.Exists(path) ? $"{path}: there is no such file."
-            : session.Get(PublishOptions.Receipt) is { } receipt && Target(receipt) == Target(path) ? $"--receipt would overwrite {path}, which is to be published; name another file."
+            : Directory.Exists(path) ? $"{path} is a directory, not a file."
+            : !File.Exists(path) ? $"{path}: no such file."
+            : session.Get(PublishOptions.Receipt) is { } receipt && Target(receipt) == Target(path)
+                ? $"--receipt would overwrite the input file {path}. Choose another file."
             : null;
     }
 
@@ -74,7 +75,7 @@ internal sealed class PublishSource(Session session)
     private async Task<string?> SendOneAsync(PublishRun run, int messageBytesMax, CancellationToken cancellationToken)
     {
         byte[]? payload = Message is { } text ? Encoding.UTF8.GetBytes(text) : await ReadOneAsync(OneFile ?? StandardInput, messageBytesMax, cancellationToken);
-        string tooLong = $"the message is longer than the cluster's limit of {messageBytesMax} bytes (a few of them are the record's own).";
+        string tooLong = $"the message exceeds the cluster's limit of {messageBytesMax} bytes, which includes a few bytes of framing.";
         if (payload is null)
         {
             return tooLong;
@@ -129,5 +130,8 @@ internal sealed class PublishSource(Session session)
         : new FileStream(path, new FileStreamOptions { BufferSize = 0, Options = FileOptions.SequentialScan });
 
     private static string TooLong(long number, int messageBytesMax) =>
-        string.Create(CultureInfo.InvariantCulture, $"line {number} is longer than the cluster's limit of {messageBytesMax} bytes (a few of them are the record's own), and is not published; nor is what follows.");
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"line {number} exceeds the cluster's limit of {messageBytesMax} bytes, which includes a few bytes of framing. "
+            + $"That line and all later lines were not published.");
 }

@@ -116,7 +116,7 @@ internal sealed class MessageWriter(Stream output, MessageFormat format, Cluster
 
     private void WriteText(in Delivery delivery)
     {
-        string text = delivery.Error == DecodeError.None ? Shown(delivery.Message.Payload.Span) : $"(cannot be decoded by any receiver: {delivery.Error})";
+        string text = delivery.Error == DecodeError.None ? Shown(delivery.Message.Payload.Span) : $"(malformed message: {delivery.Error})";
         _output.Write(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {delivery.Sequence.Value}:{delivery.Position}  {text}\n")));
     }
 

@@ -9,34 +9,45 @@ internal static class SubscribeOptions
     public const string Latest = "latest";
     public const string AtCursor = "cursor";
 
-    public static Argument<string> Topic { get; } = new("TOPIC") { Description = "What to read." };
+    public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to read." };
 
     public static Option<string> From { get; } = FromOption();
 
     public static Option<string?> Cursor { get; } = new("--cursor")
     {
         HelpName = "NAME",
-        Description = "Remember under this name, beside the identity, what was written; the next run with it goes on there, whatever --from says.",
+        Description = "Save the read position under this name, next to the identity's key. The next run with the "
+            + "same name resumes there and ignores --from.",
     };
 
-    public static Option<long?> Count { get; } = new("--count", "-n") { HelpName = "N", Description = "End after this many messages. Default: follow for ever." };
+    public static Option<long?> Count { get; } = new("--count", "-n")
+    {
+        HelpName = "N",
+        Description = "Exit after this many messages. Default: keep reading.",
+    };
 
-    public static Option<bool> Raw { get; } = new("--raw") { Description = "Write the messages' bytes and nothing else." };
+    public static Option<bool> Raw { get; } = new("--raw")
+    {
+        Description = "Write only the payloads, byte for byte, without separators.",
+    };
 
     public static Option<string?> Output { get; } = new("--output", "-o")
     {
         HelpName = "FILE",
-        Description = "Write there instead of to standard output; with --cursor, behind what the file holds.",
+        Description = "Write to this file instead of standard output. The file is replaced, or appended to with "
+            + "--cursor.",
     };
 
-    public static Option<TimeSpan?> Timeout { get; } = Options.Timeout("Give up when no message came for this long. Default: never, but 10s while no witness was reached at all.");
+    public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
+        "Give up when no message arrives for this long. Default: never, or 10s if no witness has been reached yet.");
 
     private static Option<string> FromOption()
     {
         Option<string> from = new("--from")
         {
             HelpName = $"{Earliest}|{Latest}|{AtCursor}",
-            Description = "Where to begin: with the oldest message that is kept, with what comes from now on, or where --cursor stands.",
+            Description = "Where to start: at the oldest retained message, with new messages only, or at the "
+                + "position saved by --cursor.",
             DefaultValueFactory = _ => Earliest,
         };
         from.AcceptOnlyFromAmong(Earliest, Latest, AtCursor);

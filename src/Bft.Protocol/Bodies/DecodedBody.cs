@@ -2,24 +2,28 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Bodies;
 
-/// <summary>Why a message of a certified batch cannot be shown. Every reader gets the same error at the same place (R1).</summary>
+/// <summary>Why a message in a certified batch cannot be decoded.</summary>
+/// <remarks>Every subscriber gets the same error at the same position (R1).</remarks>
 public enum DecodeError
 {
+    /// <summary>The message was decoded.</summary>
     None = 0,
 
-    /// <summary>The batch's encoding is not one of this version; concerns all its messages.</summary>
+    /// <summary>
+    /// The batch uses an encoding that this version does not support. All its messages have this error.
+    /// </summary>
     UnknownEncoding,
 
-    /// <summary>The batch's table is not whole, or what its chunks say about their lengths is not legal; concerns all its messages.</summary>
+    /// <summary>The batch's chunk table or chunk lengths are invalid. All its messages have this error.</summary>
     BadTable,
 
-    /// <summary>The message's chunk does not hold what its table entry says.</summary>
+    /// <summary>The chunk that contains the message does not match its entry in the chunk table.</summary>
     BadChunk,
 }
 
-/// <summary>A message at its position, or the error that stands there.</summary>
-/// <param name="Message">Refers to the body's memory, or to what it was decompressed into; default when there is an error.</param>
-/// <param name="Error">None when the message is whole.</param>
+/// <summary>A decoded message, or the error that prevented decoding it.</summary>
+/// <param name="Message">The message, or the default value after an error. It refers to the batch's memory.</param>
+/// <param name="Error"><see cref="DecodeError.None"/> if the message was decoded.</param>
 public readonly record struct DecodedMessage(Message Message, DecodeError Error);
 
 /// <summary>Reads bodies, for every reader alike. Total: a body that no publisher should have made gives errors, never an exception.</summary>

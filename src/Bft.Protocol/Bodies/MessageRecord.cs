@@ -13,22 +13,22 @@ internal static class MessageRecord
     {
         if (Encoding.UTF8.GetByteCount(message.ContentType) > FormatLimits.ContentTypeBytesMax)
         {
-            return $"A content type has at most {FormatLimits.ContentTypeBytesMax} bytes.";
+            return $"A content type must be at most {FormatLimits.ContentTypeBytesMax} bytes of UTF-8.";
         }
 
         if (Encoding.UTF8.GetByteCount(message.Subject) > FormatLimits.SubjectBytesMax)
         {
-            return $"A subject has at most {FormatLimits.SubjectBytesMax} bytes.";
+            return $"A subject must be at most {FormatLimits.SubjectBytesMax} bytes of UTF-8.";
         }
 
         if (!IsUnicode(message.ContentType) || !IsUnicode(message.Subject))
         {
-            return "A content type and a subject hold no unpaired surrogates.";
+            return "A content type or subject must not contain unpaired surrogates.";
         }
 
         if (message.Headers is { Count: > FormatLimits.HeaderCountMax })
         {
-            return $"A message has at most {FormatLimits.HeaderCountMax} headers.";
+            return $"A message can have at most {FormatLimits.HeaderCountMax} headers.";
         }
 
         long length = (long)message.Payload.Length + message.Key.Length;
@@ -36,12 +36,12 @@ internal static class MessageRecord
         {
             if (string.IsNullOrEmpty(header.Name))
             {
-                return "A header has a name.";
+                return "A header name must not be empty.";
             }
 
             if (!IsUnicode(header.Name))
             {
-                return "A header's name holds no unpaired surrogates.";
+                return "A header name must not contain unpaired surrogates.";
             }
 
             length += (long)header.Name.Length + header.Value.Length;
@@ -49,7 +49,7 @@ internal static class MessageRecord
 
         // The sum is a lower bound: what passes it has an exact length that no int overflows at.
         return length > messageBytesMax || FullLength(message) > messageBytesMax
-            ? $"The message is larger than the cluster's limit of {messageBytesMax} bytes (its record counts: payload, key, headers and their lengths)."
+            ? $"The message is larger than the cluster's limit of {messageBytesMax} bytes, counting its payload, key, headers and framing."
             : null;
     }
 

@@ -4,7 +4,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Membership;
 
-/// <summary>The witnesses of an epoch: who may ack, under which keys.</summary>
+/// <summary>A cluster's witnesses and their public keys. This is all that is needed to verify a certificate.</summary>
 public sealed class Committee
 {
     private readonly PublicKey[] _keys;
@@ -27,12 +27,12 @@ public sealed class Committee
 
     public ClusterLimits Limits { get; }
 
-    /// <summary>In the order of their index.</summary>
+    /// <summary>The witnesses' public keys, in index order.</summary>
     public IReadOnlyList<PublicKey> Keys => _keys;
 
     public PublicKey KeyOf(WitnessIndex witness) => _keys[witness.Value];
 
-    /// <summary>A member from a peer's number.</summary>
+    /// <summary>Converts an untrusted number to a witness index. Returns false if there is no such witness.</summary>
     public bool TryMember(int index, out WitnessIndex witness)
     {
         bool known = index >= 0 && index < _keys.Length;
@@ -40,14 +40,14 @@ public sealed class Committee
         return known;
     }
 
-    /// <summary>The member with this key, if there is one.</summary>
+    /// <summary>Returns the index of the witness with this key, or null if there is none.</summary>
     public WitnessIndex? IndexOf(PublicKey key)
     {
         int index = Array.IndexOf(_keys, key);
         return index < 0 ? null : new WitnessIndex(index);
     }
 
-    /// <summary>In order.</summary>
+    /// <summary>The indexes of all witnesses, in order.</summary>
     public ImmutableArray<WitnessIndex> Members { get; }
 
     /// <summary>The highest slot that f + 1 members named, so that a correct one named it or a higher one; null when fewer named any.</summary>

@@ -7,10 +7,10 @@ namespace Bft.Protocol.Membership;
 /// </remarks>
 public readonly record struct CommitteeSize
 {
-    /// <summary>3·1 + 1: the fewest of which one may lie.</summary>
+    /// <summary>The fewest witnesses that can tolerate one faulty witness.</summary>
     public const int Min = 4;
 
-    /// <summary>A set of witnesses fits the bits of one ulong.</summary>
+    /// <summary>The most witnesses. A set of witnesses must fit in the bits of one <c>ulong</c>.</summary>
     public const int Max = 64;
 
     private readonly int _count;
@@ -25,9 +25,9 @@ public readonly record struct CommitteeSize
 
     /// <summary>Witnesses in the committee, n.</summary>
     /// <exception cref="InvalidOperationException">This is default(CommitteeSize).</exception>
-    public int Count => _count != 0 ? _count : throw new InvalidOperationException("default(CommitteeSize) is no committee.");
+    public int Count => _count != 0 ? _count : throw new InvalidOperationException("default(CommitteeSize) has no witness count.");
 
-    /// <summary>How many of them may be Byzantine: f = ⌊(n − 1) / 3⌋.</summary>
+    /// <summary>How many witnesses may be faulty in any way: f = ⌊(n − 1) / 3⌋.</summary>
     public int FaultyMax => (Count - 1) / 3;
 
     /// <summary>Votes that certify a batch: ⌊(n + f) / 2⌋ + 1, which is 2f + 1 when n = 3f + 1.</summary>
@@ -37,9 +37,9 @@ public readonly record struct CommitteeSize
     public int Quorum => ((Count + FaultyMax) / 2) + 1;
 #endif
 
-    /// <summary>Fewest witnesses of which one is surely correct: f + 1.</summary>
+    /// <summary>The smallest number of witnesses that must include a correct one: f + 1.</summary>
     public int OneCorrect => FaultyMax + 1;
 
-    /// <summary>How many are surely there to answer: n − f.</summary>
+    /// <summary>How many witnesses can be relied on to answer: n − f.</summary>
     public int Responsive => Count - FaultyMax;
 }

@@ -4,41 +4,45 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Membership;
 
-/// <summary>What a cluster is: its id is the digest of this.</summary>
+/// <summary>
+/// The settings that define a cluster: name, nonce, witness keys and limits. Their hash is the cluster id.
+/// </summary>
 public sealed class Genesis
 {
-    /// <summary>Length of the nonce. Unit: bytes.</summary>
+    /// <summary>The length of the nonce, in bytes.</summary>
     public const int NonceLength = 32;
 
-    /// <summary>Longest name. Unit: bytes of UTF-8.</summary>
+    /// <summary>The maximum length of the name, in bytes of UTF-8.</summary>
     public const int NameLengthMax = Topic.LengthMax;
 
     private readonly PublicKey[] _witnesses;
 
-    /// <exception cref="ArgumentException">A key stands twice, a limit is illegal, or the name or the nonce has the wrong length.</exception>
+    /// <exception cref="ArgumentException">
+    /// The name, nonce, limits or number of witnesses is invalid, or two witnesses have the same key.
+    /// </exception>
     public Genesis(string name, ReadOnlySpan<byte> nonce, IEnumerable<PublicKey> witnesses, ClusterLimits limits)
     {
         ArgumentNullException.ThrowIfNull(limits);
         if (Topic.WhyIllegal(name) is not null)
         {
-            throw new ArgumentException("A cluster's name has 1 to 255 bytes and no control characters.", nameof(name));
+            throw new ArgumentException("A cluster name must be 1 to 255 bytes long, with no control characters.", nameof(name));
         }
 
         if (nonce.Length != NonceLength)
         {
-            throw new ArgumentException($"The nonce has {NonceLength} bytes.", nameof(nonce));
+            throw new ArgumentException($"The nonce must be {NonceLength} bytes long.", nameof(nonce));
         }
 
         _witnesses = [.. witnesses];
         if (_witnesses.Length is < CommitteeSize.Min or > CommitteeSize.Max)
         {
-            throw new ArgumentException($"A cluster has {CommitteeSize.Min} to {CommitteeSize.Max} witnesses.", nameof(witnesses));
+            throw new ArgumentException($"A cluster must have {CommitteeSize.Min} to {CommitteeSize.Max} witnesses.", nameof(witnesses));
         }
 
         // One party with two votes would be two of the f.
         if (new SortedSet<PublicKey>(_witnesses).Count != _witnesses.Length)
         {
-            throw new ArgumentException("Each witness has a key of its own.", nameof(witnesses));
+            throw new ArgumentException("Each witness must have a different key.", nameof(witnesses));
         }
 
         if (limits.WhyIllegal() is { } reason)

@@ -2,7 +2,7 @@ using Bft.Crypto;
 
 namespace Bft.Protocol.Model;
 
-/// <summary>Names one batch: its slot and the digest of its statement.</summary>
+/// <summary>Identifies one batch by its slot and the hash of its statement.</summary>
 public readonly record struct BatchRef(StreamId Stream, Sequence Sequence, Digest Digest)
 {
     public Slot Slot => new(Stream, Sequence);

@@ -1,6 +1,6 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>Period with one committee. Until changes of committee are specified it is 0, and anything else is refused.</summary>
+/// <summary>A period with a fixed set of witnesses. The set cannot change, so only epoch 0 is accepted.</summary>
 public readonly record struct Epoch(uint Value)
 {
     public static Epoch Zero => default;

@@ -1,14 +1,20 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>Number of a publisher's run: a counter ‖ 64 random bits, compared as one 128-bit number.</summary>
-/// <param name="Counter">Above every one shown to the publisher, and at least its clock in milliseconds since 1970.</param>
-/// <param name="Random">Tells two runs apart that drew the same counter.</param>
+/// <summary>
+/// Identifies a publisher's session. Each incarnation has its own stream, and later ones compare as greater.
+/// </summary>
+/// <param name="Counter">
+/// At least the publisher's clock in Unix milliseconds, and greater than any earlier counter that it knows of.
+/// </param>
+/// <param name="Random">Random bits that distinguish two sessions with the same counter.</param>
 public readonly record struct Incarnation(ulong Counter, ulong Random) : IComparable<Incarnation>
 {
-    /// <summary>How far ahead of a witness's clock one may be that it takes: a day. Unit: milliseconds.</summary>
+    /// <summary>
+    /// How far a counter may be ahead of a witness's clock and still be accepted: one day, in milliseconds.
+    /// </summary>
     public const ulong AheadMax = 24UL * 60 * 60 * 1000;
 
-    /// <summary>Length in statements, in bytes.</summary>
+    /// <summary>The encoded length, in bytes.</summary>
     public const int Length = 16;
 
     public static bool operator <(Incarnation left, Incarnation right) => left.CompareTo(right) < 0;

@@ -1,6 +1,6 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>Number of a group commit of a witness's journal; only rises, across runs too.</summary>
+/// <summary>The commit number of a witness's journal. It only increases, also across restarts.</summary>
 public readonly record struct Mark(ulong Value) : IComparable<Mark>
 {
     public static bool operator <(Mark left, Mark right) => left.Value < right.Value;

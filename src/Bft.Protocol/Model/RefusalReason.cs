@@ -1,51 +1,61 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>Why a witness refuses a batch. The numbers are those of the wire contract.</summary>
+/// <summary>Why a witness refused a batch. The numeric values are part of the wire format.</summary>
 public enum RefusalReason : byte
 {
-    /// <summary>No reason that this version knows; believed of nobody and retried.</summary>
+    /// <summary>This version does not know the reason. The publisher retries.</summary>
     Unknown = 0,
 
-    /// <summary>The bytes are no batch.</summary>
+    /// <summary>The data is not a valid batch.</summary>
     Malformed = 1,
 
-    /// <summary>The topic's policy does not let this publisher publish there.</summary>
+    /// <summary>The topic's policy does not allow this client to publish.</summary>
     NotAllowed = 2,
 
-    /// <summary>A limit of the cluster is exceeded; or the batch would begin a stream beyond those that the witness keeps (C3).</summary>
+    /// <summary>The batch exceeds a cluster limit, or would start more streams than the witness allows (C3).</summary>
     OverLimit = 3,
 
-    /// <summary>The signature does not verify.</summary>
+    /// <summary>The publisher's signature is invalid.</summary>
     BadSignature = 4,
 
-    /// <summary>Signed for another cluster or epoch.</summary>
+    /// <summary>The batch was signed for another cluster or epoch.</summary>
     OtherCluster = 5,
 
-    /// <summary>W3: another batch was acked or is certified in the slot. Carries the proof (P6).</summary>
+    /// <summary>
+    /// A different batch is already acknowledged or certified for this slot. The refusal proves it (W3, P6).
+    /// </summary>
     Conflict = 6,
 
-    /// <summary>The slot lies below the floor. Carries the stream's tip certificate (P6).</summary>
+    /// <summary>
+    /// The slot is older than the oldest retained batch. The refusal carries the latest certificate (P6).
+    /// </summary>
     BelowFloor = 7,
 
-    /// <summary>W4: the slot lies above the window; goes away when the slots below it are acked.</summary>
+    /// <summary>
+    /// The batch is too far ahead of the stream. It is accepted once earlier batches are acknowledged (W4).
+    /// </summary>
     OutOfWindow = 8,
 
-    /// <summary>The incarnation is more than a day ahead of the witness's clock; goes away with time.</summary>
+    /// <summary>
+    /// The incarnation is more than a day ahead of the witness's clock. The refusal ends as time passes.
+    /// </summary>
     TooFarAhead = 9,
 
-    /// <summary>W11: the list of live incarnations is full of ones with work left; goes away, or calls for a new incarnation (P6).</summary>
+    /// <summary>
+    /// The publisher has too many active incarnations in this topic. It must wait or start a new one (W11, P6).
+    /// </summary>
     Full = 10,
 
-    /// <summary>W11: the incarnation was retired; calls for a new one (P6).</summary>
+    /// <summary>The incarnation was retired. The publisher must start a new one (W11, P6).</summary>
     Retired = 11,
 
-    /// <summary>W10: two batches of this publisher in one slot were shown.</summary>
+    /// <summary>The witness has evidence that this publisher signed two batches for one slot (W10).</summary>
     ProvenFaulty = 12,
 
-    /// <summary>The witness is going down; goes away by itself.</summary>
+    /// <summary>The witness is shutting down. The publisher retries.</summary>
     ShuttingDown = 13,
 
-    /// <summary>No such topic in the witness's configuration.</summary>
+    /// <summary>The topic matches no entry in the witness's cluster.yaml.</summary>
     UnknownTopic = 14,
 }
 

@@ -1,9 +1,9 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>Position of a batch in its stream, from 0, without gaps (P1).</summary>
+/// <summary>The number of a batch within its stream. Numbers start at 0 and have no gaps (P1).</summary>
 public readonly record struct Sequence : IComparable<Sequence>
 {
-    /// <summary>The highest that anybody can name: far above what a stream can reach.</summary>
+    /// <summary>The highest sequence number that is accepted from the network. No real stream reaches it.</summary>
     public const ulong MaxValue = (1UL << 62) - 1;
 
     /// <summary>Sums of a named sequence and windows are sequences, too: what a peer names must not make its reader throw.</summary>
@@ -34,7 +34,7 @@ public readonly record struct Sequence : IComparable<Sequence>
 
     public static bool operator >=(Sequence left, Sequence right) => left.Value >= right.Value;
 
-    /// <summary>A sequence from a peer's bytes.</summary>
+    /// <summary>Creates a sequence number from untrusted input. Returns false above <see cref="MaxValue"/>.</summary>
     public static bool TryCreate(ulong value, out Sequence sequence)
     {
         bool legal = value <= MaxValue;

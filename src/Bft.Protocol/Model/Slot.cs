@@ -1,6 +1,6 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>A place in a stream; at most one batch is ever certified in it.</summary>
+/// <summary>A position in a stream. At most one batch is ever certified for a slot.</summary>
 public readonly record struct Slot(StreamId Stream, Sequence Sequence)
 {
     public override int GetHashCode() => unchecked((Stream.GetHashCode() * 397) ^ Sequence.GetHashCode());

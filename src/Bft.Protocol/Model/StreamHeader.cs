@@ -3,7 +3,9 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Model;
 
-/// <summary>What a stream's id is the digest of, the cluster apart.</summary>
+/// <summary>
+/// Describes a stream: its cluster, publisher, topic and incarnation. <see cref="Id"/> is their hash.
+/// </summary>
 public sealed record StreamHeader
 {
     public StreamHeader(ClusterId cluster, PublicKey publisher, Topic topic, Incarnation incarnation)

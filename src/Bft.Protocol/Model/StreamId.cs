@@ -2,8 +2,13 @@ using Bft.Crypto;
 
 namespace Bft.Protocol.Model;
 
-/// <summary>One publisher's batches in one topic in one incarnation: digest of (tag, cluster, publisher key, topic, incarnation).</summary>
-/// <remarks>Built by <see cref="StreamHeader.Id"/> from a header, or read from bytes whose header is not known yet.</remarks>
+/// <summary>
+/// Identifies a stream: the ordered batches of one publisher in one topic, much like a Kafka partition.
+/// </summary>
+/// <remarks>
+/// The id is a hash of the cluster id, the publisher's key, the topic and the publisher's <see cref="Incarnation"/>.
+/// <see cref="StreamHeader"/> holds those values.
+/// </remarks>
 public readonly record struct StreamId(Digest Digest) : IComparable<StreamId>
 {
     public static bool operator <(StreamId left, StreamId right) => left.CompareTo(right) < 0;

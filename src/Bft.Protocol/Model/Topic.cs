@@ -2,17 +2,22 @@ using System.Text;
 
 namespace Bft.Protocol.Model;
 
-/// <summary>A name receivers subscribe to: 1 to 255 bytes of UTF-8 without control characters, compared by its bytes.</summary>
+/// <summary>
+/// The name of a topic: 1 to 255 bytes of UTF-8 without control characters. Names are case-sensitive.
+/// </summary>
 public readonly record struct Topic : IComparable<Topic>
 {
-    /// <summary>Longest name, in bytes of UTF-8.</summary>
+    /// <summary>The maximum length of a name, in bytes of UTF-8.</summary>
     public const int LengthMax = 255;
 
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     private readonly string? _name;
 
-    /// <exception cref="ArgumentException">The name is empty, too long, or holds control characters or unpaired surrogates.</exception>
+    /// <summary>Creates a topic from its name.</summary>
+    /// <exception cref="ArgumentException">
+    /// The name is empty or too long, or contains control characters or unpaired surrogates.
+    /// </exception>
     public Topic(string name)
     {
         if (WhyIllegal(name) is { } reason)
@@ -23,10 +28,11 @@ public readonly record struct Topic : IComparable<Topic>
         _name = name;
     }
 
-    /// <exception cref="InvalidOperationException">This is default(Topic), which names nothing.</exception>
-    public string Name => _name ?? throw new InvalidOperationException("default(Topic) names nothing.");
+    /// <summary>The topic's name.</summary>
+    /// <exception cref="InvalidOperationException">This is <c>default(Topic)</c>, which has no name.</exception>
+    public string Name => _name ?? throw new InvalidOperationException("default(Topic) has no name. Use new Topic(name).");
 
-    /// <summary>Length in bytes of UTF-8.</summary>
+    /// <summary>The length of the name, in bytes of UTF-8.</summary>
     public int Length => Encoding.UTF8.GetByteCount(Name);
 
     public static bool operator <(Topic left, Topic right) => left.CompareTo(right) < 0;
@@ -37,17 +43,17 @@ public readonly record struct Topic : IComparable<Topic>
 
     public static bool operator >=(Topic left, Topic right) => left.CompareTo(right) >= 0;
 
-    /// <summary>Why this is not a topic's name, as a sentence; null when it is one.</summary>
+    /// <summary>Returns a sentence that says why the name is invalid, or null if it is valid.</summary>
     public static string? WhyIllegal(string? name)
     {
         if (string.IsNullOrEmpty(name))
         {
-            return "A topic has a name of at least one character.";
+            return "A topic name must not be empty.";
         }
 
         if (name.Length > LengthMax)
         {
-            return $"A topic's name has at most {LengthMax} bytes.";
+            return $"A topic name must be at most {LengthMax} bytes of UTF-8.";
         }
 
         for (int i = 0; i < name.Length; i++)
@@ -55,16 +61,16 @@ public readonly record struct Topic : IComparable<Topic>
             bool pair = char.IsHighSurrogate(name[i]) && i + 1 < name.Length && char.IsLowSurrogate(name[i + 1]);
             if (char.IsControl(name[i]) || (char.IsSurrogate(name[i]) && !pair))
             {
-                return "A topic's name holds no control characters and no unpaired surrogates.";
+                return "A topic name must not contain control characters or unpaired surrogates.";
             }
 
             i += pair ? 1 : 0;
         }
 
-        return Encoding.UTF8.GetByteCount(name) > LengthMax ? $"A topic's name has at most {LengthMax} bytes." : null;
+        return Encoding.UTF8.GetByteCount(name) > LengthMax ? $"A topic name must be at most {LengthMax} bytes of UTF-8." : null;
     }
 
-    /// <summary>A topic from a peer's bytes.</summary>
+    /// <summary>Reads a topic name from UTF-8 bytes. Returns false if the name is invalid.</summary>
     public static bool TryParse(ReadOnlySpan<byte> utf8, out Topic topic)
     {
         topic = default;
@@ -83,7 +89,7 @@ public readonly record struct Topic : IComparable<Topic>
         return true;
     }
 
-    /// <summary>Writes the UTF-8 bytes and returns how many.</summary>
+    /// <summary>Writes the name as UTF-8 and returns the number of bytes written.</summary>
     public int CopyTo(Span<byte> destination) => Encoding.UTF8.GetBytes(Name, destination);
 
     public int CompareTo(Topic other) => string.CompareOrdinal(_name, other._name);

@@ -5,17 +5,26 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receipts;
 
-/// <summary>Proves messages of one batch to anybody who knows the committee, without the rest of the batch and without a connection. Not yet verified.</summary>
+/// <summary>
+/// An offline proof that messages of one batch were certified. It is unverified until a <see cref="ReceiptVerifier"/>
+/// has checked it.
+/// </summary>
 /// <remarks>
-/// It holds whole chunks, so it proves a chunk's neighbours as cheaply as one message; asked for all of a batch it is about as large as the batch. The encoding begins with its own length:
-/// many stand one after the other in a file. Layout: docs/wire.md.
+/// A receipt contains the whole chunks that hold its messages, so a receipt for an entire batch is about as large as
+/// the batch. The encoding starts with its own length, so receipts can be concatenated in a file. docs/wire.md
+/// describes the format.
 /// </remarks>
-/// <param name="Statement">The batch's.</param>
-/// <param name="Certificate">Covers the batch's slot; perhaps a later batch's of the stream.</param>
-/// <param name="Chain">Statement bytes from the certificate's batch down to the one above this batch; empty when the certificate is this batch's own.</param>
-/// <param name="Table">The body's chunk 0.</param>
-/// <param name="Chunks">Those that hold the messages, in the order of the body; at least one.</param>
-/// <param name="Positions">The messages meant, rising; empty for all that the chunks hold.</param>
+/// <param name="Statement">The batch's statement, signed by the publisher.</param>
+/// <param name="Certificate">A certificate that covers the batch. It may belong to a later batch of the stream.</param>
+/// <param name="Chain">
+/// The encoded statements from the certificate's batch back to the one just after this batch. It is empty if the
+/// certificate is for this batch.
+/// </param>
+/// <param name="Table">The batch's chunk table, which is chunk 0 of the body.</param>
+/// <param name="Chunks">The chunks that contain the messages, in body order. There is at least one.</param>
+/// <param name="Positions">
+/// The positions of the proven messages, ascending. Empty means all messages in the chunks.
+/// </param>
 public sealed record Receipt(
     SignedStatement Statement,
     QuorumCertificate Certificate,
@@ -24,10 +33,12 @@ public sealed record Receipt(
     IReadOnlyList<ReceiptChunk> Chunks,
     IReadOnlyList<int> Positions)
 {
-    /// <summary>Largest encoding that is looked at: two batches of the largest size that a cluster may allow. Unit: bytes.</summary>
+    /// <summary>
+    /// The maximum size of an encoded receipt, in bytes: twice the largest batch that a cluster can allow.
+    /// </summary>
     public const int LengthMax = 32 * 1024 * 1024;
 
-    /// <summary>Length of the field that an encoding begins with: how many bytes follow it. Unit: bytes.</summary>
+    /// <summary>The size, in bytes, of the length field that starts an encoded receipt.</summary>
     public const int PrefixLength = 4;
 
     private const byte Version = 1;
@@ -37,12 +48,14 @@ public sealed record Receipt(
     /// <summary>A body has two chunks at least, so each has a path.</summary>
     private const int ChunkLengthMin = ChunkFixedLength + Digest.Length;
 
-    /// <summary>A receipt for some messages of a batch.</summary>
-    /// <param name="batch">With its body.</param>
-    /// <param name="range">Covers the batch.</param>
-    /// <param name="limits">The cluster's.</param>
-    /// <param name="positions">In the batch; none for all of its messages.</param>
-    /// <exception cref="ArgumentException">The range does not hold the batch, or the batch no such message.</exception>
+    /// <summary>Creates a receipt for some or all messages of a batch.</summary>
+    /// <param name="batch">The batch, with its body.</param>
+    /// <param name="range">A certified range that contains the batch.</param>
+    /// <param name="limits">The cluster's limits.</param>
+    /// <param name="positions">The positions of the messages in the batch. Pass none for all messages.</param>
+    /// <exception cref="ArgumentException">
+    /// The range does not contain the batch, or a position is out of range.
+    /// </exception>
     public static Receipt Create(VerifiedBatch batch, CertifiedRange range, ClusterLimits limits, params IReadOnlyCollection<int> positions)
     {
         ArgumentNullException.ThrowIfNull(batch);
@@ -52,7 +65,7 @@ public sealed record Receipt(
         BodyDescription description = batch.Statement.Statement.Body;
         if (range.Find(batch.Sequence)?.Reference != batch.Reference)
         {
-            throw new ArgumentException("The range does not hold this batch.", nameof(range));
+            throw new ArgumentException("The certified range does not contain this batch.", nameof(range));
         }
 
         if (positions.Any(position => position < 0 || position >= description.MessageCount))
@@ -62,7 +75,7 @@ public sealed record Receipt(
 
         if (!ChunkTable.TryRead(batch.Body.Span, description.MessageCount, limits.TableBytesMax, out ChunkTable? table))
         {
-            throw new ArgumentException("A verified batch has a whole table.", nameof(batch));
+            throw new ArgumentException("The batch's chunk table is invalid.", nameof(batch));
         }
 
         MerkleTree tree = BodyRoot.TreeOf(batch.Body.Span, table);
@@ -83,6 +96,7 @@ public sealed record Receipt(
             [.. wanted]);
     }
 
+    /// <summary>Encodes the receipt in the format that <see cref="TryParse"/> and <c>bft verify</c> read.</summary>
     public byte[] Encode()
     {
         int length = PrefixLength + 1 + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
@@ -121,7 +135,10 @@ public sealed record Receipt(
         return bytes;
     }
 
-    /// <summary>Reads the receipt at the start of bytes (which it refers to) and says how long it is; others may follow it.</summary>
+    /// <summary>
+    /// Parses the first receipt in <paramref name="bytes"/> without verifying it, and reports its length. The receipt
+    /// refers to that memory.
+    /// </summary>
     public static bool TryParse(ReadOnlyMemory<byte> bytes, [NotNullWhen(true)] out Receipt? receipt, out int length)
     {
         receipt = null;

@@ -6,14 +6,19 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receipts;
 
-/// <summary>Checks receipts offline, with nothing but the committee's keys.</summary>
-/// <remarks>Not thread-safe. Remembers verified ack roots, so that many receipts of one group commit cost one quorum of signatures.</remarks>
+/// <summary>Verifies receipts offline, using only the witnesses' public keys.</summary>
+/// <remarks>
+/// This class is not thread-safe. It caches the witness signatures that it has verified, so reuse one instance for many
+/// receipts.
+/// </remarks>
 public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme)
 {
     private readonly AckVerifier _acks = new(committee, scheme, NodeLimits.Default.RememberedRootsMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
 
-    /// <summary>Verifies the bytes of exactly one receipt.</summary>
+    /// <summary>
+    /// Parses and verifies exactly one encoded receipt. Returns false, with a reason, if it is invalid.
+    /// </summary>
     public bool TryVerify(ReadOnlyMemory<byte> bytes, [NotNullWhen(true)] out VerifiedReceipt? verified, out RejectReason reason)
     {
         verified = null;
@@ -21,6 +26,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
         return Receipt.TryParse(bytes, out Receipt? receipt, out int length) && length == bytes.Length && TryVerify(receipt, out verified, out reason);
     }
 
+    /// <summary>Verifies a receipt. Returns false, with a reason, if it is invalid.</summary>
     public bool TryVerify(Receipt receipt, [NotNullWhen(true)] out VerifiedReceipt? verified, out RejectReason reason)
     {
         ArgumentNullException.ThrowIfNull(receipt);

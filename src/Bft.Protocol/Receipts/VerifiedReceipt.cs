@@ -5,12 +5,15 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Receipts;
 
 /// <summary>A message that a receipt proves.</summary>
-/// <param name="Position">In its batch, from 0.</param>
-/// <param name="Content">The message, or the error that every receiver has there (R1).</param>
+/// <param name="Position">The message's position in its batch, starting at 0.</param>
+/// <param name="Content">The message, or the decoding error that every subscriber gets for it.</param>
 public readonly record struct ProvenMessage(int Position, DecodedMessage Content);
 
-/// <summary>A receipt that holds: a quorum of witnesses acked these messages at these positions. Only <see cref="ReceiptVerifier"/> makes one.</summary>
-/// <remarks>It proves acceptance by a quorum, not that a given reader processed the messages.</remarks>
+/// <summary>
+/// A valid receipt: a quorum of witnesses certified these messages at these positions. Only
+/// <see cref="ReceiptVerifier"/> creates one.
+/// </summary>
+/// <remarks>It does not prove that any subscriber read the messages.</remarks>
 public sealed class VerifiedReceipt
 {
     internal VerifiedReceipt(VerifiedStatement statement, VerifiedCertificate certificate, IReadOnlyList<ProvenMessage> messages)
@@ -20,16 +23,21 @@ public sealed class VerifiedReceipt
         Messages = messages;
     }
 
-    /// <summary>Where the signature that the receipt carries is the publisher's own, <see cref="VerifiedStatement.IsSigned"/> says so.</summary>
+    /// <summary>
+    /// The batch's statement. <see cref="VerifiedStatement.IsSigned"/> says whether the receipt also carries a valid
+    /// publisher signature.
+    /// </summary>
     public VerifiedStatement Statement { get; }
 
+    /// <summary>The certificate that covers the batch.</summary>
     public VerifiedCertificate Certificate { get; }
 
-    /// <summary>Who published, where.</summary>
+    /// <summary>The stream's publisher and topic.</summary>
     public StreamHeader Header => Statement.Statement.Header;
 
+    /// <summary>The batch's number within its stream.</summary>
     public Sequence Sequence => Statement.Sequence;
 
-    /// <summary>In the order of their positions; at least one.</summary>
+    /// <summary>The proven messages, in position order. There is at least one.</summary>
     public IReadOnlyList<ProvenMessage> Messages { get; }
 }

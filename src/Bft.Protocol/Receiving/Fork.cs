@@ -5,21 +5,29 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receiving;
 
-/// <summary>A certificate, and the statements that lead from it down to a slot: what its witnesses claim there.</summary>
-/// <param name="Certificate">Verified.</param>
-/// <param name="Chain">The certificate's own batch first; the last one names the batch in the slot as its <i>previous</i>. Empty when the slot is the certificate's own.</param>
+/// <summary>A certificate, with the statements that show which batch it certifies for an earlier slot.</summary>
+/// <param name="Certificate">The verified certificate.</param>
+/// <param name="Chain">
+/// The statements from the certificate's batch backwards. The last one names the batch in the slot as its predecessor.
+/// The chain is empty if the slot is the certificate's own.
+/// </param>
 public sealed record CertifiedClaim(VerifiedCertificate Certificate, IReadOnlyList<VerifiedStatement> Chain)
 {
     internal static CertifiedClaim Of(CertifiedRange range, Sequence slot) => new(range.Certificate, range.ChainDownTo(slot));
 }
 
-/// <summary>Two batches are certified where one can be: more than f witnesses are faulty. The receiver stops (R1, R4).</summary>
-/// <param name="Slot">A slot that both claim, for different batches.</param>
-/// <param name="First">What was known before; null when it was delivered before this run.</param>
-/// <param name="Second">What contradicts it.</param>
+/// <summary>
+/// Two different batches were certified for one slot, which means that more witnesses are faulty than the cluster
+/// tolerates. The subscription stops (R1, R4).
+/// </summary>
+/// <param name="Slot">The slot with two certified batches.</param>
+/// <param name="First">The certificate seen first, or null if its batch was delivered in an earlier run.</param>
+/// <param name="Second">The conflicting certificate.</param>
 public sealed record Fork(Slot Slot, CertifiedClaim? First, CertifiedClaim Second)
 {
-    /// <summary>C2: evidence against each witness that stands in both certificates and whose acks reach down to the slot.</summary>
+    /// <summary>
+    /// Returns evidence against each witness whose acknowledgements in both certificates cover the slot (C2).
+    /// </summary>
     public IReadOnlyList<Evidence> ToEvidence(Committee committee)
     {
         ArgumentNullException.ThrowIfNull(committee);

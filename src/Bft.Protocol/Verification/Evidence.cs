@@ -4,17 +4,17 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
 
-/// <summary>What a fault is proven by. The number is the encoding's first byte.</summary>
+/// <summary>The kind of fault that evidence proves. The numeric value is the first byte of the encoding.</summary>
 public enum EvidenceKind : byte
 {
     /// <summary>A publisher signed two batches for one slot (P2, W3).</summary>
     PublisherEquivocation = 1,
 
-    /// <summary>A witness signed two acks that claim different batches in one slot (C2).</summary>
+    /// <summary>A witness acknowledged two different batches for one slot (C2).</summary>
     WitnessEquivocation = 2,
 }
 
-/// <summary>A statement and its signature, as they travel inside evidence.</summary>
+/// <summary>An encoded batch statement and its publisher's signature, not yet verified.</summary>
 public sealed record SignedStatement(ReadOnlyMemory<byte> Bytes, Signature Signature)
 {
     public static SignedStatement From(VerifiedStatement statement)
@@ -24,23 +24,28 @@ public sealed record SignedStatement(ReadOnlyMemory<byte> Bytes, Signature Signa
     }
 }
 
-/// <summary>An ack with statements that lead from its batch down to the slot in dispute.</summary>
-/// <param name="Ack">One leaf under a signed root.</param>
+/// <summary>A witness's acknowledgement, with the statements that link its batch to the disputed slot.</summary>
+/// <param name="Ack">The acknowledgement: one leaf under a signed Merkle root.</param>
 /// <param name="Chain">
-/// Statement bytes, the ack's own batch first, each the predecessor of the one before; the last one names the digest in the disputed slot as
-/// its <i>previous</i>. Empty when the ack's own slot is in dispute. Needs no signatures: the digests link it.
+/// Encoded statements, starting with the acknowledged batch and going backwards. The last one names the batch in the
+/// disputed slot as its predecessor. The chain is empty if the acknowledged slot is the disputed one. Hashes link the
+/// statements, so they need no signatures.
 /// </param>
 public sealed record AckWithChain(AckBundle Ack, IReadOnlyList<ReadOnlyMemory<byte>> Chain);
 
-/// <summary>Two signed originals where one is allowed: proves a fault to anybody who knows the committee. Not yet verified.</summary>
+/// <summary>
+/// Two conflicting signatures that prove a publisher or witness faulty. It is unverified until an
+/// <see cref="EvidenceVerifier"/> has checked it.
+/// </summary>
 public abstract record Evidence(EvidenceKind Kind)
 {
-    /// <summary>Largest encoding that is looked at. Unit: bytes.</summary>
+    /// <summary>The maximum size of encoded evidence, in bytes.</summary>
     public const int LengthMax = 4 * 1024 * 1024;
 
+    /// <summary>Encodes the evidence in the format that <see cref="TryParse"/> and <c>bft verify</c> read.</summary>
     public abstract byte[] Encode();
 
-    /// <summary>Reads evidence from a peer's bytes.</summary>
+    /// <summary>Parses encoded evidence without verifying it. Returns false if the data is malformed.</summary>
     public static bool TryParse(ClusterId cluster, ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out Evidence? evidence)
     {
         evidence = null;
@@ -61,7 +66,7 @@ public abstract record Evidence(EvidenceKind Kind)
     }
 }
 
-/// <summary>Two statements that one publisher signed for one slot.</summary>
+/// <summary>Evidence that a publisher signed two different batches for one slot.</summary>
 public sealed record PublisherEquivocation(SignedStatement First, SignedStatement Second) : Evidence(EvidenceKind.PublisherEquivocation)
 {
     public override byte[] Encode()
@@ -90,7 +95,7 @@ public sealed record PublisherEquivocation(SignedStatement First, SignedStatemen
     }
 }
 
-/// <summary>Two acks of one witness whose intervals share a slot, and statement chains that show different batches there.</summary>
+/// <summary>Evidence that a witness acknowledged two different batches for one slot.</summary>
 public sealed record WitnessEquivocation(AckWithChain First, AckWithChain Second) : Evidence(EvidenceKind.WitnessEquivocation)
 {
     /// <summary>Longest chain: the widest window.</summary>

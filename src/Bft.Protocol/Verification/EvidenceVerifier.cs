@@ -5,11 +5,13 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
 
-/// <summary>Checks evidence as a third party would: with nothing but the committee's keys. Never accuses on anything but signatures over different things.</summary>
+/// <summary>Verifies evidence offline, using only the witnesses' public keys.</summary>
+/// <remarks>Evidence is valid only if one key signed two conflicting statements.</remarks>
 public sealed class EvidenceVerifier(Committee committee, ISignatureScheme scheme)
 {
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
 
+    /// <summary>Parses and verifies encoded evidence. Returns false, with a reason, if it is invalid.</summary>
     public bool TryVerify(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out VerifiedEvidence? verified, out RejectReason reason)
     {
         verified = null;
@@ -17,6 +19,7 @@ public sealed class EvidenceVerifier(Committee committee, ISignatureScheme schem
         return Evidence.TryParse(committee.Cluster, bytes, out Evidence? evidence) && TryVerify(evidence, out verified, out reason);
     }
 
+    /// <summary>Verifies evidence. Returns false, with a reason, if it is invalid.</summary>
     public bool TryVerify(Evidence evidence, [NotNullWhen(true)] out VerifiedEvidence? verified, out RejectReason reason)
     {
         verified = null;

@@ -5,7 +5,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
 
-/// <summary>One witness's ack inside a certificate.</summary>
+/// <summary>One witness's signed acknowledgement within a certificate.</summary>
 public sealed record CertificateEntry(
     WitnessIndex Witness, Sequence Base, int LeafIndex, IReadOnlyList<Digest> Path, Run Run, Mark Mark, int LeafCount, Signature Signature)
 {
@@ -19,8 +19,13 @@ public sealed record CertificateEntry(
     internal AckLeaf ToLeaf(BatchRef batch) => new(new AckStatement(batch, Base), LeafIndex, Path);
 }
 
-/// <summary>A batch reference and a quorum of acks for it. Provable offline, by <see cref="AckVerifier"/>.</summary>
-/// <remarks>It covers the slots from the highest base among its acks to its own: each ack claims its batch's ancestors down to its base.</remarks>
+/// <summary>
+/// The signed acknowledgements of a quorum of witnesses for one batch. <see cref="AckVerifier"/> verifies it offline.
+/// </summary>
+/// <remarks>
+/// An acknowledgement also vouches for earlier batches of the stream, so a certificate covers every slot from
+/// <see cref="Base"/> to its own.
+/// </remarks>
 public sealed class QuorumCertificate
 {
     private const byte Version = 1;
@@ -154,7 +159,10 @@ public sealed class QuorumCertificate
     }
 }
 
-/// <summary>A certificate each of whose acks was verified. Only <see cref="AckVerifier"/> and <c>AckCollector</c> make one.</summary>
+/// <summary>
+/// A certificate whose acknowledgements have all been verified. Only <see cref="AckVerifier"/> and <c>AckCollector</c>
+/// create one.
+/// </summary>
 public sealed class VerifiedCertificate
 {
     internal VerifiedCertificate(QuorumCertificate certificate) => Certificate = certificate;
@@ -165,7 +173,7 @@ public sealed class VerifiedCertificate
 
     public Sequence Base => Certificate.Base;
 
-    /// <summary>Witnesses whose acks it carries.</summary>
+    /// <summary>The number of witnesses that signed the certificate.</summary>
     public int WitnessCount => Certificate.Entries.Count;
 
     public bool Covers(Sequence sequence) => Certificate.Covers(sequence);

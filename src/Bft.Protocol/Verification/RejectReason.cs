@@ -1,64 +1,66 @@
 namespace Bft.Protocol.Verification;
 
-/// <summary>Why bytes of a peer were not taken for what they claim to be. A value, not an exception: a peer's misdeed is an input.</summary>
+/// <summary>Why a batch, certificate, receipt or piece of evidence failed verification.</summary>
+/// <remarks><see cref="RejectSentence.Of"/> describes a reason in words.</remarks>
 public enum RejectReason
 {
+    /// <summary>Verification succeeded.</summary>
     None = 0,
 
-    /// <summary>The bytes do not have the layout.</summary>
+    /// <summary>The data is damaged or in the wrong format.</summary>
     Malformed,
 
-    /// <summary>Signed for another cluster.</summary>
+    /// <summary>The data was signed for another cluster.</summary>
     OtherCluster,
 
-    /// <summary>Of an epoch that is not the current one.</summary>
+    /// <summary>The data belongs to an epoch other than the current one.</summary>
     OtherEpoch,
 
-    /// <summary>No member of the committee has this index.</summary>
+    /// <summary>The data names a witness index that the cluster does not have.</summary>
     UnknownWitness,
 
-    /// <summary>The signature does not verify.</summary>
+    /// <summary>A signature is invalid.</summary>
     BadSignature,
 
-    /// <summary>The publisher's key is not an acceptable one.</summary>
+    /// <summary>The publisher's key is not a valid Ed25519 public key.</summary>
     BadKey,
 
-    /// <summary>A limit of the cluster is exceeded.</summary>
+    /// <summary>The data exceeds one of the cluster's limits.</summary>
     OverLimit,
 
-    /// <summary>The body does not hash to the root that the statement names.</summary>
+    /// <summary>The batch body does not match the length or hash that the publisher signed.</summary>
     OtherBody,
 
-    /// <summary>The body's table does not list exactly the other chunks and each message once.</summary>
+    /// <summary>The batch's chunk table does not list each chunk and each message exactly once.</summary>
     BadTable,
 
-    /// <summary>An ack's base lies above its slot or further below than the window.</summary>
+    /// <summary>An acknowledgement covers a range of batches that is reversed or longer than the window.</summary>
     BadBase,
 
-    /// <summary>A path that does not lead to the signed root.</summary>
+    /// <summary>A Merkle path does not lead to the signed root hash.</summary>
     BadPath,
 
-    /// <summary>A certificate with a witness twice.</summary>
+    /// <summary>A certificate lists the same witness twice.</summary>
     DuplicateWitness,
 
-    /// <summary>A certificate with fewer witnesses than a quorum.</summary>
+    /// <summary>A certificate has fewer than a quorum of witnesses.</summary>
     UnderQuorum,
 
-    /// <summary>A statement that is not the one that the digest names.</summary>
+    /// <summary>A batch statement does not match the digest that refers to it.</summary>
     OtherDigest,
 
-    /// <summary>Two statements that do not contradict each other.</summary>
+    /// <summary>The two statements in the evidence do not contradict each other.</summary>
     NoConflict,
 
-    /// <summary>The statement names another witness, another connection or another client.</summary>
+    /// <summary>The statement was signed for another witness, client or connection.</summary>
     OtherParty,
 
-    /// <summary>Another slot, or more or fewer slots, than the certificate covers.</summary>
+    /// <summary>The certificate or receipt does not cover the batches or messages that it is presented for.</summary>
     OtherSlot,
 
-    /// <summary>Of another topic than the one asked for.</summary>
+    /// <summary>The data belongs to a topic other than the requested one.</summary>
     OtherTopic,
 
-    /// <summary>P1: what a batch says that it follows does not fit its sequence.</summary>
+    /// <summary>The batch's link to its predecessor does not match its sequence number (P1).</summary>
     BadAncestor,
 }

@@ -1,30 +1,33 @@
 namespace Bft.Protocol.Verification;
 
-/// <summary>Why something is not what it claims to be, in words.</summary>
+/// <summary>Describes a <see cref="RejectReason"/> in words.</summary>
 public static class RejectSentence
 {
-    /// <summary>The end of a sentence, without a full stop.</summary>
+    /// <summary>
+    /// Returns a lower-case clause without a full stop, to follow text such as "The receipt is invalid: ".
+    /// </summary>
     public static string Of(RejectReason reason) => reason switch
     {
-        RejectReason.Malformed => "its bytes do not have the layout: it was damaged, or it is something else",
+        RejectReason.Malformed => "the data is damaged or in the wrong format",
         RejectReason.OtherCluster => "it belongs to another cluster",
         RejectReason.OtherEpoch => "it belongs to another epoch of the cluster",
-        RejectReason.UnknownWitness => "it names a witness that the cluster does not have",
-        RejectReason.BadSignature => "a signature does not verify: something was changed, or another signed",
-        RejectReason.BadKey => "the publisher's key is no acceptable one",
-        RejectReason.OverLimit => "it has more or larger messages or chunks than it may",
-        RejectReason.OtherBody => "its body has another length or root than the publisher signed",
-        RejectReason.BadTable => "the batch's table does not fit its messages",
-        RejectReason.BadBase => "an ack reaches too far",
-        RejectReason.BadPath => "the messages do not lead to the signed root: they are others",
-        RejectReason.DuplicateWitness => "a witness stands in the certificate twice",
-        RejectReason.UnderQuorum => "fewer witnesses than a quorum signed",
-        RejectReason.OtherDigest => "the batch is another one than the certificate names",
+        RejectReason.UnknownWitness => "it names a witness that is not in the cluster",
+        RejectReason.BadSignature => "a signature is invalid (the data was changed, or another key signed it)",
+        RejectReason.BadKey => "the publisher's key is not a valid Ed25519 public key",
+        RejectReason.OverLimit => "it exceeds a limit on the number or size of messages or chunks",
+        RejectReason.OtherBody => "the batch body does not match the length or hash that the publisher signed",
+        RejectReason.BadTable => "the batch's chunk table does not match its messages",
+        RejectReason.BadBase => "an acknowledgement covers an invalid range of batches",
+        RejectReason.BadPath => "the content does not match the signed hash",
+        RejectReason.DuplicateWitness => "a witness appears in the certificate twice",
+        RejectReason.UnderQuorum => "fewer than a quorum of witnesses signed it",
+        RejectReason.OtherDigest => "the certificate is for a different batch",
         RejectReason.NoConflict => "the two statements do not contradict each other",
-        RejectReason.OtherParty => "it was meant for another party",
+        RejectReason.OtherParty => "it was signed for another witness, client or connection",
         RejectReason.OtherSlot => "the certificate does not cover these messages",
         RejectReason.OtherTopic => "it belongs to another topic",
-        RejectReason.BadAncestor => "its ancestor does not fit its sequence: the first batch has none or a link to a lower incarnation, each other one the batch before it",
+        RejectReason.BadAncestor => "the batch's link to its predecessor is invalid (a first batch links to nothing or "
+            + "to an earlier incarnation, and any other batch to the one before it)",
         _ => $"it was rejected ({reason})",
     };
 }

@@ -4,7 +4,10 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
 
-/// <summary>Evidence that holds. Only <see cref="EvidenceVerifier"/> and the rules that caught the offender make one.</summary>
+/// <summary>
+/// Valid evidence of a fault. Only <see cref="EvidenceVerifier"/> and the protocol code that detects a fault create
+/// one.
+/// </summary>
 public sealed class VerifiedEvidence
 {
     internal VerifiedEvidence(Evidence evidence, Slot slot, PublicKey offender, WitnessIndex? witness)
@@ -15,15 +18,16 @@ public sealed class VerifiedEvidence
         Witness = witness;
     }
 
+    /// <summary>The evidence itself, which can be encoded and given to others.</summary>
     public Evidence Evidence { get; }
 
-    /// <summary>Where two things stand of which one is allowed.</summary>
+    /// <summary>The slot for which two different batches were signed.</summary>
     public Slot Slot { get; }
 
-    /// <summary>The key that signed both.</summary>
+    /// <summary>The public key of the faulty publisher or witness.</summary>
     public PublicKey Offender { get; }
 
-    /// <summary>The offender's index when it is a witness; null for a publisher.</summary>
+    /// <summary>The index of the faulty witness, or null if the offender is a publisher.</summary>
     public WitnessIndex? Witness { get; }
 
     public override string ToString() => $"{Evidence.Kind} at {Slot} by {Offender}";

@@ -3,7 +3,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
 
-/// <summary>A statement that its publisher signed, or that a verified certificate covers.</summary>
+/// <summary>A batch statement that has a valid publisher signature or is covered by a valid certificate.</summary>
 public sealed class VerifiedStatement
 {
     internal VerifiedStatement(BatchStatement statement, Signature signature, bool isSigned)
@@ -18,8 +18,8 @@ public sealed class VerifiedStatement
     public Signature Signature { get; }
 
     /// <summary>
-    /// The signature itself was verified. False where coverage by a certificate stood in for it (S1): then f + 1 correct
-    /// witnesses verified one, perhaps other bytes than <see cref="Signature"/>, which is thus no proof to a third party.
+    /// Whether <see cref="Signature"/> itself was verified. If false, a certificate vouches for the statement instead
+    /// (S1), and <see cref="Signature"/> may be invalid, so it proves nothing to a third party.
     /// </summary>
     public bool IsSigned { get; }
 

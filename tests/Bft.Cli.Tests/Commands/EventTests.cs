@@ -70,7 +70,7 @@ public sealed class EventTests(RunningCluster running)
         Assert.Equal(["skipped", "message", "end"], read.Events.Select(one => one.GetProperty("event").GetString()));
         Assert.Contains("skipped" + ShapeOf(read.Events[0]), Page);
         Assert.Equal((read.Events[1].GetProperty("stream").GetString(), 0, 2), (read.Events[0].GetProperty("stream").GetString(), Number(read.Events[0], "first"), Number(read.Events[0], "floor")));
-        Assert.EndsWith("the witnesses no longer keep 0 to 1; skipped.\n", read.Error, StringComparison.Ordinal);
+        Assert.EndsWith($"Skipped batches 0 to 1 of stream {read.Events[0].GetProperty("stream")}: the witnesses no longer retain them.\n", read.Error, StringComparison.Ordinal);
         Assert.Equal((int)ExitCode.Timeout, (await cluster.RunAsync("subscribe", "cut", "--timeout", "3s")).ExitCode); // nobody is lost by that
     }
 

@@ -57,7 +57,7 @@ public sealed class InitTests : IDisposable
         BftResult again = await BftProcess.RunAsync("init", "--out", Out, "--witnesses", "7");
 
         Assert.Equal((int)ExitCode.Usage, again.ExitCode);
-        Assert.Contains("nothing is ever overwritten", again.Error, StringComparison.Ordinal);
+        Assert.Contains("will not be overwritten", again.Error, StringComparison.Ordinal);
         Assert.Equal(before, Digests());
     }
 
@@ -107,7 +107,7 @@ public sealed class InitTests : IDisposable
 
         BftResult anybody = await BftProcess.RunAsync("publish", "news", "--message", "x", "--cluster", Out);
         Assert.Equal((int)ExitCode.Usage, anybody.ExitCode);
-        Assert.Contains("which identity?", anybody.Error, StringComparison.Ordinal);
+        Assert.Contains("no identity was given", anybody.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -116,7 +116,7 @@ public sealed class InitTests : IDisposable
         BftResult result = await BftProcess.RunAsync("init", "--out", Out, "--host", "a", "--host", "a", "--host", "b", "--host", "c");
 
         Assert.Equal((int)ExitCode.Usage, result.ExitCode);
-        Assert.Contains("stands twice", result.Error, StringComparison.Ordinal);
+        Assert.Contains("appears twice", result.Error, StringComparison.Ordinal);
         Assert.Empty(Directory.EnumerateFileSystemEntries(Out));
     }
 

@@ -50,7 +50,7 @@ public sealed class StatusTests
         BftResult evidence = await cluster.RunAsync("evidence", "--identity", "stranger", "--timeout", "20s");
 
         Assert.Equal(((int)ExitCode.Invalid, (int)ExitCode.Invalid), (status.ExitCode, evidence.ExitCode));
-        Assert.Contains("2 of 4 witnesses refuse this key", status.Output, StringComparison.Ordinal);
+        Assert.Contains("2 of 4 witnesses refused this identity", status.Output, StringComparison.Ordinal);
         Assert.Equal(2, status.Output.Split("is no client's in this witness's cluster.yaml").Length - 1);
     }
 }

@@ -50,10 +50,10 @@ public sealed class StatusViewTests
     }
 
     [Theory]
-    [InlineData((int)ExitCode.Ok, "✓ 4 of 4 witnesses answer, and 3 acknowledge; a quorum is 3.", WitnessState.Serving, WitnessState.Serving, WitnessState.Serving, WitnessState.NotAcking)]
-    [InlineData((int)ExitCode.UnderQuorum, "✗ 4 of 4 witnesses answer, but only 2 acknowledge, and a quorum is 3", WitnessState.Serving, WitnessState.Serving, WitnessState.Recovering, WitnessState.NotAcking)]
-    [InlineData((int)ExitCode.UnderQuorum, "✗ 2 of 4 witnesses answer, but a quorum is 3", WitnessState.Serving, WitnessState.Serving)]
-    [InlineData((int)ExitCode.Unreachable, "✗ 0 of 4 witnesses answer, but a quorum is 3")]
+    [InlineData((int)ExitCode.Ok, "✓ 4 of 4 witnesses answered and 3 can acknowledge batches; a quorum is 3.", WitnessState.Serving, WitnessState.Serving, WitnessState.Serving, WitnessState.NotAcking)]
+    [InlineData((int)ExitCode.UnderQuorum, "✗ 4 of 4 witnesses answered and 2 can acknowledge batches, but a quorum is 3", WitnessState.Serving, WitnessState.Serving, WitnessState.Recovering, WitnessState.NotAcking)]
+    [InlineData((int)ExitCode.UnderQuorum, "✗ 2 of 4 witnesses answered, but a quorum is 3", WitnessState.Serving, WitnessState.Serving)]
+    [InlineData((int)ExitCode.Unreachable, "✗ 0 of 4 witnesses answered, but a quorum is 3")]
     public void It_is_well_when_a_quorum_acknowledges(int code, string line, params WitnessState[] states)
     {
         using TestCluster cluster = new();

@@ -123,6 +123,6 @@ public sealed class SubscribeTests(RunningCluster running)
         BftResult result = await _cluster.RunAsync("subscribe", "silence", "--timeout", "1500ms");
 
         Assert.Equal((int)ExitCode.Timeout, result.ExitCode);
-        Assert.Contains("no message came for 1.5 s", result.Error, StringComparison.Ordinal);
+        Assert.Contains("no message arrived for 1.5 s", result.Error, StringComparison.Ordinal);
     }
 }

@@ -14,7 +14,7 @@ public sealed class UnreachableTests
         BftResult[] results = await Task.WhenAll(cluster.RunAsync("publish", "news", "--message", "x"), cluster.RunAsync("subscribe", "news"));
 
         Assert.All(results, result => Assert.Equal((int)ExitCode.Unreachable, result.ExitCode));
-        Assert.Contains("in no journal: send it again", results[0].Error, StringComparison.Ordinal); // nothing is signed before a quorum has answered (P7)
+        Assert.Contains("were not saved; publish them again", results[0].Error, StringComparison.Ordinal); // nothing is signed before a quorum has answered (P7)
         Assert.InRange(Stopwatch.GetElapsedTime(begun).TotalSeconds, 9, 40);
     }
 
@@ -38,7 +38,7 @@ public sealed class UnreachableTests
 
         Assert.Equal("one\n", one.Output);
         Assert.NotEqual(0, cut.ExitCode);
-        Assert.Contains("Certified before: 1 message, the first of 2 sent; the next run on this topic finishes the rest.", cut.Error, StringComparison.Ordinal);
+        Assert.Contains("Sent 2 messages; the first 1 got certified. The rest is in the journal, and the next publish to this topic completes it.", cut.Error, StringComparison.Ordinal);
         Assert.True(next.ExitCode == 0, next.ToString());
         Assert.Equal("one\ntwo\nthree", all.Output);
 
@@ -61,7 +61,7 @@ public sealed class UnreachableTests
 
         BftResult result = await cluster.RunAsync("publish", "news", "--message", "x", "--timeout", "4s", option);
 
-        Assert.Equal(isNoted, result.Error.Contains("have said what they hold", StringComparison.Ordinal));
+        Assert.Equal(isNoted, result.Error.Contains("to report this publisher's earlier batches", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -69,7 +69,7 @@ public sealed class UnreachableTests
     {
         using TestCluster cluster = new();
         using BftProcess publishing = BftProcess.Start("publish", "news", "--message", "x", "--cluster", cluster.Yaml);
-        await publishing.SeenAsync("have said what they hold");
+        await publishing.SeenAsync("to report this publisher's earlier batches");
 
         publishing.Terminate(); // for two seconds it waits for what is in flight
         publishing.Interrupt();

@@ -75,13 +75,13 @@ public sealed class VerifyTests(RunningCluster running)
 
         Assert.True(File.Exists(payload));
         Assert.Equal((int)ExitCode.Invalid, result.ExitCode);
-        Assert.Contains("a message counts once", result.Error, StringComparison.Ordinal);
+        Assert.Contains("each message only once", result.Error, StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("more", "prove the first")]
-    [InlineData("less", "prove more")]
-    [InlineData("other", "other bytes")]
+    [InlineData("more", "cover only the first")]
+    [InlineData("less", "is shorter than the messages")]
+    [InlineData("other", "differs from the messages")]
     public async Task Another_payload_is_refused(string change, string problem)
     {
         (_, string receipt) = await PublishAsync($"verify-{change}");
