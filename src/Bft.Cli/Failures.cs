@@ -21,6 +21,6 @@ internal static class Failures
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
         CryptoLibraryException => (ExitCode.Machine, error.Message),
         DiskException or IOException or UnauthorizedAccessException => (ExitCode.Machine, error.Message),
-        _ => (ExitCode.Bug, $"this is a bug; please report it with these lines.\n{error}"),
+        _ => (ExitCode.Bug, $"internal error. Please report it with the details below.\n{error}"),
     };
 }

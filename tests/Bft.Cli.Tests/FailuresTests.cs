@@ -45,7 +45,7 @@ public sealed class FailuresTests
         (ExitCode code, string message) = Failures.Of(new InvalidOperationException("odd"));
 
         Assert.Equal(ExitCode.Bug, code);
-        Assert.Contains("please report", message, StringComparison.Ordinal);
+        Assert.Contains("Please report", message, StringComparison.Ordinal);
         Assert.Contains(nameof(InvalidOperationException), message, StringComparison.Ordinal);
     }
 

@@ -11,7 +11,9 @@ internal static class BftCommand
 
     private static RootCommand Create(Interruption interruption)
     {
-        RootCommand root = new("Certified broadcast: no receiver takes a message that a quorum of witnesses has not signed for.")
+        RootCommand root = new(
+            "Byzantine-fault-tolerant publish and subscribe. A subscriber accepts a message only after a quorum of "
+            + "servers, called witnesses, has certified it by storing and signing it.")
         {
             Options.Json,
             Options.Quiet,
@@ -29,20 +31,20 @@ internal static class BftCommand
         };
         HelpWithExamples.Add(root, """
             Examples:
-              bft demo                                            see it work, on this machine, in half a minute
-              bft init --witnesses 4 --out cluster                make keys, certificates and cluster.yaml
+              bft demo                                            try it on this machine
+              bft init --witnesses 4 --out cluster                create keys and cluster.yaml
               bft node --cluster cluster/cluster.yaml --index 0   run a witness
               bft publish news --cluster cluster/cluster.yaml --lines FILE
 
-            In the source tree, by the launcher:
+            In a source checkout:
               ./bft test            run the tests
               ./bft sim --help      simulate whole clusters with faults, reproducibly from a seed
               ./bft pack            write the NuGet packages and the Linux archive to artifacts/
               ./bft install --help  install bft so that it works without the source tree
 
             Environment:
-              BFT_CLUSTER   stands in for --cluster
-              BFT_IDENTITY  stands in for --identity
+              BFT_CLUSTER   the default for --cluster
+              BFT_IDENTITY  the default for --identity
 
             Exit codes:
 

@@ -36,7 +36,7 @@ internal static class VerifyCommand
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
             A receipt proves that a quorum of witnesses certified the messages. It does not prove that any
-            subscriber read them. The exit code is 0 for a valid receipt or valid evidence, and 10 otherwise.
+            subscriber read them. The exit code is 0 for a valid receipt or valid evidence, and 10 if invalid.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;

@@ -38,20 +38,20 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
     public async Task RunAsync()
     {
         _lines = await ReadLinesAsync();
-        _steps.Say("[bold]Certified broadcast[/]: four witnesses, of which one may fail in any way.\n");
-        await _steps.DoAsync("Make keys, TLS certificates and cluster.yaml", Make);
-        await _steps.DoAsync("Start four witnesses, each a process of its own", StartAsync);
+        _steps.Say("[bold]Bft demo[/]: four witnesses (servers), of which any one may crash or lie.\n");
+        await _steps.DoAsync("Create keys, TLS certificates and cluster.yaml", Make);
+        await _steps.DoAsync("Start four witnesses as separate processes", StartAsync);
         await using DemoReceiver alice = new(DemoCluster.FirstReceiver, demo.Connect(DemoCluster.FirstReceiver), Rates, _lines.Length);
         await using DemoReceiver bob = new(DemoCluster.SecondReceiver, demo.Connect(DemoCluster.SecondReceiver), Rates, _lines.Length);
         await using Publisher publisher = await demo.Connect(DemoCluster.Publisher).OpenPublisherAsync(Rates, cancellationToken: _token);
         _desk = demo.Connect(DemoCluster.Publisher, Path.Combine(demo.Folder.Root, "observer"));
-        await _steps.DoAsync("Publish the first line and wait for its certificate", () => PublishFirstAsync(publisher));
-        await _steps.DoAsync($"Publish the others, and kill witness {Victim} with SIGKILL half-way", () => PublishRestAsync(publisher));
-        await _steps.DoAsync("Two receivers verify every certificate, and got the same", () => ReceiveAsync(alice, bob));
-        await _steps.DoAsync($"Start witness {Victim} again: it catches up on what it missed", CatchUpAsync);
-        await _steps.DoAsync("Forge, and be refused", ForgeAsync);
-        await _steps.DoAsync("Sign two batches for one slot, and be caught", EquivocateAsync);
-        await _steps.DoAsync("Check the evidence offline, as anybody can", VerifyEvidenceAsync);
+        await _steps.DoAsync("Publish the first line and wait until it is certified", () => PublishFirstAsync(publisher));
+        await _steps.DoAsync($"Publish the rest, and kill witness {Victim} with SIGKILL halfway", () => PublishRestAsync(publisher));
+        await _steps.DoAsync("Check that two subscribers received exactly the input", () => ReceiveAsync(alice, bob));
+        await _steps.DoAsync($"Restart witness {Victim} and wait for it to catch up", CatchUpAsync);
+        await _steps.DoAsync("Check that three forgeries are rejected", ForgeAsync);
+        await _steps.DoAsync("Catch a publisher that signs two conflicting batches", EquivocateAsync);
+        await _steps.DoAsync("Verify the evidence against that publisher offline", VerifyEvidenceAsync);
         End(alice);
     }
 
@@ -90,7 +90,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         return
         [
             $"processes {string.Join(' ', demo.Witnesses.Select(witness => witness!.Id))}, ports {string.Join(' ', demo.File.Witnesses.Select(witness => witness.Address.Port))}",
-            "TLS 1.3 with pinned keys, every acknowledgement behind an fdatasync",
+            "they use TLS 1.3 and flush each batch to disk before acknowledging it",
         ];
     }
 
@@ -99,7 +99,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         PublishedMessage first = await publisher.PublishAsync(new Message(_lines[0]), _token);
         _firstReceipt = first.ToReceipt();
         _stream = first.Batch.Header.Id;
-        return [string.Create(CultureInfo.InvariantCulture, $"certified by {first.Batch.Certificate.WitnessCount} of {DemoCluster.Count} witnesses; ready {Elapsed:0.0} s after the start")];
+        return [string.Create(CultureInfo.InvariantCulture, $"certified by {first.Batch.Certificate.WitnessCount} of {DemoCluster.Count} witnesses, {Elapsed:0.0} s after the demo started")];
     }
 
     private async Task<string[]> PublishRestAsync(Publisher publisher)
@@ -128,7 +128,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         return
         [
             $"{N(_lines.Length)} lines ({N(bytes)} bytes) of {Path.GetFileName(input)}, all certified",
-            $"killed before line {N(half + 1)}; {N((long)(_lines.Length / seconds))} lines/s all the same, for there is no leader",
+            $"killed before line {N(half + 1)}; {N((long)(_lines.Length / seconds))} lines/s, with no leader to fail over",
         ];
     }
 
@@ -153,7 +153,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private async Task<string[]> CatchUpAsync()
     {
-        ulong goal = (await TipsAsync()).Max() ?? throw new InvalidOperationException("no witness has a tip.");
+        ulong goal = (await TipsAsync()).Max() ?? throw new InvalidOperationException("no witness has stored any batch of the stream.");
         await demo.RestartAsync(Victim, _token);
         long begun = Stopwatch.GetTimestamp();
         ulong? last = null;
@@ -162,13 +162,13 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
             last = (await TipsAsync())[Victim];
             if (last == goal)
             {
-                return [string.Create(CultureInfo.InvariantCulture, $"it was down for the second half; its stored tip is batch {goal} now, as at the others")];
+                return [string.Create(CultureInfo.InvariantCulture, $"it missed the second half and now has all batches up to {goal}, like its peers")];
             }
 
             await Task.Delay(Poll, _token);
         }
 
-        throw new InvalidOperationException($"its stored tip is {last?.ToString(CultureInfo.InvariantCulture) ?? "none"}, the others' is {goal}.");
+        throw new InvalidOperationException($"the witness did not catch up: its latest batch is {last?.ToString(CultureInfo.InvariantCulture) ?? "none"}, and its peers' is {goal}.");
     }
 
     /// <summary>The stored tip of the published stream at each witness.</summary>
@@ -177,11 +177,11 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private async Task<string[]> ForgeAsync() =>
     [
-        "one byte of a certified message changed; refused by the receivers' check:",
+        "a certified message with one byte changed fails verification:",
         $"  {Forgeries.ChangeMessage(demo.File, _firstReceipt, _lines[0])}",
-        "one byte of a witness's signature changed; refused by the receivers' check:",
+        "a witness's signature with one byte changed fails verification:",
         $"  {Forgeries.ChangeSignature(demo.File, _firstReceipt)}",
-        "published under a key that nobody knows; refused by the witnesses:",
+        "a message from an unknown key is refused by the witnesses:",
         $"  {await Forgeries.PublishAsStrangerAsync(demo, Rates, _token)}",
     ];
 
@@ -193,8 +193,8 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         int holding = await CountEvidenceAsync();
         return
         [
-            "mallory copied her journal: \"pay Bob\" and \"pay Carol\", one slot, both signed",
-            $"{holding} of {DemoCluster.Count} witnesses hold the proof; mallory.evidence has both ({N(new FileInfo(_evidencePath).Length)} bytes)",
+            "mallory signed \"pay Bob\" and \"pay Carol\" for the same slot of her stream",
+            $"{holding} of {DemoCluster.Count} witnesses have the evidence; saved as mallory.evidence ({N(new FileInfo(_evidencePath).Length)} bytes)",
         ];
     }
 
@@ -207,7 +207,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
             int holding = (await _desk.GetStatusAsync(_token)).Count(answer => answer.Status is StatusFrame { EvidenceCount: > 0 });
             if (holding == DemoCluster.Count || Stopwatch.GetElapsedTime(begun) > CatchUpLimit / 6)
             {
-                return holding > 0 ? holding : throw new InvalidOperationException("no witness holds the evidence.");
+                return holding > 0 ? holding : throw new InvalidOperationException("no witness has the evidence.");
             }
 
             await Task.Delay(Poll, _token);
@@ -222,7 +222,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         await verify.WaitForExitAsync(_token);
         return verify.ExitCode == 0
             ? ["bft verify mallory.evidence --cluster cluster.yaml", .. output.Split('\n').Take(2)]
-            : throw new InvalidOperationException($"`bft verify` ended with {verify.ExitCode}: {error}");
+            : throw new InvalidOperationException($"`bft verify` exited with {verify.ExitCode}: {error}");
     }
 
     private void End(DemoReceiver receiver)
@@ -243,8 +243,8 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         }
 
         string bft = Screen.Program;
-        _steps.Say(string.Create(CultureInfo.InvariantCulture, $"\n[green]✓[/] All as it should be, in {Elapsed:0.0} s. {(isKept ? $"Everything is kept in {demo.Folder.Root.EscapeMarkup()}" : "Nothing is left behind")}.\n"));
-        _steps.Say("[bold]A cluster of your own:[/]");
+        _steps.Say(string.Create(CultureInfo.InvariantCulture, $"\n[green]✓[/] All steps passed in {Elapsed:0.0} s. {(isKept ? $"The files are kept in {demo.Folder.Root.EscapeMarkup()}" : "The temporary cluster is removed")}.\n"));
+        _steps.Say("[bold]To run your own cluster:[/]");
         _steps.Say($"  {bft} init --witnesses 4 --out cluster");
         _steps.Say($"  for i in 0 1 2 3; do {bft} node --cluster cluster/cluster.yaml --index $i & done");
         _steps.Say($"  {bft} publish news --cluster cluster/cluster.yaml --lines README.md --receipt news.receipt");

@@ -29,7 +29,7 @@ internal static class DoubleSigning
             }
         }
 
-        throw new InvalidOperationException("no witness showed a second original.");
+        throw new InvalidOperationException("no witness reported the conflicting batch.");
     }
 
     private static async Task PublishOneAsync(DemoCluster demo, Topic topic, string data, CancellationToken cancellationToken)

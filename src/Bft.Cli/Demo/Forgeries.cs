@@ -59,11 +59,11 @@ internal static class Forgeries
             return refused.Message;
         }
 
-        throw new InvalidOperationException("the witnesses certified what a stranger published.");
+        throw new InvalidOperationException("the witnesses certified a message from an unknown key.");
     }
 
     private static string Refused(ClusterFile cluster, byte[] forged) =>
         new ReceiptVerifier(cluster.Committee, Ed25519.Instance).TryVerify(forged, out _, out RejectReason reason)
-            ? throw new InvalidOperationException("a forgery was taken for the truth.")
+            ? throw new InvalidOperationException("a forged receipt passed verification.")
             : RejectSentence.Of(reason);
 }

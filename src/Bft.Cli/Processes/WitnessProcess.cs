@@ -38,7 +38,7 @@ public sealed class WitnessProcess : IDisposable
         process.ErrorDataReceived += (_, line) => witness.OnLine(line.Data);
         process.Exited += (_, _) =>
         {
-            witness._ready.TrySetException(new InvalidOperationException($"witness {index} ended: {witness.LastLine}"));
+            witness._ready.TrySetException(new InvalidOperationException($"witness {index} exited: {witness.LastLine}"));
             witness._ended.TrySetResult();
         };
         process.Start();
@@ -86,7 +86,7 @@ public sealed class WitnessProcess : IDisposable
         {
             lock (_lines)
             {
-                return _lines.Count == 0 ? "it said nothing." : _lines[^1];
+                return _lines.Count == 0 ? "it printed nothing." : _lines[^1];
             }
         }
     }
