@@ -1,0 +1,25 @@
+using Bft.Style.Tests;
+
+namespace Bft.Compatibility.Tests;
+
+/// <summary>The data that one released version wrote: a folder under Fixtures.</summary>
+internal sealed class Fixture(string release)
+{
+    private static readonly string Root = Path.Combine(Repository.Root, "tests/Bft.Compatibility.Tests/Fixtures");
+
+    public static TheoryData<string> Releases => [.. Directory.GetDirectories(Root).Select(path => Path.GetFileName(path))];
+
+    public Manifest Manifest { get; } = Manifest.Load(Path.Combine(Root, release));
+
+    public string PathOf(string relative) => Path.Combine(Root, release, relative);
+
+    /// <summary>Copies the cluster's folder, adds its keys and gives it free ports. No witness runs yet.</summary>
+    public ProcessCluster Restore()
+    {
+        ProcessCluster cluster = new(TimeSpan.FromMinutes(5));
+        Folders.Copy(PathOf("cluster"), cluster.Folder.Root);
+        FixtureKeys.WriteTo(cluster.Folder);
+        cluster.Folder.UseFreePorts();
+        return cluster;
+    }
+}
