@@ -62,7 +62,9 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
             Session session = new(parse, interruption);
             try
             {
-                return (int)await run(session);
+                return LinuxOnlyCommands.WhyUnavailable(command.Name, OperatingSystem.IsLinux()) is { } reason
+                    ? throw new CommandException(ExitCode.Machine, reason)
+                    : (int)await run(session);
             }
             catch (ClosedOutputException)
             {

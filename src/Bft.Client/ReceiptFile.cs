@@ -10,10 +10,9 @@ public static class ReceiptFile
     public static async Task AppendAsync(string path, IEnumerable<Receipt> receipts, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(receipts);
-        FileStream file = new(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0); // a receipt is one write
+        FileStream file = await FileTurn.OpenAsync(path, FileMode.OpenOrCreate, FileAccess.Write, cancellationToken).ConfigureAwait(false); // a receipt is one write
         await using (file.ConfigureAwait(false))
         {
-            await FileTurn.TakeAsync(file, cancellationToken).ConfigureAwait(false);
             long end = file.Seek(0, SeekOrigin.End);
             try
             {
@@ -22,7 +21,7 @@ public static class ReceiptFile
                     await file.WriteAsync(receipt.Encode(), cancellationToken).ConfigureAwait(false);
                 }
 
-                file.Flush(flushToDisk: true);
+                FileDisk.Flush(file);
             }
             catch
             {
@@ -56,10 +55,9 @@ public static class ReceiptFile
 
     private static async Task<byte[]> ReadAsync(string path, CancellationToken cancellationToken)
     {
-        FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, bufferSize: 0);
+        FileStream file = await FileTurn.OpenAsync(path, FileMode.Open, FileAccess.Read, cancellationToken).ConfigureAwait(false);
         await using (file.ConfigureAwait(false))
         {
-            await FileTurn.TakeAsync(file, cancellationToken).ConfigureAwait(false);
             byte[] bytes = new byte[file.Length];
             await file.ReadExactlyAsync(bytes, cancellationToken).ConfigureAwait(false);
             return bytes;

@@ -27,9 +27,13 @@ public sealed record WitnessEntry(WitnessIndex Index, Uri Address, PublicKey Key
     public static string? WhyNoSocket(string path)
     {
         ArgumentNullException.ThrowIfNull(path);
-        return Encoding.UTF8.GetByteCount(path) is > SocketBytesMax and int bytes ? $"the path of a Unix socket has at most {SocketBytesMax} bytes, and this one {bytes}"
-            : Protocol.Model.Topic.WhyIllegal(path) is not null ? "a path has no control characters"
-            : path[0] != '/' || path[^1] == '/' || Path.GetFullPath(path) != path ? $"'{path}' is no path from the root on; write one without '.', '..' and '//', as in /run/bft/w0.sock"
+        return Encoding.UTF8.GetByteCount(path) is > SocketBytesMax and int bytes ? $"the path of a Unix socket has at most {SocketBytesMax} bytes, but this one has {bytes}"
+            : Protocol.Model.Topic.WhyIllegal(path) is not null ? "a path is not empty and has no control characters"
+            : !IsCanonical(path) ? $"'{path}' is not an absolute path to a file. Write one without '.', '..' and '//', such as /run/bft/w0.sock"
             : null;
     }
+
+    /// <summary>Applies Linux's rules on every system, because the path is on the witness's host.</summary>
+    private static bool IsCanonical(string path) =>
+        path[0] == '/' && path[1..].Split('/').All(part => part is not ("" or "." or ".."));
 }

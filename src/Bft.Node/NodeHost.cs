@@ -23,6 +23,11 @@ public static class NodeHost
     public static async Task RunAsync(NodeOptions options, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
+        if (!Platform.TryUseLinuxCalls())
+        {
+            throw new NodeFailure(NodeExitCode.Settings, "A witness runs only on Linux. Clients also run on Windows and macOS.");
+        }
+
         using HangUp hangUp = new();
         try
         {

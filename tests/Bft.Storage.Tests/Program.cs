@@ -4,13 +4,15 @@ namespace Bft.Storage.Tests;
 
 /// <summary>
 /// A process of its own. For <see cref="FileDiskOrderTests"/> it makes a journal in a directory, and one commit in it, or a key; for <see cref="Sockets.LocalSocketTests"/> it listens on a Unix socket until
-/// its input ends, and for <see cref="FileTurnTests"/> it keeps a turn at a file as long.
+/// its input ends, and for <see cref="FileTurnTests"/> it keeps a turn at a file as long. For <see cref="PlatformTests"/> it keeps the lock of a directory.
 /// </summary>
 internal static class Program
 {
     public const string Poisoned = "poisoned";
     public const string Durable = "durable";
     public const string Key = "key";
+    public const string Flush = "flush";
+    public const string Lock = "lock";
     public const string Listen = "listen";
     public const string Listening = "listening";
     public const string Turn = "turn";
@@ -37,6 +39,25 @@ internal static class Program
             return;
         }
 
+        if (arguments is [Lock, string directory])
+        {
+            Console.WriteLine(TryLock(directory, out DirectoryLock? taken));
+            using (taken)
+            {
+                _ = Console.In.ReadToEnd();
+            }
+
+            return;
+        }
+
+        if (arguments is [Flush, string flushed])
+        {
+            using FileStream file = File.Create(flushed);
+            DiskException? refused = Record.Exception(() => FileDisk.Flush(file)) as DiskException;
+            Console.WriteLine($"{refused?.Operation} {refused?.Errno}");
+            return;
+        }
+
         if (arguments is [Key, string path])
         {
             KeyFile.Create(path, new byte[KeyFile.SeedBytes]);
@@ -56,6 +77,20 @@ internal static class Program
         {
             bool isPoisoned = Record.Exception(() => journal.AppendNumbered(2)) is JournalPoisonedException;
             Console.WriteLine($"{(isPoisoned ? Poisoned : "")} {refused.Operation} {refused.Errno}");
+        }
+    }
+
+    private static string TryLock(string directory, out DirectoryLock? taken)
+    {
+        taken = null;
+        try
+        {
+            taken = DirectoryLock.TryTake(directory);
+            return $"{(taken is null ? "busy" : Taken)} {Platform.Current.GetType().Name}";
+        }
+        catch (DiskException refused)
+        {
+            return refused.Message;
         }
     }
 }

@@ -113,7 +113,7 @@ internal sealed class ClusterMaker
         using FileStream file = new(path, FileMode.CreateNew, FileAccess.Write);
         _made.Add(path);
         file.Write(Encoding.UTF8.GetBytes(text));
-        file.Flush(flushToDisk: true);
+        FileDisk.Flush(file);
     }
 
     private static void RefuseToOverwrite(ClusterFolder folder, int witnesses)

@@ -24,6 +24,11 @@ internal sealed partial class BenchLauncher(string name, string description) : C
 
     public static async Task<int> RunAsync(string[] args, ParseResult parse, Interruption interruption)
     {
+        if (LinuxOnlyCommands.WhyUnavailable(parse.CommandResult.Command.Name, OperatingSystem.IsLinux()) is { } reason)
+        {
+            return Fail(reason);
+        }
+
         string file = OperatingSystem.IsWindows() ? "bft-bench.exe" : "bft-bench";
         string? program = Folders().Select(folder => Path.Combine(folder, file)).FirstOrDefault(File.Exists);
         if (program is null)

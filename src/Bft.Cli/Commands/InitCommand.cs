@@ -157,10 +157,10 @@ internal static class InitCommand
             return directory is null ? null : throw new CommandException(ExitCode.Usage, "--unix is empty, but must be a directory.");
         }
 
-        string full = Path.GetFullPath(directory);
+        string full = OperatingSystem.IsWindows() ? directory : Path.GetFullPath(directory); // a path on the witnesses' hosts
         return WitnessEntry.WhyNoSocket(SocketOf(CommitteeSize.Max)) is { } problem ? throw new CommandException(ExitCode.Usage, $"--unix: {problem}.") : SocketOf;
 
-        string SocketOf(int index) => Path.Combine(full, string.Create(CultureInfo.InvariantCulture, $"w{index}.sock"));
+        string SocketOf(int index) => string.Create(CultureInfo.InvariantCulture, $"{full.TrimEnd('/')}/w{index}.sock");
     }
 
     private static Uri Address(string host, int port) =>

@@ -1,4 +1,6 @@
 using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
+using Bft.Storage;
 
 namespace Bft.Cli.Output;
 
@@ -35,8 +37,19 @@ internal static partial class StandardDescriptors
         }
     }
 
-    private static bool IsInherited(int descriptor) => Control(descriptor, GetFlags) is var flags and >= 0 && (flags & CloseOnExec) == 0;
+    /// <summary>The call and its constants are the same on Linux and macOS. Windows does not reuse standard handles.</summary>
+    private static bool IsInherited(int descriptor)
+    {
+        if (Platform.UsesLinuxCalls || OperatingSystem.IsMacOS())
+        {
+            return Control(descriptor, GetFlags) is var flags and >= 0 && (flags & CloseOnExec) == 0;
+        }
 
+        return true;
+    }
+
+    [SupportedOSPlatform("linux")]
+    [SupportedOSPlatform("macos")]
     [LibraryImport("libc", EntryPoint = "fcntl")]
     private static partial int Control(int descriptor, int command);
 }

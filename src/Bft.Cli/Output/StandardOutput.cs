@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using Bft.Storage;
 
 namespace Bft.Cli.Output;
 
@@ -8,18 +8,10 @@ internal sealed class ClosedOutputException() : IOException("Standard output is 
 /// <summary>Standard output as bytes, unbuffered.</summary>
 /// <remarks>
 /// The console's own stream swallows EPIPE, so that `| head` would never end us; a FileStream writes to a file at positions
-/// of its own, so that what a shell appends to the same file would be overwritten. Hence write(2).
+/// of its own, so that what a shell appends to the same file would be overwritten.
 /// </remarks>
-internal sealed partial class StandardOutput : Stream
+internal sealed class StandardOutput : Stream
 {
-    private const int Descriptor = 1;
-    private const int Interrupted = 4;
-    private const int TryAgain = 11;
-    private const int BadDescriptor = 9;
-    private const int BrokenPipe = 32;
-    private const short Writable = 4;
-    private const short Closed = 8; // POLLERR
-
     private StandardOutput()
     {
     }
@@ -39,14 +31,8 @@ internal sealed partial class StandardOutput : Stream
     }
 
     /// <summary>Whoever read a pipe that this was is gone; a write would say so too.</summary>
-    public static bool IsUnread
-    {
-        get
-        {
-            Poll poll = new() { Descriptor = Descriptor };
-            return StandardDescriptors.HasOutput && WaitFor(ref poll, 1, 0) > 0 && (poll.Happened & Closed) != 0;
-        }
-    }
+    /// <remarks>The portable implementation cannot ask, and finds out at its next write.</remarks>
+    public static bool IsUnread => StandardDescriptors.HasOutput && Platform.UsesLinuxCalls && LinuxOutput.IsUnread;
 
     public static StandardOutput Open() => new();
 
@@ -59,30 +45,13 @@ internal sealed partial class StandardOutput : Stream
             throw new ClosedOutputException();
         }
 
-        while (!buffer.IsEmpty)
+        if (Platform.UsesLinuxCalls)
         {
-            nint written = WriteTo(Descriptor, buffer, (nuint)buffer.Length);
-            if (written >= 0)
-            {
-                buffer = buffer[(int)written..];
-                continue;
-            }
-
-            int errno = Marshal.GetLastPInvokeError();
-            switch (errno)
-            {
-                case Interrupted:
-                    break;
-                case TryAgain:
-                    // Somebody made the pipe non-blocking; the other end reads when it reads.
-                    Poll poll = new() { Descriptor = Descriptor, Events = Writable };
-                    _ = WaitFor(ref poll, 1, -1);
-                    break;
-                case BrokenPipe or BadDescriptor:
-                    throw new ClosedOutputException();
-                default:
-                    throw new IOException($"Standard output cannot be written: {Marshal.GetPInvokeErrorMessage(errno)}.");
-            }
+            LinuxOutput.Write(buffer);
+        }
+        else
+        {
+            PortableOutput.Write(buffer);
         }
     }
 
@@ -97,18 +66,4 @@ internal sealed partial class StandardOutput : Stream
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
     public override void SetLength(long value) => throw new NotSupportedException();
-
-    [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
-    private static partial nint WriteTo(int descriptor, ReadOnlySpan<byte> buffer, nuint count);
-
-    [LibraryImport("libc", EntryPoint = "poll", SetLastError = true)]
-    private static partial int WaitFor(ref Poll descriptors, nuint count, int timeoutMilliseconds);
-
-    [StructLayout(LayoutKind.Sequential)]
-    private struct Poll
-    {
-        public int Descriptor;
-        public short Events;
-        public short Happened;
-    }
 }

@@ -100,7 +100,7 @@ internal sealed class MessageWriter(Stream output, MessageFormat format, Cluster
         _output.Flush();
         if (isKept && output is FileStream file)
         {
-            file.Flush(flushToDisk: true);
+            Storage.FileDisk.Flush(file);
         }
 
         _isBusy = false;

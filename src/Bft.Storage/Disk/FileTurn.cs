@@ -1,36 +1,52 @@
-using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
 
 namespace Bft.Storage;
 
-/// <summary>Turns at one file, for the moment of a read or a write: between threads and between processes. One that dies in any way gives its turn back.</summary>
+/// <summary>Lets threads and processes take turns at one file. A turn ends when the file is closed or its process ends.</summary>
 /// <remarks>
-/// What the framework locks (FileShare) would turn others away instead, and any program that only looks at the file would hold up those who write.
-/// This is a lock beside that one (F_OFD_SETLK), which only its users see.
+/// On Linux a turn is a lock (F_OFD_SETLK) that only its users see, so a program that merely looks at the file holds
+/// nobody up, and readers share a turn. The portable implementation opens the file exclusively instead: it waits while
+/// any other .NET program has the file open (on Windows, any program), and keeps those out during its turn.
 /// </remarks>
 public static class FileTurn
 {
-    /// <summary>Nobody stands in line: who looked less often would rarely find it free. Unit: milliseconds.</summary>
-    private const int LookAgain = 2;
+    /// <summary>There is no queue, so a caller that tried less often would rarely find the file free.</summary>
+    private const int RetryMs = 2;
 
-    /// <summary>Waits for a turn, which ends when the file is closed. Those who opened it only to read have theirs together.</summary>
-    /// <exception cref="DiskException">The file's system has no such locks.</exception>
-    public static async Task TakeAsync(FileStream file, CancellationToken cancellationToken)
+    /// <summary>Waits for a turn and returns the file, open and unbuffered.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="mode"><see cref="FileMode.Open"/> or <see cref="FileMode.OpenOrCreate"/>.</param>
+    /// <param name="access">What the caller does with the file.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="IOException">The file cannot be opened, or its file system has no locks.</exception>
+    public static async Task<FileStream> OpenAsync(
+        string path, FileMode mode, FileAccess access, CancellationToken cancellationToken)
     {
-        while (!TryTake(file))
+        if (mode is not (FileMode.Open or FileMode.OpenOrCreate))
         {
-            await Task.Delay(LookAgain, cancellationToken).ConfigureAwait(false);
+            throw new ArgumentOutOfRangeException(nameof(mode), mode, "Use FileMode.Open or FileMode.OpenOrCreate.");
+        }
+
+        path = Path.GetFullPath(path);
+        while (true)
+        {
+            if (Platform.Current.TryOpenInTurn(path, mode, access) is { } file)
+            {
+                return file;
+            }
+
+            await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private static bool TryTake(FileStream file)
+    /// <summary>Waits for a turn at a file that is already open. <see cref="OpenAsync"/> works on every system.</summary>
+    /// <exception cref="DiskException">The file system has no such locks.</exception>
+    [SupportedOSPlatform("linux")]
+    public static async Task TakeAsync(FileStream file, CancellationToken cancellationToken)
     {
-        Posix.RecordLock whole = new() { Type = file.CanWrite ? Posix.WriteLock : Posix.ReadLock };
-        if (Posix.FControl(file.SafeFileHandle, Posix.SetLockOfOpenFile, whole) == 0)
+        while (!LinuxPlatform.TryTakeTurn(file))
         {
-            return true;
+            await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
         }
-
-        int errno = Marshal.GetLastPInvokeError();
-        return errno == Posix.WouldBlock ? false : throw new DiskException(file.Name, "fcntl", errno);
     }
 }

@@ -1,9 +1,13 @@
 using System.Buffers;
+using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Storage;
 
 /// <summary>Private keys on disk: mode 0600, owned by this user, no symbolic link, in a directory of mode 0700; all checked before a byte is read.</summary>
-/// <remarks>An Ed25519 seed is one line, <c>bft-ed25519-seed-v1</c>, a space and 64 hexadecimal digits. TLS keys are PEM files, taken as they are.</remarks>
+/// <remarks>
+/// On Windows, access control lists that admit no other user take the place of the modes.
+/// An Ed25519 seed is one line, <c>bft-ed25519-seed-v1</c>, a space and 64 hexadecimal digits. TLS keys are PEM files, taken as they are.
+/// </remarks>
 public static class KeyFile
 {
     public const int SeedBytes = 32;
@@ -25,7 +29,7 @@ public static class KeyFile
         Tag.CopyTo(line.Span);
         Convert.TryToHexStringLower(seed, line.Span[Tag.Length..], out _);
         line.Span[^1] = (byte)'\n';
-        ProtectedFile.Write(path, line.Span);
+        WriteProtected(path, line.Span);
     }
 
     /// <summary>Reads the seed that <see cref="Create"/> wrote.</summary>
@@ -33,7 +37,7 @@ public static class KeyFile
     /// <exception cref="KeyFileException">The file is missing, open to others, somebody else's, a link, or malformed.</exception>
     public static SecretBytes Load(string path)
     {
-        using SecretBytes line = ProtectedFile.Read(path, ProtectedBytesMax);
+        using SecretBytes line = ReadProtected(path);
         ReadOnlySpan<byte> text = line.Span;
 
         // Editors add a byte-order mark, and ends of lines of their own.
@@ -47,16 +51,48 @@ public static class KeyFile
 
         seed.Dispose();
         throw new KeyFileException(
-            path, "holds no Ed25519 seed ('bft-ed25519-seed-v1' and 64 hexadecimal digits). Restore it from a backup; if it was only being created, delete it.");
+            path,
+            "the file holds no Ed25519 seed ('bft-ed25519-seed-v1' followed by 64 hexadecimal digits). "
+            + "Restore it from a backup. If its creation was interrupted, delete it.");
     }
 
     /// <summary>Reads another private key (PEM) with the same checks.</summary>
     /// <param name="path">At most 64 KiB.</param>
     /// <exception cref="KeyFileException">As for <see cref="Load"/>.</exception>
-    public static SecretBytes ReadProtected(string path) => ProtectedFile.Read(path, ProtectedBytesMax);
+    public static SecretBytes ReadProtected(string path) => Platform.Current.ReadKey(FullPathOf(path), ProtectedBytesMax);
 
     /// <summary>Writes another private key (PEM) to a new file, durably, with the same protection.</summary>
     /// <exception cref="KeyFileException">As for <see cref="Create"/>.</exception>
     /// <exception cref="DiskException">The disk refused.</exception>
-    public static void WriteProtected(string path, ReadOnlySpan<byte> content) => ProtectedFile.Write(path, content);
+    public static void WriteProtected(string path, ReadOnlySpan<byte> content)
+    {
+        path = FullPathOf(path);
+        FileDisk.CreateMissing(Path.GetDirectoryName(path)!);
+        Platform.Current.WriteKey(path, content);
+    }
+
+    /// <summary>Reads a key file that has passed its platform's checks.</summary>
+    internal static SecretBytes ReadAll(SafeFileHandle file, string path, int bytesMax)
+    {
+        long length = RandomAccess.GetLength(file);
+        if (length > bytesMax)
+        {
+            throw KeyFileProblems.IsTooLong(path, length, bytesMax);
+        }
+
+        SecretBytes content = new((int)length);
+        if (RandomAccess.Read(file, content.Span, 0) != content.Length)
+        {
+            content.Dispose();
+            throw KeyFileProblems.Changed(path);
+        }
+
+        return content;
+    }
+
+    private static string FullPathOf(string path)
+    {
+        path = Path.GetFullPath(path);
+        return Path.GetDirectoryName(path) is null ? throw KeyFileProblems.IsNotRegular(path) : path;
+    }
 }

@@ -16,8 +16,14 @@ public sealed class LocalSocket(string path, Action<string> passOver)
     public string Path => path;
 
     /// <summary>Whether it is worth dialling. A file that was dialled in vain is passed over until there is another in its place.</summary>
+    /// <remarks>Always false on the portable implementation, which cannot check who listens.</remarks>
     public bool IsThere()
     {
+        if (!Platform.UsesLinuxCalls)
+        {
+            return false;
+        }
+
         long made = MadeAt;
         if (made == 0 || made == Volatile.Read(ref _refused))
         {
@@ -42,6 +48,11 @@ public sealed class LocalSocket(string path, Action<string> passOver)
     /// <exception cref="IOException">Nobody listens, or somebody else does.</exception>
     public async ValueTask<Stream> ConnectAsync(CancellationToken cancellationToken)
     {
+        if (!Platform.UsesLinuxCalls)
+        {
+            throw new IOException($"unix:{path}: Unix sockets are used only on Linux.");
+        }
+
         long made = MadeAt;
         Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         try

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
 
 namespace Bft.Storage;
 
@@ -9,6 +10,7 @@ namespace Bft.Storage;
 /// On such a socket there is no TLS key to pin. What the kernel guards takes its place: who listens there is the folder's owner, and whoever could put a socket
 /// of his own in its stead could read the owner's TLS key too (docs/decisions/0015).
 /// </remarks>
+[SupportedOSPlatform("linux")]
 public static class SocketPlace
 {
     private const uint Root = 0;

@@ -97,6 +97,7 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public async Task Empty_or_closed_standard_input_ends_at_once()
     {
         BftResult empty = await _cluster.RunAsync("publish", "empty");

@@ -9,6 +9,7 @@ public sealed class SubscribeTests(RunningCluster running)
     private readonly TestCluster _cluster = running.Cluster;
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public async Task A_closed_output_ends_it_quietly()
     {
         await _cluster.RunAsync(Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("a line of some length\n", 20_000))), "publish", "head", "--lines", "-");
@@ -52,6 +53,7 @@ public sealed class SubscribeTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public async Task A_closed_output_ends_it_though_no_message_comes()
     {
         await _cluster.RunAsync("one\ntwo\n"u8.ToArray(), "publish", "few", "--lines", "-");

@@ -30,6 +30,7 @@ public sealed class VerifyTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public async Task Receipts_and_evidence_may_come_through_a_pipe()
     {
         (string payload, string receipt) = await PublishAsync("verify-pipe");

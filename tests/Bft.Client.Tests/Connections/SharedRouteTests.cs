@@ -88,6 +88,7 @@ public sealed class SharedRouteTests
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public async Task Beside_a_witness_more_clients_publish_than_it_takes_connections()
     {
         const int ConnectionsMax = 12;

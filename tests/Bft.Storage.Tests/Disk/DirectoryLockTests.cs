@@ -23,6 +23,7 @@ public sealed class DirectoryLockTests : IDisposable
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public void A_directory_that_is_removed_or_replaced_is_noticed()
     {
         string data = _directory["data"];
@@ -55,7 +56,10 @@ public sealed class DirectoryLockTests : IDisposable
     {
         File.CreateSymbolicLink(_directory["lock"], _directory["elsewhere"]);
 
-        Assert.Equal(40, Assert.Throws<DiskException>(() => DirectoryLock.TryTake(_directory.Root)).Errno);
+        DiskException refused = Assert.Throws<DiskException>(() => DirectoryLock.TryTake(_directory.Root));
+
+        Assert.Matches(Platform.UsesLinuxCalls ? @"\(errno 40\)" : "is a symbolic link", refused.Message);
+        Assert.False(File.Exists(_directory["elsewhere"]));
     }
 
     private static async Task<T?> Eventually<T>(Func<T?> attempt)

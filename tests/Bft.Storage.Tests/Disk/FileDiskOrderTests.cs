@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 namespace Bft.Storage.Tests;
 
 /// <summary>The order of system calls on which durability rests, as the kernel sees it.</summary>
+[Trait("Platform", "Linux")]
 public sealed partial class FileDiskOrderTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();
@@ -46,6 +47,14 @@ public sealed partial class FileDiskOrderTests : IDisposable
         (string output, _) = Trace("-e", "inject=fdatasync:error=EINVAL:when=2");
 
         Assert.Equal($"{Program.Poisoned} fdatasync 22", output);
+    }
+
+    [StraceFact]
+    public void A_failed_flush_of_a_file_stream_is_reported()
+    {
+        (string output, _) = TraceOf([Program.Flush, _directory["file"]], "-e", "inject=fsync:error=EIO");
+
+        Assert.Equal("fsync 5", output);
     }
 
     [StraceFact]

@@ -58,6 +58,7 @@ public sealed class FileDiskTests : IDisposable
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public void What_is_deleted_shrinks_until_its_space_is_free()
     {
         using IDiskFile open = _disk.Create("a");
@@ -102,6 +103,7 @@ public sealed class FileDiskTests : IDisposable
     }
 
     [Fact]
+    [Trait("Platform", "Linux")]
     public void A_refusal_says_what_where_and_why()
     {
         _disk.Create("a").Dispose();
@@ -117,6 +119,51 @@ public sealed class FileDiskTests : IDisposable
         Assert.Equal("fallocate", Assert.Throws<DiskException>(() => _disk.Create("huge", long.MaxValue)).Operation);
         Assert.Throws<DiskException>(() => FileDisk.At(_directory["data/a"]));
         Assert.Throws<ArgumentException>(() => _disk.Create("../a"));
+    }
+
+    [Fact]
+    public void Every_implementation_refuses_the_same_operations()
+    {
+        _disk.Create("a").Dispose();
+        File.CreateSymbolicLink(_directory["data/link"], _directory["data/a"]);
+
+        AssertRefused("open", "data/a", () => _disk.Create("a"));
+        AssertRefused("open", "data/link", () => _disk.Create("link"));
+        AssertRefused("open", "data/link", () => _disk.Open("link"));
+        AssertRefused("open", "data/none", () => _disk.Open("none"));
+        AssertRefused("unlink", "data/none", () => _disk.Delete("none"));
+        AssertRefused("rename", "data/none", () => _disk.Rename("none", "b"));
+        Assert.Throws<DiskException>(() => FileDisk.At(_directory["data/a"]));
+        Assert.Throws<ArgumentException>(() => _disk.Create("../a"));
+
+        void AssertRefused(string operation, string name, Action action)
+        {
+            DiskException refused = Assert.Throws<DiskException>(action);
+            Assert.Equal((operation, _directory[name]), (refused.Operation, refused.Path));
+        }
+    }
+
+    [Fact]
+    public void A_new_file_is_private_and_can_be_opened_again_and_deleted_while_it_is_open()
+    {
+        using IDiskFile writer = _disk.Create("a");
+        using IDiskFile reader = _disk.Open("a");
+        writer.Write(0, [new byte[3]]);
+        Assert.Equal(3, reader.Length);
+        Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(_directory["data/a"]));
+
+        _disk.Delete("a");
+
+        Assert.Empty(_disk.List());
+    }
+
+    [Fact]
+    public void Flushing_a_device_is_no_error()
+    {
+        using FileStream device = new("/dev/null", FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        device.WriteByte(1);
+
+        Assert.Null(Record.Exception(() => FileDisk.Flush(device)));
     }
 
     [Fact]

@@ -83,7 +83,7 @@ public sealed class JournalConcurrencyTests : IDisposable
         disk.Reading = () =>
         {
             journal.DropSegmentsBefore(positions[1].Segment);
-            using FileStream file = File.OpenWrite(_directory[$"data/{SegmentName.Of(positions[0].Segment)}"]);
+            using FileStream file = File.Open(_directory[$"data/{SegmentName.Of(positions[0].Segment)}"], FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
             file.SetLength(1000);
         };
 
@@ -99,7 +99,7 @@ public sealed class JournalConcurrencyTests : IDisposable
         JournalPosition hurt = journal.AppendNumbered(2);
         journal.CommitAll();
         string name = Assert.Single(disk.List());
-        using (FileStream file = File.OpenWrite(_directory[$"data/{name}"]))
+        using (FileStream file = File.Open(_directory[$"data/{name}"], FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
         {
             file.Position = hurt.Offset + 5;
             file.WriteByte(0);
@@ -109,7 +109,7 @@ public sealed class JournalConcurrencyTests : IDisposable
         Assert.Equal((JournalReadStatus.Damaged, name, hurt.Offset, "the checksum differs."), (read.Status, read.File, read.Offset, read.Reason));
         Assert.Equal(JournalExtensions.BodyOf(1, 700), journal.ReadAll(whole));
 
-        using (FileStream file = File.OpenWrite(_directory[$"data/{name}"]))
+        using (FileStream file = File.Open(_directory[$"data/{name}"], FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
         {
             file.SetLength(hurt.Offset + 10);
         }

@@ -65,7 +65,7 @@ public sealed class KeyFileTests : IDisposable
         KeyFile.Create(path, Seed);
         ChangeMode(path, mode);
 
-        Assert.EndsWith($"has mode {mode}, so that others could read or replace the key. Fix: chmod 600 '{path}'", Refusal(() => KeyFile.Load(path)), StringComparison.Ordinal);
+        Assert.EndsWith($"has mode {mode}, so other users could read or replace the key. Fix: chmod 600 '{path}'", Refusal(() => KeyFile.Load(path)), StringComparison.Ordinal);
         Refusal(() => KeyFile.ReadProtected(path));
     }
 
@@ -79,7 +79,7 @@ public sealed class KeyFileTests : IDisposable
         KeyFile.Create(_directory["a.key"], Seed);
         ChangeMode(_directory.Root, mode);
 
-        Assert.EndsWith($"Fix: move the key to a directory of its own; if this is one, chmod 700 '{_directory.Root}'", Refusal(() => KeyFile.Load(_directory["a.key"])), StringComparison.Ordinal);
+        Assert.EndsWith($"Fix: move the key to a directory of its own, or if it has one, run chmod 700 '{_directory.Root}'", Refusal(() => KeyFile.Load(_directory["a.key"])), StringComparison.Ordinal);
         Refusal(() => KeyFile.Create(_directory["b.key"], Seed));
         Assert.False(File.Exists(_directory["b.key"]));
         Assert.Contains("no such file", Refusal(() => KeyFile.Load(_directory["b.key"])), StringComparison.Ordinal);
@@ -105,6 +105,7 @@ public sealed class KeyFileTests : IDisposable
     }
 
     [RootFact]
+    [Trait("Platform", "Linux")]
     public void A_key_of_another_user_is_refused_with_the_fix()
     {
         string path = _directory["a.key"];
@@ -115,10 +116,25 @@ public sealed class KeyFileTests : IDisposable
     }
 
     [Fact]
+    public void A_directory_that_is_named_through_a_symbolic_link_is_judged_by_its_own_mode()
+    {
+        KeyFile.Create(_directory["keys/a.key"], Seed);
+        Directory.CreateSymbolicLink(_directory["link"], _directory["keys"]);
+        KeyFile.Load(_directory["link/a.key"]).Dispose();
+
+        ChangeMode(_directory["keys"], "750");
+
+        Assert.Contains("has mode 750", Refusal(() => KeyFile.Load(_directory["link/a.key"])), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void What_is_no_regular_file_is_refused_without_waiting_for_it()
     {
         Run("mkfifo", "-m", "600", _directory["pipe.key"]);
-        Assert.Contains("no regular file", Refusal(() => KeyFile.Load(_directory["pipe.key"])), StringComparison.Ordinal);
+        string pipeProblem = Platform.UsesLinuxCalls ? "not a regular file" : "holds no Ed25519 seed";
+        Assert.Contains(pipeProblem, Refusal(() => KeyFile.Load(_directory["pipe.key"])), StringComparison.Ordinal);
+        Directory.CreateDirectory(_directory["folder.key"]);
+        Assert.Contains("not a regular file", Refusal(() => KeyFile.Load(_directory["folder.key"])), StringComparison.Ordinal);
         Assert.Contains("no such file", Refusal(() => KeyFile.Load(_directory["none.key"])), StringComparison.Ordinal);
         Assert.Contains("cannot be opened", Refusal(() => KeyFile.Load(_directory["none/none.key"])), StringComparison.Ordinal);
     }

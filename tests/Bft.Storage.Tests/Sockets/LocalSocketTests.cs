@@ -4,6 +4,7 @@ using System.Net.Sockets;
 namespace Bft.Storage.Tests.Sockets;
 
 /// <summary>When a Unix socket is dialled, and when it is passed over.</summary>
+[Trait("Platform", "Linux")]
 public sealed class LocalSocketTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("bft-socket-").FullName;

@@ -1,3 +1,4 @@
+using System.Runtime.Versioning;
 using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Storage;
@@ -7,6 +8,7 @@ namespace Bft.Storage;
 /// What a file system frees it frees with its next commit, and every flush on it waits for that, whoever asked for it: 17 ms for 64 MiB on ext4 mounted with <c>discard</c>, 2 to 3 where it goes in steps (docs/performance.md).
 /// A process that ends meanwhile leaves the rest to the system.
 /// </remarks>
+[SupportedOSPlatform("linux")]
 internal static class DeletedFiles
 {
     private const long StepBytes = 2L << 20;

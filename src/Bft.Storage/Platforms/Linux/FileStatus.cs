@@ -1,10 +1,12 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
 using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Storage;
 
 /// <summary>Owner and mode of a file, how many names it has, and which one it is: its number on a device. The framework knows the mode alone.</summary>
+[SupportedOSPlatform("linux")]
 internal readonly partial record struct FileStatus(uint Owner, int Mode, uint Names, ulong Device, ulong Number)
 {
     // struct statx has the same layout on every architecture, unlike struct stat.

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
 using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Storage;
@@ -8,6 +9,7 @@ namespace Bft.Storage;
 /// The framework's flush is fsync (never fdatasync), cannot flush a directory, and ignores EROFS, EINVAL and ENOTSUP: a flush that did
 /// nothing would count as one. Constants are those of Linux on x86-64 and arm64 (where O_DIRECTORY and O_NOFOLLOW differ).
 /// </remarks>
+[SupportedOSPlatform("linux")]
 internal static partial class Posix
 {
     public const int ReadOnly = 0;
@@ -16,6 +18,9 @@ internal static partial class Posix
     public const int Exclusive = 0x80;
     public const int NonBlocking = 0x800;
     private const int CloseOnExec = 0x80000;
+
+    public const int OwnerReadWrite = 0x180; // 0600
+    public const int OwnerAll = 0x1C0; // 0700
 
     public const int DoNotNeed = 4; // POSIX_FADV_DONTNEED
 
@@ -27,6 +32,8 @@ internal static partial class Posix
     public const int Interrupted = 4;
     public const int WouldBlock = 11;
     public const int Exists = 17;
+    public const int Invalid = 22;
+    public const int ReadOnlySystem = 30;
     public const int SymbolicLinkLoop = 40;
     public const int NotSupported = 95;
 
