@@ -94,7 +94,8 @@ internal sealed class BlockBuilder
     {
         if (_table.Length + _heads.Length + trailerBytes > TrailerBytesMax || bodyBytes > int.MaxValue)
         {
-            throw new InvalidOperationException($"A commit takes {TrailerBytesMax} bytes of heads, and {int.MaxValue} in one body.");
+            throw new InvalidOperationException(
+                $"A commit holds at most {TrailerBytesMax} bytes of record heads, and a body at most {int.MaxValue} bytes.");
         }
     }
 }

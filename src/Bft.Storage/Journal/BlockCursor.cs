@@ -42,21 +42,21 @@ internal sealed class BlockCursor(IDiskFile file, long segment, BlockCursor.Buff
         int got = file.Read(End, _headerBytes);
         if (BlockHeader.Parse(_headerBytes.AsSpan(0, got), Name, out uint chain) is not { } header)
         {
-            Fault = "there is no block header, or a damaged one.";
+            Fault = "the block header is missing or damaged.";
             return false;
         }
 
         bool follows = End == 0 || (header.Mark == Header.Mark + 1 && header.Chain == Chain && header.Id == Header.Id);
         if (header.Segment != segment || !follows)
         {
-            Fault = $"commit {header.Mark} of segment {header.Segment} stands where it does not belong.";
+            Fault = $"commit {header.Mark} of segment {header.Segment} is in the wrong place.";
             IsMisplaced = true;
             return false;
         }
 
         if (!TryReadTrailer(header))
         {
-            Fault = $"the table or the heads of commit {header.Mark} do not match their checksum.";
+            Fault = $"the record table or record heads of commit {header.Mark} do not match their checksum.";
             return false;
         }
 
@@ -147,7 +147,7 @@ internal sealed class BlockCursor(IDiskFile file, long segment, BlockCursor.Buff
             byte[] piece = new byte[Math.Min(PieceBytes, end - at)];
             if (file.Read(at, piece) < piece.Length)
             {
-                throw new JournalDamageException(Name, at, "the file became shorter while it was read.");
+                throw new JournalDamageException(Name, at, "the file became shorter while it was being read.");
             }
 
             pieces.Add(piece);

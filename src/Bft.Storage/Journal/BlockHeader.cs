@@ -68,7 +68,7 @@ internal readonly record struct BlockHeader(
         uint version = BinaryPrimitives.ReadUInt32LittleEndian(from[8..]);
         if (version != Version)
         {
-            throw new JournalMismatchException(file, $"it has format version {version}, this program reads version {Version}.");
+            throw new JournalMismatchException(file, $"it has format version {version}, but this program reads version {Version}.");
         }
 
         BlockHeader header = new(

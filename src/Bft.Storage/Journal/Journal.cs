@@ -206,7 +206,7 @@ public sealed class Journal : IDisposable
         ThrowIfPoisoned();
         if (commit != _outstanding || !commit.IsPerformed)
         {
-            throw new InvalidOperationException("Only the commit sealed last is accepted, and only after it was performed.");
+            throw new InvalidOperationException("Only the most recently sealed commit is accepted, and it must be performed first.");
         }
 
         DurableMark = commit.Mark;
@@ -232,7 +232,7 @@ public sealed class Journal : IDisposable
     {
         if (_isPlaced)
         {
-            throw new InvalidOperationException("Records wait in the segment that is being left: seal them first.");
+            throw new InvalidOperationException("The current segment has pending records. Seal them before leaving it.");
         }
 
         _isRolling = true;
@@ -266,7 +266,7 @@ public sealed class Journal : IDisposable
         ThrowIfPoisoned();
         if (!IsQuiet)
         {
-            throw new InvalidOperationException("Records wait: make them durable first.");
+            throw new InvalidOperationException("Some records are pending. Make them durable first.");
         }
 
         BlockBuilder gathering = _pending;
@@ -337,7 +337,7 @@ public sealed class Journal : IDisposable
         {
             int got = _readers.Read(position.Segment, position.Offset, destination);
             reason = got < destination.Length ? $"the file ends after {got} of {destination.Length} bytes."
-                : Checksum.Of(destination) != position.Checksum ? "the checksum differs." : null;
+                : Checksum.Of(destination) != position.Checksum ? "the data does not match its checksum." : null;
         }
         catch (DiskException refused)
         {

@@ -38,7 +38,7 @@ public sealed class JournalCommit
     {
         if (Interlocked.Exchange(ref _isTaken, 1) != 0)
         {
-            throw new InvalidOperationException("A commit is performed once: what a second flush says proves nothing.");
+            throw new InvalidOperationException("A commit can be performed only once, because a second flush proves nothing.");
         }
 
         _journal.Perform(this);

@@ -67,11 +67,17 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
             catch (JournalDamageException) when (lost.IsOtherVersion)
             {
                 throw new JournalMismatchException(
-                    lost.File, $"{lost.Message} Everything would be replayed instead, but retention has given up some of it. Start it once more with the version that wrote it, or leave it to that.");
+                    lost.File,
+                    $"{lost.Message} The journal cannot be replayed from its start either, because retention has deleted "
+                    + "part of it. Start once more with the version that wrote it, or keep using that version.");
             }
             catch (JournalDamageException other)
             {
-                throw new JournalDamageException(lost.File, lost.Offset, $"{lost.Message} Nor can everything be replayed instead: byte {other.Offset} of {other.File}: {other.Reason}");
+                throw new JournalDamageException(
+                    lost.File,
+                    lost.Offset,
+                    $"{lost.Message} Replaying the journal from its start failed too, at byte {other.Offset} of "
+                    + $"{other.File}: {other.Reason}");
             }
         }
         catch (CheckpointLostException lost)
@@ -157,7 +163,7 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
             // A commit is written only after the one before is durable; either half of a checkpoint bears the loss of the other (S2).
             if (isProven && cursor.Header.Mark + (bearsGap || cursor.Twin is { IsSecond: false } ? 2UL : 1UL) < proven)
             {
-                throw new JournalDamageException(cursor.Name, cursor.End, $"commit {cursor.Header.Mark + 1} is not there, and commit {proven} is.");
+                throw new JournalDamageException(cursor.Name, cursor.End, $"commit {cursor.Header.Mark + 1} is missing, although commit {proven} exists.");
             }
 
             if (isSound || before is not null)
@@ -171,7 +177,7 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
             _leftOver.Add(segment);
         }
 
-        return proven == 0 ? null : throw new JournalDamageException(SegmentName.Of(_leftOver[^1]), 0, "no commit is left.");
+        return proven == 0 ? null : throw new JournalDamageException(SegmentName.Of(_leftOver[^1]), 0, "the journal has no readable commit left.");
     }
 
     /// <summary>Heads the segments from the tail's down to the one where replay begins; superseded ones are left over. Returns how many lie below: they are not even opened.</summary>
@@ -188,7 +194,8 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
             if (limit < baseMark || _lowest == 0 || numbers[_lowest - 1] < end)
             {
                 string file = SegmentName.Of(headed[0].Segment);
-                string reason = $"it begins with commit {limit}, but the journal with commit {baseMark}: files are missing, or nothing in them can be read.";
+                string reason = $"the file begins with commit {limit}, but the journal begins with commit {baseMark}. "
+                    + "Earlier files are missing or unreadable.";
                 return isSecondHalf ? _lowest
                     : baseMark > 0 ? throw new CheckpointLostException(file, 0, reason) : throw new JournalDamageException(file, 0, reason);
             }
@@ -245,12 +252,12 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
             {
                 if (!cursor.TryAdvance() || cursor.Header.Mark != expected)
                 {
-                    throw new JournalDamageException(cursor.Name, cursor.End, $"commit {expected} is not there: {cursor.Fault}");
+                    throw new JournalDamageException(cursor.Name, cursor.End, $"commit {expected} is missing: {cursor.Fault}");
                 }
 
                 if (chain is { } before && cursor.Header.Chain != before)
                 {
-                    throw new JournalDamageException(cursor.Name, cursor.Offset, $"commit {expected} does not follow from the commit before.");
+                    throw new JournalDamageException(cursor.Name, cursor.Offset, $"commit {expected} does not continue the previous commit.");
                 }
 
                 // The checkpoint's second half says the same again.
@@ -284,7 +291,7 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
         _isTailRepeated = (isFirstHalf && tail.Twin is { IsSecond: true }) || (isScan && tail.Twin is not null);
         if (expected != tail.Header.Mark || (chain is { } last && tail.Header.Chain != last))
         {
-            throw new JournalDamageException(SegmentName.Of(tail.Segment), tail.Offset, $"commit {tail.Header.Mark} does not follow from the commit before.");
+            throw new JournalDamageException(SegmentName.Of(tail.Segment), tail.Offset, $"commit {tail.Header.Mark} does not continue the previous commit.");
         }
 
         return ends;
@@ -372,7 +379,7 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
         // A crash while a journal is created leaves the first segment without a block. Nothing else does.
         if (numbers is not ([] or [1]))
         {
-            throw new JournalDamageException(SegmentName.Of(numbers[^1]), 0, "no file begins with a commit.");
+            throw new JournalDamageException(SegmentName.Of(numbers[^1]), 0, "no journal file begins with a readable commit.");
         }
 
         Clean([]);

@@ -31,7 +31,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
         }
 
         string? problem = !SocketPlace.IsGuarded(path, out _, out string? open) ? open
-            : Posix.MayWrite(path) != 0 ? "this user may not open it."
+            : Posix.MayWrite(path) != 0 ? "this user has no permission to open the socket."
             : null;
         if (problem is not null && Interlocked.Exchange(ref _told, made) != made)
         {
@@ -65,7 +65,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
             await socket.ConnectAsync(new UnixDomainSocketEndPoint(path), cancellationToken).ConfigureAwait(false);
             return SocketPlace.UserBehind(socket) is uint user && (user == owner || user == 0)
                 ? new NetworkStream(socket, ownsSocket: true)
-                : throw new IOException($"user {user} listens there, and not user {owner}, whose folder it is in.");
+                : throw new IOException($"user {user} is listening on the socket, but its folder belongs to user {owner}.");
         }
         catch (Exception problem)
         {

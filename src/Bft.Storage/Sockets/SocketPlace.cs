@@ -50,7 +50,7 @@ public static class SocketPlace
         return MemoryMarshal.Read<uint>(credentials[sizeof(uint)..]);
     }
 
-    private static string WhyUnseen(string folder) => $"'{folder}' cannot be looked at: {Marshal.GetLastPInvokeErrorMessage()}.";
+    private static string WhyUnseen(string folder) => $"'{folder}' cannot be inspected: {Marshal.GetLastPInvokeErrorMessage()}.";
 
     private static string? WhyOpen(string folder, uint owner)
     {
@@ -65,7 +65,7 @@ public static class SocketPlace
 
             if (!status.IsDirectory)
             {
-                return $"'{at}' is no folder, or a symbolic link; write where it leads.";
+                return $"'{at}' is not a folder, or is a symbolic link. Write the path that it leads to.";
             }
 
             if (status.Owner != Root && status.Owner != self && status.Owner != owner)
@@ -77,7 +77,7 @@ public static class SocketPlace
             bool isSafeToShare = status.IsSticky && at != folder && (below == Root || below == self);
             if ((status.Permissions & WriteOfOthers) != 0 && !isSafeToShare)
             {
-                return $"'{at}' has mode {Convert.ToString(status.Permissions, 8)}, so that others could put another socket there. Fix: chmod go-w '{at}'";
+                return $"'{at}' has mode {Convert.ToString(status.Permissions, 8)}, so other users could put another socket there. Fix: chmod go-w '{at}'";
             }
 
             below = status.Owner;

@@ -69,7 +69,7 @@ internal sealed class PageReader(IDisk disk) : IDisposable
     public void Dispose() => _segments.Dispose();
 
     private static CheckpointLostException Lost(JournalPosition at) =>
-        new(SegmentName.Of(at.Segment), at.Offset, "a page of the index cannot be read here, nor its copy in the next file.");
+        new(SegmentName.Of(at.Segment), at.Offset, "an index page is unreadable, and so is its copy in the next file.");
 
     private bool TryRead(JournalPosition at, long segment, Span<byte> page)
     {

@@ -46,7 +46,7 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
                 _fault ??= _cursor.AreBodiesSound() ? null : $"a body of commit {_cursor.Header.Mark} does not match its checksum.";
                 if (_cursor.Offset == 0 && _before.Segment == segment - 1 && _before.Mark + 1 < _cursor.Header.Mark)
                 {
-                    _fault ??= $"it begins with commit {_cursor.Header.Mark}, and the file before ends with {_before.Mark}.";
+                    _fault ??= $"the file begins with commit {_cursor.Header.Mark}, but the previous file ends with commit {_before.Mark}.";
                 }
 
                 return new Scrubbed(bytes, segment);

@@ -10,7 +10,7 @@ internal readonly record struct StoredSlot(int Segment, uint Offset, uint Statem
 
     public static StoredSlot At(JournalPosition statement, JournalPosition body) => body.Segment == statement.Segment && body.Offset == statement.Offset + statement.Length
         ? new StoredSlot(checked((int)statement.Segment), checked((uint)statement.Offset), statement.Checksum, body.Length, body.Checksum)
-        : throw new InvalidOperationException("A body lies right behind its statement.");
+        : throw new InvalidOperationException("A body must directly follow its statement.");
 
     /// <summary>Without its body: nothing may read one there, and no length tells of one.</summary>
     public static StoredSlot At(JournalPosition statement) => new(checked((int)statement.Segment), checked((uint)statement.Offset), statement.Checksum, 0, 0);

@@ -155,7 +155,7 @@ public sealed class StreamLog : IOfStream
         ReadOnlyMemory<byte> bytes = ProofOf(end) is { } position
             ? ReadCertificate(new StoredRange(tip.Sequence, tip.Sequence, position))
             : throw new StoreDamageException(Header.Id, new JournalRead(JournalReadStatus.Dropped));
-        return Restored.Certificate(bytes.Span) ?? throw new InvalidOperationException($"The certificate of the stored tip {Tip} is none, though its checksum holds.");
+        return Restored.Certificate(bytes.Span) ?? throw new InvalidOperationException($"The certificate of the stored tip {Tip} is malformed, although its checksum is correct.");
     }
 
     private JournalPosition? ProofOf(Sequence floor)
@@ -350,7 +350,7 @@ public sealed class StreamLog : IOfStream
         _recorded = _recorded.Count == 0 ? null : _recorded;
         if (recorded.Batch != certificate.Batch)
         {
-            throw new InvalidOperationException($"The tip {certificate.Batch} rose before the recorded {recorded.Batch}.");
+            throw new InvalidOperationException($"The tip advanced to {certificate.Batch} before the recorded {recorded.Batch}.");
         }
 
         if (isJump)

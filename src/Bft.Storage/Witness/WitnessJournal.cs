@@ -238,7 +238,7 @@ public sealed class WitnessJournal : IDisposable
         ArgumentNullException.ThrowIfNull(role);
         if (!Journal.IsQuiet)
         {
-            throw new InvalidOperationException("Records wait: make them durable first.");
+            throw new InvalidOperationException("Some records are pending. Make them durable first.");
         }
 
         CutWhatIsDurable();
@@ -336,7 +336,7 @@ public sealed class WitnessJournal : IDisposable
         IncarnationsRecord incarnations => (WitnessRecordKind.Incarnations, CheckpointRecords.Incarnations(incarnations)),
         PeerRootRecord root => (WitnessRecordKind.PeerRoot, root.Bundle.Encode()),
         LostMemoryRecord lost => (WitnessRecordKind.LostMemory, WitnessRecords.LostMemory(lost)),
-        _ => throw new ArgumentException($"{record} is no record that this version writes.", nameof(record)),
+        _ => throw new ArgumentException($"{record} is not a record that this version writes.", nameof(record)),
     };
 
     private void AppendClock()

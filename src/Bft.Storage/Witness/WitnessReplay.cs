@@ -58,10 +58,10 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
 
         string? fault = (WitnessRecordKind)kind switch
         {
-            _ when (_batch is not null || _mended is not null) != ((WitnessRecordKind)kind == WitnessRecordKind.Body) => "a batch and its body do not stand together.",
+            _ when (_batch is not null || _mended is not null) != ((WitnessRecordKind)kind == WitnessRecordKind.Body) => "a batch record and its body are not adjacent.",
             WitnessRecordKind.Identity => OnIdentity(head),
             WitnessRecordKind.Checkpoint => OnCheckpoint(head, body),
-            _ when !HasIdentity => "the first record does not say whose journal this is.",
+            _ when !HasIdentity => "the first record does not identify the journal's cluster and witness.",
             WitnessRecordKind.Run => OnRun(head, new Mark(mark)),
             WitnessRecordKind.Batch => OnBatch(head, body),
             WitnessRecordKind.Body when _mended is not null => OnMendedBody(body),
@@ -89,7 +89,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         role.Memory.RestoreMark(new Mark(mark));
         if (fault is not null)
         {
-            throw new JournalDamageException(SegmentName.Of(body.Segment), body.Offset, $"in commit {mark} {fault}");
+            throw new JournalDamageException(SegmentName.Of(body.Segment), body.Offset, $"in commit {mark}, {fault}");
         }
     }
 
@@ -126,9 +126,11 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         HasIdentity = true;
         return cluster != committee.Cluster ? throw new ForeignJournalException(
-                $"The data directory belongs to cluster {cluster}, but cluster.yaml makes {committee.Cluster}. Name the right directory or file; for a new cluster take an empty directory.")
+                $"The data directory belongs to cluster {cluster}, but cluster.yaml describes cluster {committee.Cluster}. "
+                + "Name the right directory or file. For a new cluster, use an empty directory.")
             : witness != self.Value ? throw new ForeignJournalException(
-                $"The data directory belongs to witness {witness}, but the key is that of witness {self}. Each witness has a data directory of its own; never copy one.")
+                $"The data directory belongs to witness {witness}, but the key belongs to witness {self}. "
+                + "Each witness needs its own data directory. Never copy one.")
             : null;
     }
 
@@ -136,7 +138,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!WitnessRecords.TryRun(head, out RunRecord run))
         {
-            return "a run record is malformed.";
+            return "a start-up record is malformed.";
         }
 
         role.Memory.RestoreRun(run.Run, run.Last ?? mark, isOver: run.Last is not null);
@@ -158,7 +160,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!WitnessRecords.TryLostMemory(head, out LostMemoryRecord lost))
         {
-            return "the record of lost memory is malformed.";
+            return "the data-loss record is malformed.";
         }
 
         role.Memory.RestoreLostMemory(lost);
@@ -183,7 +185,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         (VerifiedStatement statement, JournalPosition at) = _batch!.Value;
         _batch = null;
         store.OnBatch(statement, _ackBase, at, position);
-        return statement.Statement.Body.Length == position.Length ? null : "a body has another length than its statement says.";
+        return statement.Statement.Body.Length == position.Length ? null : "a body's length differs from the length in its statement.";
     }
 
     /// <summary>The slot is stored by now; a second record for it says where it lies since.</summary>
@@ -191,7 +193,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!WitnessRecords.TryMendedSlot(head, out Slot slot, out bool hasBody) || !store.TryFind(slot.Stream, out StreamLog? log) || statement.Length != log.StatementLength)
         {
-            return "a slot that was mended is malformed.";
+            return "a repaired slot is malformed.";
         }
 
         if (hasBody)
@@ -218,7 +220,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!WitnessRecords.TryMendedCertificate(head, out Sequence from, out VerifiedCertificate certificate) || !store.TryFind(certificate.Batch.Stream, out StreamLog? log))
         {
-            return "a certificate that was mended is malformed.";
+            return "a repaired certificate is malformed.";
         }
 
         log.Mend(from, certificate.Batch.Sequence, position);
@@ -234,7 +236,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
 
         if (!store.TryFind(certificate.Batch.Stream, out _))
         {
-            return $"a certificate stands before the batch {certificate.Batch} that it covers.";
+            return $"a certificate comes before the batch {certificate.Batch} that it covers.";
         }
 
         store.OnCertificate(certificate, position, Clock);
@@ -245,7 +247,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         }
 
         _effects.Clear();
-        return isStored ? null : $"the bodies that the certificate of {certificate.Batch} covers do not stand before it.";
+        return isStored ? null : $"the certificate of {certificate.Batch} is not preceded by the bodies that it covers.";
     }
 
     public void Dispose() => _pages.Dispose();
@@ -255,13 +257,13 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (CheckpointRecords.VersionOf(bytes) is var version && version != CheckpointRecords.Version)
         {
-            string reason = $"its checkpoint has format version {version}, this program reads version {CheckpointRecords.Version}.";
+            string reason = $"its checkpoint has format version {version}, but this program reads version {CheckpointRecords.Version}.";
             throw new CheckpointLostException(SegmentName.Of(at.Segment), 0, reason) { IsOtherVersion = true };
         }
 
         if (HasIdentity || CheckpointRecords.TryBegin(bytes) is not { } head)
         {
-            return "a checkpoint is malformed, or stands where none belongs.";
+            return "a checkpoint is malformed or in the wrong place.";
         }
 
         (Clock, HasAll, Superseded) = (head.Clock, head.HasAll, head.Superseded);
@@ -338,7 +340,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         if (!CheckpointRecords.TryFloor(head, out StreamId stream, out Sequence floor, out Sequence first)
             || !store.TryFind(stream, out StreamLog? log) || first > log.End || first > floor)
         {
-            return "a floor is malformed, or above what is stored.";
+            return "a floor is malformed or lies above the stored batches.";
         }
 
         log.Replay(floor, first);
@@ -361,7 +363,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!WitnessRecords.TryBatch(committee.Cluster, head, out VerifiedStatement statement, out _))
         {
-            return "a batch without its body is malformed.";
+            return "the record of a batch without a body is malformed.";
         }
 
         store.OnSkipped(statement, position);
@@ -373,7 +375,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!WitnessRecords.TryOf(committee.Cluster, head, out StreamHeader header, out ReadOnlySpan<byte> rest) || Restored.Certificate(rest) is not { } certificate)
         {
-            return "a jump is malformed.";
+            return "the record of a jump over skipped slots is malformed.";
         }
 
         store.OnJump(new JumpRecord(header, certificate), position, Clock);
@@ -425,7 +427,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         if (!_verifier.TryVerify(head, out VerifiedEvidence? evidence, out RejectReason reason))
         {
-            return $"evidence does not hold ({reason}).";
+            return $"stored evidence fails verification ({reason}).";
         }
 
         role.Memory.RestoreEvidence(evidence);

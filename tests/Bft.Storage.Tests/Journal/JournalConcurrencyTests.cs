@@ -106,7 +106,7 @@ public sealed class JournalConcurrencyTests : IDisposable
         }
 
         JournalRead read = journal.Read(hurt, new byte[hurt.Length]);
-        Assert.Equal((JournalReadStatus.Damaged, name, hurt.Offset, "the checksum differs."), (read.Status, read.File, read.Offset, read.Reason));
+        Assert.Equal((JournalReadStatus.Damaged, name, hurt.Offset, "the data does not match its checksum."), (read.Status, read.File, read.Offset, read.Reason));
         Assert.Equal(JournalExtensions.BodyOf(1, 700), journal.ReadAll(whole));
 
         using (FileStream file = File.Open(_directory[$"data/{name}"], FileMode.Open, FileAccess.Write, FileShare.ReadWrite))

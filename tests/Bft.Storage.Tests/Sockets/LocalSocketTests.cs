@@ -105,7 +105,7 @@ public sealed class LocalSocketTests : IDisposable
         await RunAsync("chown", "65532", folder);
         IOException refused = await Assert.ThrowsAsync<IOException>(async () => await socket.ConnectAsync(CancellationToken.None));
 
-        Assert.Contains("user 65533 listens there, and not user 65532", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("user 65533 is listening on the socket, but its folder belongs to user 65532", refused.Message, StringComparison.Ordinal);
         process.StandardInput.Close();
         await process.WaitForExitAsync();
     }

@@ -240,11 +240,11 @@ public sealed class RecoveryTests : IDisposable
         byte[] head = WitnessRecords.BatchHead(batch.Statement, Sequence.Zero);
         ReadOnlyMemory<byte> above = _cluster.Certify(batches[1].Reference).Certificate.Bytes;
 
-        Assert.Contains("do not stand together", WhyRefused(Batch, Clock, Body), StringComparison.Ordinal);
+        Assert.Contains("are not adjacent", WhyRefused(Batch, Clock, Body), StringComparison.Ordinal);
         Assert.Contains("the last batch has no body", WhyRefused(Clock, Batch), StringComparison.Ordinal);
-        Assert.Contains("above what is stored", WhyRefused(Batch, Body, Floor), StringComparison.Ordinal);
-        Assert.Contains("another length", WhyRefused(Batch, ShortBody), StringComparison.Ordinal);
-        Assert.Contains("do not stand before it", WhyRefused(Batch, Body, CertificateAbove), StringComparison.Ordinal);
+        Assert.Contains("above the stored batches", WhyRefused(Batch, Body, Floor), StringComparison.Ordinal);
+        Assert.Contains("length differs", WhyRefused(Batch, ShortBody), StringComparison.Ordinal);
+        Assert.Contains("is not preceded by the bodies", WhyRefused(Batch, Body, CertificateAbove), StringComparison.Ordinal);
 
         void Batch(Journal journal) => journal.Append((byte)WitnessRecordKind.Batch, head, head.AsMemory(WitnessRecords.BatchHeadFixedLength));
         void Body(Journal journal) => journal.Append((byte)WitnessRecordKind.Body, [], batch.Body);
@@ -277,7 +277,7 @@ public sealed class RecoveryTests : IDisposable
             journal.CommitAll();
         }
 
-        Assert.Contains("whose journal", Assert.Throws<JournalDamageException>(() => new StoringWitness(_cluster, disk)).Message, StringComparison.Ordinal);
+        Assert.Contains("does not identify", Assert.Throws<JournalDamageException>(() => new StoringWitness(_cluster, disk)).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -391,7 +391,7 @@ public sealed class RecoveryTests : IDisposable
         if (isCut)
         {
             JournalMismatchException refusal = Assert.Throws<JournalMismatchException>(() => new StoringWitness(_cluster, disk, run: 2));
-            Assert.Contains($"version {version}, this program reads version {CheckpointRecords.Version}", refusal.Message, StringComparison.Ordinal);
+            Assert.Contains($"version {version}, but this program reads version {CheckpointRecords.Version}", refusal.Message, StringComparison.Ordinal);
             return;
         }
 

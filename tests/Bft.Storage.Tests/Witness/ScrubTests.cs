@@ -155,7 +155,7 @@ public sealed class ScrubTests : IDisposable
         Scrubbed found = Assert.Single(Round(scrub, out _));
 
         Assert.Equal(segment + 1, found.Segment);
-        Assert.Contains("the file before ends with", found.Fault, StringComparison.Ordinal);
+        Assert.Contains("the previous file ends with", found.Fault, StringComparison.Ordinal);
     }
 
     /// <summary>A file that is deleted becomes shorter while it is still read.</summary>
