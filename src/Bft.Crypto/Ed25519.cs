@@ -1,3 +1,5 @@
+using NSec.Cryptography;
+
 namespace Bft.Crypto;
 
 /// <summary>Ed25519 (RFC 8032) as libsodium verifies it: without the cofactor, and strictly.</summary>
@@ -7,10 +9,6 @@ namespace Bft.Crypto;
 /// </remarks>
 public sealed class Ed25519 : ISignatureScheme
 {
-    /// <summary>L, the order of the base point, as a scalar.</summary>
-    private static ReadOnlySpan<byte> Order =>
-        [0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde, 0x14, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10];
-
     private Ed25519()
     {
     }
@@ -18,7 +16,7 @@ public sealed class Ed25519 : ISignatureScheme
     public static Ed25519 Instance { get; } = new();
 
     /// <summary>Start-up self-test: every process calls it once, before it believes a signature.</summary>
-    /// <exception cref="CryptoLibraryException">The library is missing, or its verdicts are not those this project rests on.</exception>
+    /// <exception cref="CryptoLibraryException">libsodium cannot be loaded, or does not verify strictly.</exception>
     public static void EnsureStrict() => StrictnessCheck.Run(Instance, static seed => new Ed25519Signer(seed));
 
     /// <inheritdoc/>
@@ -29,7 +27,8 @@ public sealed class Ed25519 : ISignatureScheme
         key.CopyTo(keyBytes);
         signature.CopyTo(signatureBytes);
         SignatureCounts.OnVerified();
-        return Ed25519Verification.Verify(keyBytes, statement, signatureBytes);
+        return NSec.Cryptography.PublicKey.TryImport(Libsodium.Ed25519, keyBytes, KeyBlobFormat.RawPublicKey, out NSec.Cryptography.PublicKey? imported)
+            && Libsodium.Ed25519.Verify(imported!, statement, signatureBytes);
     }
 
     /// <summary>
@@ -40,9 +39,6 @@ public sealed class Ed25519 : ISignatureScheme
     {
         Span<byte> bytes = stackalloc byte[PublicKey.Length];
         key.CopyTo(bytes);
-
-        // Releases before 1.0.20 overlook a component of order 2 (CVE-2025-69277): times L it stays, and a point without one becomes neutral.
-        Span<byte> product = stackalloc byte[PublicKey.Length];
-        return Libsodium.IsValidPoint(bytes) != 0 && Libsodium.Multiply(product, Order, bytes) != 0;
+        return Libsodium.IsInPrimeOrderSubgroup(bytes);
     }
 }

@@ -1,3 +1,5 @@
+using NSec.Cryptography;
+
 namespace Bft.Crypto;
 
 /// <summary>Signs with an Ed25519 key pair made from a seed, as RFC 8032, section 5.1.5, says.</summary>
@@ -10,11 +12,11 @@ public sealed class Ed25519Signer : ISigner, IDisposable
     /// <summary>Length of a seed, in bytes.</summary>
     public const int SeedLength = 32;
 
-    private readonly Ed25519Secret _secret;
+    private readonly Key _secret;
 
     /// <summary>Makes the key pair. The caller keeps the seed, and overwrites it when done.</summary>
     /// <exception cref="ArgumentException">The seed is not 32 bytes long.</exception>
-    /// <exception cref="CryptoLibraryException">The native library is missing.</exception>
+    /// <exception cref="CryptoLibraryException">libsodium cannot be loaded.</exception>
     public Ed25519Signer(ReadOnlySpan<byte> seed)
     {
         if (seed.Length != SeedLength)
@@ -22,8 +24,8 @@ public sealed class Ed25519Signer : ISigner, IDisposable
             throw new ArgumentException($"A seed has {SeedLength} bytes, not {seed.Length}.", nameof(seed));
         }
 
-        _secret = Ed25519Secret.FromSeed(seed, out PublicKey publicKey);
-        PublicKey = publicKey;
+        _secret = Key.Import(Libsodium.Ed25519, seed, KeyBlobFormat.RawPrivateKey);
+        PublicKey = new PublicKey(_secret.PublicKey.Export(KeyBlobFormat.RawPublicKey));
     }
 
     public PublicKey PublicKey { get; }
@@ -33,7 +35,7 @@ public sealed class Ed25519Signer : ISigner, IDisposable
     public Signature Sign(ReadOnlySpan<byte> statement)
     {
         Span<byte> signature = stackalloc byte[Signature.Length];
-        _secret.Sign(statement, signature);
+        Libsodium.Ed25519.Sign(_secret, statement, signature);
         SignatureCounts.OnMade();
         return new Signature(signature);
     }

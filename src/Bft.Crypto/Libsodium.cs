@@ -1,51 +1,57 @@
-using System.Reflection;
 using System.Runtime.InteropServices;
+using NSec.Cryptography;
 
 namespace Bft.Crypto;
 
-/// <summary>Finds libsodium (https://doc.libsodium.org), and holds the calls that NSec does not offer.</summary>
-internal static unsafe partial class Libsodium
+/// <summary>The libsodium that NSec brings along, and the two calls of it that NSec does not offer.</summary>
+/// <remarks>libsodium is used because it verifies strictly. OpenSSL accepts keys of small order, for example.</remarks>
+internal static partial class Libsodium
 {
     private const string Library = "libsodium";
     private const DllImportSearchPath SearchPaths = DllImportSearchPath.SafeDirectories | DllImportSearchPath.AssemblyDirectory;
 
-    // The plain name finds a copy beside the program, macOS's and a development package's; the others
-    // are Debian's and its successors' (1.0.18 and before, 1.0.19 and after).
-    private static readonly string[] Names = [Library, "libsodium.so.23", "libsodium.so.26"];
+    private static SignatureAlgorithm? _ed25519;
 
-    static Libsodium() => FindFor(typeof(Libsodium).Assembly);
+    /// <summary>NSec's Ed25519. The first use loads the library and checks its version.</summary>
+    /// <exception cref="CryptoLibraryException">The library cannot be loaded, or is not NSec's own.</exception>
+    public static SignatureAlgorithm Ed25519 => _ed25519 ??= Load();
 
-    /// <summary>Not 0 for the canonical encoding of a point of the prime-order subgroup, other than the neutral element.</summary>
+    /// <summary>Whether this is the canonical encoding of a point of the prime-order subgroup, other than the neutral element.</summary>
+    public static bool IsInPrimeOrderSubgroup(ReadOnlySpan<byte> point)
+    {
+        _ = Ed25519; // NSec initialises the library.
+
+        // Old releases overlook a component of order 2 (CVE-2025-69277). Such a point times L is not the neutral element.
+        Span<byte> product = stackalloc byte[PublicKey.Length];
+        return IsValidPoint(point) != 0 && Multiply(product, Order, point) != 0;
+    }
+
+    /// <summary>L, the order of the base point, as a scalar.</summary>
+    private static ReadOnlySpan<byte> Order =>
+        [0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde, 0x14, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10];
+
+    private static NSec.Cryptography.Ed25519 Load()
+    {
+        try
+        {
+            return SignatureAlgorithm.Ed25519;
+        }
+        catch (Exception error) when (error is PlatformNotSupportedException or InvalidOperationException or EntryPointNotFoundException)
+        {
+            throw new CryptoLibraryException(
+                $"The libsodium library that comes with this program could not be loaded for {RuntimeInformation.RuntimeIdentifier}. "
+                + "Install the program again with all of its files; a libsodium of the system cannot replace it. "
+                + $"The cause was: {error.GetBaseException().Message.Split('\n')[0]}",
+                error);
+        }
+    }
+
     [LibraryImport(Library, EntryPoint = "crypto_core_ed25519_is_valid_point")]
     [DefaultDllImportSearchPaths(SearchPaths)]
-    public static partial int IsValidPoint(ReadOnlySpan<byte> point);
+    private static partial int IsValidPoint(ReadOnlySpan<byte> point);
 
-    /// <summary>0 when <paramref name="product"/> got the point times the scalar; not 0 when that is the neutral element, or the point is no valid one.</summary>
+    /// <summary>Returns 0 unless the product is the neutral element or the point is invalid.</summary>
     [LibraryImport(Library, EntryPoint = "crypto_scalarmult_ed25519_noclamp")]
     [DefaultDllImportSearchPaths(SearchPaths)]
-    public static partial int Multiply(Span<byte> product, ReadOnlySpan<byte> scalar, ReadOnlySpan<byte> point);
-
-    /// <summary>Lets an assembly's calls of libsodium find the system's copy too, not only one that a package laid beside the program.</summary>
-    internal static void FindFor(Assembly assembly) =>
-        NativeLibrary.SetDllImportResolver(assembly, static (name, caller, paths) => name == Library ? Load(Names, caller, paths) : 0);
-
-    /// <summary>Loads and initialises the first library of these names.</summary>
-    /// <exception cref="CryptoLibraryException">There is none.</exception>
-    internal static nint Load(string[] names, Assembly assembly, DllImportSearchPath? paths)
-    {
-        foreach (string name in names)
-        {
-            if (NativeLibrary.TryLoad(name, assembly, paths, out nint library))
-            {
-                // Idempotent and safe on many threads, as the resolver is asked once for each function.
-                var initialise = (delegate* unmanaged<int>)NativeLibrary.GetExport(library, "sodium_init");
-                return initialise() >= 0
-                    ? library
-                    : throw new CryptoLibraryException($"libsodium was found ({name}) but could not initialise itself.");
-            }
-        }
-
-        throw new CryptoLibraryException(
-            $"libsodium was not found (tried {string.Join(", ", names)}). Install it, on Debian and Ubuntu with: apt-get install libsodium23");
-    }
+    private static partial int Multiply(Span<byte> product, ReadOnlySpan<byte> scalar, ReadOnlySpan<byte> point);
 }

@@ -74,7 +74,7 @@ internal static class StrictnessCheck
         if (!holds)
         {
             throw new CryptoLibraryException(
-                $"The Ed25519 library is not strict: {otherwise}. Install libsodium 1.0.18 or later, built without ED25519_COMPAT: `apt-get install libsodium23`.");
+                $"The Ed25519 library is not strict: {otherwise}. Install the program again, with the libsodium that comes with it.");
         }
     }
 

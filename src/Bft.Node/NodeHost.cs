@@ -2,11 +2,11 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using Bft.Configuration;
 using Bft.Crypto;
-using Bft.Health;
 using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Microsoft.AspNetCore.Builder;
@@ -159,7 +159,7 @@ public static class NodeHost
             EdgePolicy edge = identity.Cluster.Edge;
             WitnessEntry self = identity.Self;
             identity.Reload(options);
-            lobby.KeepOnly(NodeIdentity.PinOf(identity.Certificate));
+            lobby.KeepOnly(PinnedChannel.PinOf(identity.Certificate));
             lifetime.EndCalls();
             string later = string.Join(", ", ((string[])
             [

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Bft.Wire.Frames;
 
 namespace Bft.Wire;
 
@@ -16,6 +17,12 @@ public sealed class PooledBuffer : IMemoryOwner<byte>
 
     /// <exception cref="ObjectDisposedException">The memory was given back.</exception>
     public Memory<byte> Memory => (_array ?? throw new ObjectDisposedException(nameof(PooledBuffer))).AsMemory(0, _length);
+
+    /// <summary>The frame with this body is written only once, so the marshaller may give the memory back when it has copied it.</summary>
+    internal bool ReleaseWhenEncoded { get; set; }
+
+    /// <summary>The pooled memory of a frame's body; null when it has none.</summary>
+    internal static PooledBuffer? Of(IFrame frame) => ((frame as BodyFrame)?.BodyOwner ?? (frame as BatchFrame)?.Batch.BodyOwner) as PooledBuffer;
 
     /// <summary>A buffer with unspecified content.</summary>
     /// <param name="length">Unit: bytes.</param>

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace Bft.Crypto.Tests;
 
 public sealed class Ed25519Tests
@@ -72,19 +74,24 @@ public sealed class Ed25519Tests
         bool Verifies() => Ed25519.Instance.Verify(new PublicKey(key), statement, new Signature(signature));
     }
 
-#if !UPSTREAM_PACKAGES
     [Fact]
-    public void Verifying_allocates_nothing()
+    public void Verifying_allocates_only_the_key_object_of_NSec()
     {
         using Ed25519Signer signer = new(new byte[Ed25519Signer.SeedLength]);
-        byte[] statement = new byte[100];
+        byte[] statement = new byte[10_000];
         Signature signature = signer.Sign(statement);
 
-        Assert.Equal(0, Allocation.Of(() =>
-        {
-            Ed25519.Instance.Verify(signer.PublicKey, statement, signature);
-            Ed25519.Instance.IsAcceptableKey(signer.PublicKey);
-        }));
+        Assert.InRange(Allocation.Of(() => Ed25519.Instance.Verify(signer.PublicKey, statement, signature)), 0, 128);
+        Assert.Equal(0, Allocation.Of(() => Ed25519.Instance.IsAcceptableKey(signer.PublicKey)));
     }
-#endif
+
+    [Fact]
+    public void The_only_libsodium_in_the_process_is_the_one_beside_the_program()
+    {
+        Ed25519.EnsureStrict();
+
+        using Process self = Process.GetCurrentProcess();
+        ProcessModule library = Assert.Single(self.Modules.Cast<ProcessModule>(), module => module.ModuleName.StartsWith("libsodium", StringComparison.Ordinal));
+        Assert.StartsWith(AppContext.BaseDirectory, library.FileName, StringComparison.Ordinal);
+    }
 }

@@ -74,16 +74,6 @@ public sealed class StrictnessCheckTests
         AssertRefused("RFC 8032", signerOf: seed => new WrongSigner(new Ed25519Signer(seed)));
     }
 
-    [Fact]
-    public void A_missing_library_is_named_with_the_way_to_install_it()
-    {
-        CryptoLibraryException exception = Assert.Throws<CryptoLibraryException>(
-            () => Libsodium.Load(["no-such-library"], typeof(Ed25519).Assembly, paths: null));
-
-        Assert.Contains("no-such-library", exception.Message, StringComparison.Ordinal);
-        Assert.Contains("apt-get install libsodium23", exception.Message, StringComparison.Ordinal);
-    }
-
     private static void AssertRefused(
         string reason, Func<PublicKey, byte[], Signature, bool>? verify = null, Func<PublicKey, bool>? isAcceptable = null, Func<byte[], ISigner>? signerOf = null)
     {

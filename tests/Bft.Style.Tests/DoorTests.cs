@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using System.Xml.Linq;
 
 namespace Bft.Style.Tests;
@@ -11,11 +12,10 @@ public sealed class DoorTests
         ["Bft.Protocol"] = ["Bft.Crypto"],
         ["Bft.Configuration"] = ["Bft.Protocol"],
         ["Bft.Storage"] = ["Bft.Protocol"],
-        ["Bft.Grpc"] = [],
-        ["Bft.Wire"] = ["Bft.Grpc", "Bft.Protocol"],
-        ["Bft.Client"] = ["Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
-        ["Bft.Node"] = ["Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
-        ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Grpc", "Bft.Storage", "Bft.Wire"],
+        ["Bft.Wire"] = ["Bft.Protocol"],
+        ["Bft.Client"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
+        ["Bft.Node"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
+        ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Storage", "Bft.Wire"],
         ["Bft.Cli"] = ["Bft.Client", "Bft.Configuration", "Bft.Node", "Bft.Storage"],
     };
 
@@ -32,27 +32,13 @@ public sealed class DoorTests
         }
     }
 
-    /// <summary>One that uses the gRPC packages itself would have each of their types twice.</summary>
     [Fact]
-    public void An_application_that_references_the_client_is_not_given_our_gRPC()
+    public void No_source_file_declares_a_namespace_of_gRPC()
     {
-        HashSet<string> given = [];
-        Give("Bft.Client");
+        string[] sources = [.. Repository.Sources(".").Where(path => !path.StartsWith("artifacts/", StringComparison.Ordinal))];
 
-        Assert.Contains("Bft.Wire", given);
-        Assert.DoesNotContain("Bft.Grpc", given);
-
-        void Give(string project)
-        {
-            if (given.Add(project))
-            {
-                IEnumerable<XElement> references = XDocument.Parse(Repository.Text($"src/{project}/{project}.csproj")).Descendants("ProjectReference");
-                foreach (XElement passedOn in references.Where(item => item.Attribute("PrivateAssets") is null))
-                {
-                    Give(Path.GetFileNameWithoutExtension(passedOn.Attribute("Include")!.Value));
-                }
-            }
-        }
+        Assert.NotEmpty(sources);
+        Assert.DoesNotContain(sources, path => Regex.IsMatch(Repository.Text(path), @"^\s*namespace\s+Grpc\b", RegexOptions.Multiline));
     }
 
     [Theory]

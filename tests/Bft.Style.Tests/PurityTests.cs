@@ -20,11 +20,7 @@ public sealed class PurityTests
     public void The_protocol_uses_no_banned_type() => Assert.Empty(Banned(typeof(CommitteeSize).Assembly.Location));
 
     [Fact]
-    public void Crypto_uses_no_banned_type()
-    {
-        // libsodium is loaded through a resolver and its secrets are freed by a SafeHandle: neither is I/O or concurrency of ours.
-        Assert.Empty(Banned(typeof(Digest).Assembly.Location).Except(["System.Threading.Interlocked"]));
-    }
+    public void Crypto_uses_no_banned_type() => Assert.Empty(Banned(typeof(Digest).Assembly.Location));
 
     [Fact]
     public void The_ban_would_be_seen()

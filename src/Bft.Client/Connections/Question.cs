@@ -1,3 +1,4 @@
+using Bft.Wire.Dialing;
 using Grpc.Core;
 
 namespace Bft.Client;
@@ -26,7 +27,7 @@ internal static class Question
         {
             return limit.IsCancellationRequested
                 ? ($"No answer within {connection.ConnectTimeout.TotalSeconds} s.", false)
-                : (error.Message, error is RpcException { StatusCode: StatusCode.Unauthenticated or StatusCode.PermissionDenied });
+                : (CallFailures.Describe(error), error is RpcException { StatusCode: StatusCode.Unauthenticated or StatusCode.PermissionDenied });
         }
     }
 }

@@ -1,16 +1,11 @@
-using System.Net.Security;
-using System.Runtime.CompilerServices;
-using System.Security.Authentication;
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Storage;
 using Bft.Wire;
+using Bft.Wire.Dialing;
 using Bft.Wire.Services;
-using Grpc.Net.Client;
 
 namespace Bft.Client;
 
@@ -23,12 +18,9 @@ internal sealed class Route : IDisposable
     /// <summary>Acks are small, and a hostile witness fills the window of each publisher of the process.</summary>
     public const int PublishingWindowBytes = 64 * 1024;
 
-    private static readonly Uri Local = new("http://localhost");
-
     private readonly WitnessEntry _entry;
     private readonly Action<ClientNotice> _notify;
-    private readonly GrpcChannel _channel;
-    private volatile StrongBox<Digest> _seen;
+    private readonly PinnedChannel _channel;
 
     /// <param name="entry">The witness.</param>
     /// <param name="limits">The cluster's.</param>
@@ -40,35 +32,15 @@ internal sealed class Route : IDisposable
     {
         _entry = entry;
         _notify = notify;
-        _seen = new StrongBox<Digest>(socket is null ? entry.Pin : default);
         ConnectTimeout = connectTimeout;
-        Dialer dialer = new(socket);
-        SocketsHttpHandler handler = new()
+        _channel = new PinnedChannel(entry.Address, IsPinned, new ChannelSettings
         {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
             ConnectTimeout = connectTimeout,
-            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-            EnableMultipleHttp2Connections = true,
-            InitialHttp2StreamWindowSize = windowBytes,
-            KeepAlivePingDelay = TimeSpan.FromSeconds(10),
-            KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            ConnectCallback = (connection, cancellationToken) => dialer.ConnectAsync(connection.DnsEndPoint, cancellationToken),
-            SslOptions = new SslClientAuthenticationOptions
-            {
-                EnabledSslProtocols = SslProtocols.Tls13,
-                RemoteCertificateValidationCallback = (_, certificate, _, _) => IsPinned(certificate),
-            },
-        };
-        _channel = GrpcChannel.ForAddress(socket is null ? entry.Address : Local, new GrpcChannelOptions
-        {
-            HttpHandler = handler,
-            DisposeHttpClient = true,
-            MaxReceiveMessageSize = FrameLimits.MessageBytesMax(limits),
+            MessageBytesMax = FrameLimits.MessageBytesMax(limits),
+            WindowBytes = windowBytes,
+            ConnectLocally = socket is null ? null : socket.ConnectAsync,
         });
-        Client = new WitnessClient(_channel);
+        Client = new WitnessClient(_channel.Calls);
     }
 
     public WitnessIndex Witness => _entry.Index;
@@ -76,7 +48,7 @@ internal sealed class Route : IDisposable
     public TimeSpan ConnectTimeout { get; }
 
     /// <summary>Of the TLS key that the witness showed last; zeros on its socket. One that has replaced its key keeps no connection under the old one.</summary>
-    public Digest Pin => _seen.Value;
+    public Digest Pin => _channel.Pin;
 
     public WitnessClient Client { get; }
 
@@ -88,22 +60,14 @@ internal sealed class Route : IDisposable
 
     public void Dispose() => _channel.Dispose();
 
-    /// <summary>Names, dates and issuers say nothing here: the key is what cluster.yaml names.</summary>
-    private bool IsPinned(X509Certificate? certificate)
+    private bool IsPinned(Digest shown)
     {
-        if (certificate is not X509Certificate2 shown)
+        bool isPinned = _entry.Accepts(shown);
+        if (!isPinned)
         {
-            return false;
+            _notify(new WrongPin(Witness, _entry.Pin, shown));
         }
 
-        Digest seen = new(SHA256.HashData(shown.PublicKey.ExportSubjectPublicKeyInfo()));
-        if (!_entry.Accepts(seen))
-        {
-            _notify(new WrongPin(Witness, _entry.Pin, seen));
-            return false;
-        }
-
-        _seen = new StrongBox<Digest>(seen);
-        return true;
+        return isPinned;
     }
 }

@@ -1,6 +1,7 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -58,7 +59,7 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         }
         catch (Exception error) when (limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
-            throw new SessionEndedException($"No session within {route.ConnectTimeout.TotalSeconds} s: {error.Message}");
+            throw new SessionEndedException($"No session within {route.ConnectTimeout.TotalSeconds} s: {CallFailures.Describe(error)}");
         }
     }
 

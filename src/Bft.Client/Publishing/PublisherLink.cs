@@ -1,5 +1,6 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -31,7 +32,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
         SessionAsync,
         error =>
         {
-            notify(new WitnessLost(Witness, error.Message));
+            notify(new WitnessLost(Witness, CallFailures.Describe(error)));
             if (error is RpcException { StatusCode: StatusCode.Unauthenticated or StatusCode.PermissionDenied })
             {
                 _ = loop.PostAsync(driver => driver.OnNotAdmitted(Witness), cancellationToken).AsTask();

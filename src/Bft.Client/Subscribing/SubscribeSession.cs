@@ -1,4 +1,5 @@
 using Bft.Protocol.Membership;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Grpc.Core;
 
@@ -49,7 +50,7 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
         catch (Exception error)
         {
             // Whatever it was, and however a cancelled call puts it.
-            reason = error.Message;
+            reason = CallFailures.Describe(error);
         }
 
         lock (_gate)

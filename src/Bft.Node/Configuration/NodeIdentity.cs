@@ -7,6 +7,7 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 
 namespace Bft.Node;
 
@@ -81,9 +82,6 @@ internal sealed class NodeIdentity : IDisposable
         Certificate.Dispose();
     }
 
-    /// <summary>SHA-256 of a certificate's public key info: what cluster.yaml pins. Names and dates in certificates count for nothing.</summary>
-    public static Digest PinOf(X509Certificate2 certificate) => Sha256.Hash(certificate.PublicKey.ExportSubjectPublicKeyInfo());
-
     private static X509Certificate2 LoadCertificate(NodeOptions options, WitnessEntry self)
     {
         string directory = Path.GetDirectoryName(Path.GetFullPath(options.KeyFile))!;
@@ -95,9 +93,9 @@ internal sealed class NodeIdentity : IDisposable
         {
             Encoding.ASCII.GetChars(key.Span, keyText);
             X509Certificate2 certificate = X509Certificate2.CreateFromPem(File.ReadAllText(certificatePath), keyText);
-            return self.Accepts(PinOf(certificate))
+            return self.Accepts(PinnedChannel.PinOf(certificate))
                 ? certificate
-                : throw new NodeFailure(NodeExitCode.Key, $"{certificatePath}: cluster.yaml pins {self.Pin}{(self.NextPin is { } next ? $" and {next}" : "")} for witness {self.Index}, but this certificate has {PinOf(certificate)}.");
+                : throw new NodeFailure(NodeExitCode.Key, $"{certificatePath}: cluster.yaml pins {self.Pin}{(self.NextPin is { } next ? $" and {next}" : "")} for witness {self.Index}, but this certificate has {PinnedChannel.PinOf(certificate)}.");
         }
         catch (Exception cause) when (cause is CryptographicException or ArgumentException or IOException or UnauthorizedAccessException)
         {

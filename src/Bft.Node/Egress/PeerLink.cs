@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -100,7 +101,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
     /// <summary>One line, however long and odd the peer's words are.</summary>
     private static string Reason(Exception e)
     {
-        string reason = e is RpcException rpc ? $"{rpc.StatusCode}: {rpc.Status.Detail}" : e.Message;
+        string reason = CallFailures.Describe(e);
         return string.Concat(reason.Take(ReasonLengthMax).Select(letter => char.IsControl(letter) ? ' ' : letter));
     }
 

@@ -1,3 +1,4 @@
+using Bft.Wire;
 using Bft.Wire.Frames;
 using Grpc.Core;
 
@@ -20,12 +21,13 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
         {
             any = true;
             cancellationToken.ThrowIfCancellationRequested();
-            ValueTask written = WriteAsync(served.Frame, served.IsLast);
 
-            // The connection has its copy by now, and may wait for the reader for long.
-            (served.Frame as BodyFrame)?.BodyOwner?.Dispose();
-            (served.Frame as BatchFrame)?.Batch.BodyOwner?.Dispose();
-            await written;
+            // gRPC may read the body at any time until the write ends. The marshaller knows when it has been copied,
+            // and releases it then, so that a slow reader does not hold it twice.
+            PooledBuffer? body = PooledBuffer.Of(served.Frame);
+            body?.ReleaseWhenEncoded = true;
+            await WriteAsync(served.Frame, served.IsLast);
+            body?.Dispose();
         }
 
         return any;

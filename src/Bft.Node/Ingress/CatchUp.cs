@@ -3,6 +3,7 @@ using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
+using Bft.Wire.Dialing;
 using Grpc.Core;
 
 namespace Bft.Node;
@@ -60,11 +61,11 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
         {
             await FetchAsync(order, token);
         }
-        catch (Exception e) when (e is RpcException or TimeoutException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception e) when (e is RpcException or TimeoutException or OperationCanceledException)
         {
             if (!token.IsCancellationRequested)
             {
-                log.Write($"fetching {order.Stream.ToString()[..8]}/{order.From} from peer {order.Peer} failed: {e.Message}");
+                log.Write($"fetching {order.Stream.ToString()[..8]}/{order.From} from peer {order.Peer} failed: {CallFailures.Describe(e)}");
                 HangUp(order.Peer);
             }
         }

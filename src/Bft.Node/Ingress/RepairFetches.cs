@@ -1,6 +1,7 @@
 using Bft.Crypto;
 using Bft.Protocol.Verification;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Grpc.Core;
 
 namespace Bft.Node;
@@ -43,7 +44,7 @@ internal sealed class RepairFetches(NodeIdentity identity, BatchStore store, Pee
         {
             if (!stopping.IsCancellationRequested)
             {
-                log.Write($"a repair of {order.Stream.ToString()[..8]}/{order.From} by peer {order.Peer} failed: {e.Message}");
+                log.Write($"a repair of {order.Stream.ToString()[..8]}/{order.From} by peer {order.Peer} failed: {CallFailures.Describe(e)}");
             }
         }
         finally

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Bft.Crypto;
+using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Bft.Node;
@@ -40,6 +41,17 @@ internal sealed class BodyReader(PipeReader inner, Visitor visitor, int stream) 
 
     protected override void OnArrived(in ReadOnlySequence<byte> bytes)
     {
+    }
+
+    /// <summary>gRPC ends a call with an impossible message prefix as UNKNOWN. These statuses count as an offence.</summary>
+    /// <remarks>gRPC takes whole messages only, so the unread bytes begin with a prefix: a flag, then a big-endian length.</remarks>
+    protected override Exception? WhyRefused(in ReadOnlySequence<byte> unread)
+    {
+        SequenceReader<byte> prefix = new(unread);
+        return !prefix.TryRead(out byte flag) || !prefix.TryReadBigEndian(out int length) ? null
+            : flag > 1 ? new RpcException(new Status(StatusCode.Internal, "A message has an invalid compression flag."))
+            : length < 0 ? new RpcException(new Status(StatusCode.ResourceExhausted, "A message is longer than the witness accepts."))
+            : null;
     }
 
     protected override void OnTaken(long taken, long left)

@@ -1,12 +1,9 @@
 using System.IO.Pipelines;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using Bft.Buffers;
-using Bft.Health;
-using Bft.Reflection;
 using Bft.Wire;
-using Bft.Wire.Services;
-using Grpc.Health.V1;
+using Bft.Wire.Dialing;
+using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -38,9 +35,17 @@ internal static class Edge
             sockets.CreateBoundListenSocket = WitnessSocket.Bind;
         });
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = limits.StopTimeout / 2);
-        builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = FrameLimits.MessageBytesMax(identity.Cluster.Limits));
-        builder.Services.AddGrpcHealth();
-        builder.Services.AddGrpcReflection([.. Contracts.Files, HealthReflection.Descriptor]);
+        builder.Services.AddGrpc(grpc =>
+        {
+            grpc.MaxReceiveMessageSize = FrameLimits.MessageBytesMax(identity.Cluster.Limits);
+            grpc.Interceptors.Add<CallStreams>();
+        });
+
+        // The size limit does not cover what a compressed message expands to. AddGrpc puts gzip back if it is cleared there.
+        builder.Services.PostConfigure<GrpcServiceOptions>(grpc => grpc.CompressionProviders.Clear());
+        builder.Services.AddGrpcReflection();
+        builder.Services.AddSingleton<CallStreams>();
+        builder.Services.AddSingleton<HealthService>();
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool());
         builder.Services.AddSingleton(witness);
         builder.Services.AddSingleton(peer);
@@ -48,8 +53,8 @@ internal static class Edge
         app.Use(new Reception(lobby).ServeAsync);
         app.MapGrpcService<WitnessService>();
         app.MapGrpcService<PeerService>();
-        app.MapGrpcHealth();
-        app.MapGrpcReflection();
+        app.MapGrpcService<HealthService>();
+        app.MapGrpcReflectionService();
         return app;
     }
 
@@ -100,7 +105,7 @@ internal static class Edge
                 https.ServerCertificateSelector = (connection, _) =>
                 {
                     X509Certificate2 certificate = identity.Certificate;
-                    connection!.Features.GetRequiredFeature<Visitor>().Pin = NodeIdentity.PinOf(certificate);
+                    connection!.Features.GetRequiredFeature<Visitor>().Pin = PinnedChannel.PinOf(certificate);
                     return certificate;
                 };
                 https.SslProtocols = SslProtocols.Tls13;

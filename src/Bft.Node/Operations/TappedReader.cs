@@ -45,6 +45,10 @@ internal abstract class TappedReader(PipeReader inner) : PipeReader
     /// <summary>Bytes that were not there at the last read.</summary>
     protected abstract void OnArrived(in ReadOnlySequence<byte> bytes);
 
+    /// <summary>Returns the exception that the read shall throw instead of giving these bytes, or null.</summary>
+    /// <param name="unread">All bytes that the reader has not taken.</param>
+    protected virtual Exception? WhyRefused(in ReadOnlySequence<byte> unread) => null;
+
     /// <param name="taken">Bytes that the reader is done with.</param>
     /// <param name="left">Bytes that it saw and wants to see again, with more.</param>
     protected abstract void OnTaken(long taken, long left);
@@ -54,6 +58,12 @@ internal abstract class TappedReader(PipeReader inner) : PipeReader
 
     private ReadResult Seen(in ReadResult result)
     {
+        if (WhyRefused(result.Buffer) is { } refusal)
+        {
+            inner.AdvanceTo(result.Buffer.Start);
+            throw refusal;
+        }
+
         _buffer = result.Buffer;
         if (_buffer.Length > _left)
         {

@@ -15,6 +15,10 @@ internal static class FrameMarshaller
         context.SetPayloadLength(FrameCodec.LengthOf(frame));
         FrameCodec.Encode(frame, context.GetBufferWriter());
         context.Complete();
+        if (PooledBuffer.Of(frame) is { ReleaseWhenEncoded: true } body)
+        {
+            body.Dispose();
+        }
     }
 
     private static T Deserialize<T>(DeserializationContext context)

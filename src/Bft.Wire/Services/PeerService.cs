@@ -1,4 +1,6 @@
 using Bft.Wire.Frames;
+using Bft.Wire.V1;
+using Google.Protobuf.Reflection;
 using Grpc.Core;
 
 namespace Bft.Wire.Services;
@@ -38,6 +40,9 @@ public sealed class PeerClient : ClientBase<PeerClient>
 [BindServiceMethod(typeof(PeerServiceBase), nameof(BindService))]
 public abstract class PeerServiceBase
 {
+    /// <inheritdoc cref="WitnessServiceBase.Descriptor"/>
+    public static ServiceDescriptor Descriptor => PeerReflection.Descriptor.Services[0];
+
     public abstract Task Exchange(IAsyncStreamReader<IExchangeRequest> requestStream, IServerStreamWriter<IExchangeReply> responseStream, ServerCallContext context);
 
     /// <inheritdoc cref="WitnessServiceBase.BindService"/>

@@ -1,4 +1,6 @@
 using Bft.Wire.Frames;
+using Bft.Wire.V1;
+using Google.Protobuf.Reflection;
 using Grpc.Core;
 
 namespace Bft.Wire.Services;
@@ -9,6 +11,9 @@ public abstract class WitnessServiceBase
 {
     /// <summary>The service's full name.</summary>
     public const string Name = WitnessMethods.Service;
+
+    /// <summary>The service's contract. The reflection service finds it by this name.</summary>
+    public static ServiceDescriptor Descriptor => WitnessReflection.Descriptor.Services[0];
 
     public abstract Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context);
 

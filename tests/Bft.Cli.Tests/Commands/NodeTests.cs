@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using System.Net;
+using System.Runtime.InteropServices;
 using Bft.Cli.Commands;
 using Bft.Cli.Processes;
 using Bft.Cli.Tests.Support;
@@ -98,10 +100,20 @@ public sealed class NodeTests : IDisposable
     [InlineData("--key", "no-such-folder/witness.key")] // the library is looked for first
     public async Task A_libsodium_that_cannot_be_loaded_has_a_code_of_its_own(string option, string value)
     {
-        string[] libraries = [_cluster.Write("libsodium.so", "x"u8), _cluster.Write("libsodium.so.23", "x"u8), _cluster.Write("libsodium.so.26", "x"u8)];
+        // This copy of the program has a damaged libsodium. One that the system may have must not stand in for it.
+        using TemporaryDirectory copy = new();
+        foreach (string file in Directory.EnumerateFiles(AppContext.BaseDirectory))
+        {
+            File.Copy(file, Path.Combine(copy.Root, Path.GetFileName(file)));
+        }
 
-        BftResult result = await BftProcess.RunAsync(
-            default, ["node", "--cluster", _cluster.Yaml, option, value], ("LD_LIBRARY_PATH", Path.GetDirectoryName(libraries[0])!));
+        string native = Directory.CreateDirectory(Path.Combine(copy.Root, "runtimes", RuntimeInformation.RuntimeIdentifier, "native")).FullName;
+        await File.WriteAllTextAsync(Path.Combine(native, "libsodium.so"), "x");
+        ProcessStartInfo start = BftProcess.StartInfo(["node", "--cluster", _cluster.Yaml, option, value]);
+        start.FileName = Path.Combine(copy.Root, "bft");
+        using BftProcess process = BftProcess.Start(start);
+
+        BftResult result = await process.EndAsync();
 
         Assert.Equal((int)ExitCode.NodeCrypto, result.ExitCode);
         Assert.Contains("libsodium", result.Error, StringComparison.Ordinal);

@@ -6,6 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using Bft.Client.Tests.Support;
 using Bft.Node.Tests.Support;
 using Bft.Protocol;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Grpc.Core;
 

@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
-using Bft.Grpc.Tests;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 

@@ -89,11 +89,7 @@ public sealed class ConnectionTests(SharedCluster shared)
         using RawClient client = new(Cluster, 0);
         byte[] head = [0, 0xff, 0xff, 0xff, 0xff, .. new byte[1000]];
         using HttpResponseMessage answer = await client.PostAsync("/bft.v1.Witness/Info", head);
-#if UPSTREAM_PACKAGES
-        Assert.Equal("2", await StatusOfAsync(answer)); // UNKNOWN: no length that it can represent
-#else
         Assert.Equal("8", await StatusOfAsync(answer)); // RESOURCE_EXHAUSTED
-#endif
     });
 
     [Fact]

@@ -22,8 +22,6 @@ internal static class AllTargets
         ("cursor-journal", () => new CursorJournalTarget()),
         ("key-file", () => new KeyFileTarget()),
         ("cluster-yaml", () => new ClusterFileTarget()),
-        ("grpc-message", () => new GrpcMessageTarget()),
-        ("grpc-header", () => new GrpcHeaderTarget()),
         ("http2", () => new Http2Target()),
         ("session", () => new SessionTarget()),
     ];

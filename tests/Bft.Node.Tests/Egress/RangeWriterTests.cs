@@ -51,6 +51,21 @@ public sealed class RangeWriterTests
     }
 
     [Fact]
+    public async Task A_body_stays_while_a_write_that_has_not_copied_it_waits()
+    {
+        PooledBuffer body = PooledBuffer.Rent(100);
+        TaskCompletionSource taken = new();
+        RangeWriter<ISubscribeReply> writer = new(new Reader<ISubscribeReply>(taken.Task), LocalCluster.Patience);
+
+        Task writing = writer.WriteAsync([new Served<ISubscribeReply>(new BodyFrame(Slot, body.Memory, body))], default).AsTask();
+        Assert.Equal(100, body.Memory.Length);
+
+        taken.SetResult();
+        await writing;
+        AssertGivenBack(body);
+    }
+
+    [Fact]
     public async Task W6_the_body_of_a_batch_is_given_back_too()
     {
         PooledBuffer body = PooledBuffer.Rent(100);

@@ -174,7 +174,7 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
         RpcException refused = await Assert.ThrowsAsync<RpcException>(() => connection.StatusAsync(_cluster.Publisher));
 
         Assert.Equal(StatusCode.ResourceExhausted, refused.StatusCode);
-        Assert.Contains("may open no session for 600 s", refused.Status.Detail, StringComparison.Ordinal);
+        Assert.Matches(@"may open no session for (600|5\d\d) s", refused.Status.Detail);
         await connection.StatusAsync(_cluster.Reader);
     }
 

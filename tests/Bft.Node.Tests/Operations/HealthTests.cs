@@ -1,9 +1,10 @@
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
 using Bft.Wire.Services;
+using Grpc.Core;
 using Grpc.Health.V1;
-using HealthClient = Grpc.Health.V1.Health.HealthClient;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
+using HealthClient = Grpc.Health.V1.Health.HealthClient;
 
 namespace Bft.Node.Tests.Operations;
 
@@ -29,6 +30,24 @@ public sealed class HealthTests
 
         disk.Release();
         await stopping;
+    }
+
+    /// <summary>A watch that stayed open would be reset when the stop times out, and would carry no status.</summary>
+    [Fact]
+    public async Task A_witness_that_stops_ends_its_health_watches()
+    {
+        await using LocalCluster cluster = new();
+        RunningWitness witness = await cluster.StartAsync(0);
+        using TestConnection connection = new(cluster, 0);
+        using AsyncServerStreamingCall<HealthCheckResponse> watch = new HealthClient(connection.Channel).Watch(new HealthCheckRequest());
+        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(LocalCluster.Patience));
+        Assert.Equal(ServingStatus.Serving, watch.ResponseStream.Current.Status);
+
+        await witness.StopAsync();
+
+        Assert.True(await watch.ResponseStream.MoveNext().WaitAsync(LocalCluster.Patience));
+        Assert.Equal(ServingStatus.NotServing, watch.ResponseStream.Current.Status);
+        Assert.Equal("The server is stopping.", (await GrpcHost.FailureOf(watch.ResponseStream.MoveNext())).Status.Detail);
     }
 
     /// <summary>Who watches one witness learns that it acks nothing, though it answers.</summary>

@@ -51,6 +51,8 @@ public sealed class TestConnection : IDisposable
 
     public PeerClient Peer { get; }
 
+    public GrpcChannel Channel => _channel;
+
     public async Task<TestCall<IPublishRequest, IPublishReply>> PublishAsync(Ed25519Signer signer) => await OpenAsync(Witness.Publish(new CallOptions()), signer);
 
     public async Task<TestCall<ISubscribeRequest, ISubscribeReply>> SubscribeAsync(Ed25519Signer signer, StartFrame start)

@@ -5,6 +5,7 @@ using Bft.Cli;
 using Bft.Cli.Output;
 using Bft.Protocol.Membership;
 using Spectre.Console;
+using Link = Bft.Bench.Planning.Link;
 
 namespace Bft.Bench.Commands;
 

@@ -1,0 +1,87 @@
+using System.Net.Security;
+using System.Runtime.CompilerServices;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Bft.Crypto;
+using Grpc.Core;
+using Grpc.Core.Interceptors;
+using Grpc.Net.Client;
+
+namespace Bft.Wire.Dialing;
+
+/// <summary>A gRPC channel to one witness: TLS 1.3 to a pinned key, or its Unix socket. It dials with the first call.</summary>
+/// <remarks>The certificate's names, dates and issuer are ignored, because cluster.yaml names the key itself.</remarks>
+internal sealed class PinnedChannel : IDisposable
+{
+    private static readonly Uri Local = new("http://localhost");
+
+    private readonly Func<Digest, bool> _accepts;
+    private readonly GrpcChannel _channel;
+    private volatile StrongBox<Digest> _pin = new();
+
+    /// <param name="address">The witness's address.</param>
+    /// <param name="accepts">Decides whether the pin of the key that the witness shows is the right one.</param>
+    /// <param name="settings">Timeouts and sizes.</param>
+    public PinnedChannel(Uri address, Func<Digest, bool> accepts, ChannelSettings settings)
+    {
+        _accepts = accepts;
+        Dialer dialer = new(settings.ConnectLocally);
+        SocketsHttpHandler handler = new()
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ConnectTimeout = settings.ConnectTimeout,
+            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            EnableMultipleHttp2Connections = !settings.IsPeer,
+            InitialHttp2StreamWindowSize = settings.WindowBytes,
+            KeepAlivePingDelay = TimeSpan.FromSeconds(settings.IsPeer ? 5 : 10),
+            KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
+            KeepAlivePingPolicy = settings.IsPeer ? HttpKeepAlivePingPolicy.Always : HttpKeepAlivePingPolicy.WithActiveRequests,
+
+            // Without a callback, gRPC dials by itself and waits up to two minutes between attempts.
+            ConnectCallback = (connection, cancellationToken) => dialer.ConnectAsync(connection.DnsEndPoint, cancellationToken),
+            SslOptions = new SslClientAuthenticationOptions
+            {
+                EnabledSslProtocols = SslProtocols.Tls13,
+                RemoteCertificateValidationCallback = (_, certificate, _, _) => IsPinned(certificate),
+            },
+        };
+        _channel = GrpcChannel.ForAddress(settings.ConnectLocally is null ? address : Local, new GrpcChannelOptions
+        {
+            HttpHandler = handler,
+            DisposeHttpClient = true,
+            MaxReceiveMessageSize = settings.MessageBytesMax,
+            CompressionProviders = [], // The size limit does not cover what a compressed reply expands to.
+        });
+        Calls = _channel.Intercept(CallFailures.Instance);
+    }
+
+    /// <summary>Starts calls. A write or read that fails on them throws <see cref="RpcException"/>.</summary>
+    public CallInvoker Calls { get; }
+
+    /// <summary>The pin of the key that the witness showed last, which a hello signs. It is zero on a Unix socket.</summary>
+    public Digest Pin => _pin.Value;
+
+    /// <summary>The SHA-256 of the certificate's SubjectPublicKeyInfo.</summary>
+    public static Digest PinOf(X509Certificate2 certificate) => Sha256.Hash(certificate.PublicKey.ExportSubjectPublicKeyInfo());
+
+    public void Dispose() => _channel.Dispose();
+
+    private bool IsPinned(X509Certificate? certificate)
+    {
+        if (certificate is not X509Certificate2 shown)
+        {
+            return false;
+        }
+
+        Digest pin = PinOf(shown);
+        if (!_accepts(pin))
+        {
+            return false;
+        }
+
+        _pin = new StrongBox<Digest>(pin);
+        return true;
+    }
+}
