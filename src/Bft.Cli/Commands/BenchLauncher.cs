@@ -19,7 +19,7 @@ internal sealed partial class BenchLauncher(string name, string description) : C
     public const string StartedByBft = "--started-by-bft";
 
     private const string NotInstalled = "This command needs the program bft-bench, which is not installed. "
-        + "Install it with `dotnet tool install --global Bft.Bench --add-source DIR`, where DIR holds the packages "
+        + "Install it with `dotnet tool install --global Bft.Bench --source DIR`, where DIR holds the packages "
         + "that `./bft pack` wrote. In a source checkout, `./bft bench` and `./bft plan` build it.";
 
     public static async Task<int> RunAsync(string[] args, ParseResult parse, Interruption interruption)

@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# ./bft pack
+set -euo pipefail
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+case ${1:-} in
+  '') ;;
+  -h | --help)
+    cat <<'HELP'
+Usage: ./bft pack
+
+Writes these files to artifacts/:
+  Bft.Client.VERSION.nupkg     the client library, with the Bft.* packages that it depends on
+  Bft.Cli.VERSION.nupkg        the .NET tool with the command bft
+  Bft.Bench.VERSION.nupkg      the .NET tool bft-bench, which `bft bench` and `bft plan` start
+  *.snupkg                     the symbols of each package
+  bft-VERSION-RUNTIME.tar.gz   bft for Linux, which runs without .NET
+
+Examples:
+  dotnet tool install --global Bft.Cli --source artifacts
+  dotnet tool install --global Bft.Bench --source artifacts
+  dotnet nuget add source "$PWD/artifacts" --name bft    then, in your project: dotnet add package Bft.Client
+HELP
+    exit
+    ;;
+  *) fail "Unknown argument '$1'. Try: ./bft pack --help" ;;
+esac
+
+cd "$root"
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+
+say "bft: building the packages …"
+# The tools run on every platform, so they contain no Linux executable.
+portable=("${packaging_options[@]}" -p:UseAppHost=false)
+# A tool package takes everything in its publish folder, including files from earlier builds.
+rm -rf "$packaging/publish"
+quietly dotnet build tools/Bft.Bench "${portable[@]}"
+for project in src/*/*.csproj tools/*/*.csproj; do
+  quietly dotnet pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
+done
+
+say "bft: building the Linux archive …"
+runtime=$(property NETCoreSdkPortableRuntimeIdentifier)
+[[ $runtime == linux-* ]] || runtime=linux-x64
+name=bft-$(property Version)-$runtime
+publish src/Bft.Cli "$runtime" "$stage/$name"
+tar -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
+
+mkdir -p artifacts
+for file in "$stage"/artifacts/*; do
+  mv -f "$file" artifacts/
+  echo "artifacts/${file##*/}"
+done
