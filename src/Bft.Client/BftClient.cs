@@ -90,7 +90,7 @@ public sealed class BftClient : IAsyncDisposable
         Subscription opened;
         try
         {
-            opened = await Opening.SubscribeAsync(_connections, _session, Committee, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
+            opened = await SubscriptionFactory.SubscribeAsync(_connections, _session, Committee, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
         {

@@ -7,11 +7,11 @@ namespace Bft.Sim;
 /// <summary>A witness's fetch from a peer: of what is missing, or of what is damaged.</summary>
 internal sealed class FetchTask
 {
-    private readonly IFetchIntake _intake;
+    private readonly IFetchValidator _intake;
 
-    public FetchTask(FetchOrder order, CatchUpIntake intake) => (Order, _intake, Ended) = (order, intake, new FetchEndedInput(order));
+    public FetchTask(FetchOrder order, CatchUpValidator intake) => (Order, _intake, Ended) = (order, intake, new FetchEndedInput(order));
 
-    public FetchTask(RepairOrder order, RepairIntake intake) => (Order, _intake, Ended) = (order, intake, new RepairEndedInput(order));
+    public FetchTask(RepairOrder order, RepairValidator intake) => (Order, _intake, Ended) = (order, intake, new RepairEndedInput(order));
 
     public object Order { get; }
 
@@ -24,5 +24,5 @@ internal sealed class FetchTask
 
     public bool IsComplete => _intake.IsComplete;
 
-    public Intake Take(IFetchReply reply) => _intake.Take(reply);
+    public ValidatedFrame Take(IFetchReply reply) => _intake.Take(reply);
 }

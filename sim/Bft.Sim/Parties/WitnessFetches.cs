@@ -35,7 +35,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
 
         FetchTask fetch = (FetchTask)call.ClientState!;
         fetch.Since = witness.SteadyMs;
-        Intake intake = fetch.Take(reply);
+        ValidatedFrame intake = fetch.Take(reply);
         if (intake.Input is { } input)
         {
             apply(input);

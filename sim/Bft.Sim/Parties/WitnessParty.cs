@@ -159,12 +159,12 @@ internal class WitnessParty : Party, IWitnessOutputs
         switch (connection.Kind)
         {
             case ChannelKind.Publish:
-                connection.ServerState = new PublishIntake(
+                connection.ServerState = new PublishValidator(
                     Cluster.File, _store, _batches, Cluster.Scheme, Cluster.KeyOf(connection.Client), _driver.HandOvers, (frame, _) => Send(connection, frame));
                 _publishers.Add(connection);
                 break;
             case ChannelKind.Exchange:
-                connection.ServerState = new ExchangeIntake(Cluster.Committee, Index, IndexOf(connection.Client), _store, new CountedSignatures(Cluster.Scheme));
+                connection.ServerState = new ExchangeValidator(Cluster.Committee, Index, IndexOf(connection.Client), _store, new CountedSignatures(Cluster.Scheme));
                 break;
             case ChannelKind.Bodies or ChannelKind.Tips:
                 _readers.OnAccepted(connection);
@@ -190,7 +190,7 @@ internal class WitnessParty : Party, IWitnessOutputs
     public override void OnClosed(Connection connection)
     {
         _publishers.Remove(connection);
-        (connection.ServerState as PublishIntake)?.OnClosed();
+        (connection.ServerState as PublishValidator)?.OnClosed();
         _readers.OnClosed(connection);
         if (connection.Client == this && connection.Kind == ChannelKind.Exchange)
         {
@@ -210,7 +210,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         switch (connection.Kind)
         {
             case ChannelKind.Publish:
-                Take(connection, ((PublishIntake)connection.ServerState!).Take(FrameCodec.Decode<IPublishRequest>(message)));
+                Take(connection, ((PublishValidator)connection.ServerState!).Take(FrameCodec.Decode<IPublishRequest>(message)));
                 break;
             case ChannelKind.Exchange:
                 IExchangeRequest told = FrameCodec.Decode<IExchangeRequest>(message);
@@ -223,7 +223,7 @@ internal class WitnessParty : Party, IWitnessOutputs
                     }
                 }
 
-                Take(connection, ((ExchangeIntake)connection.ServerState!).Take(told));
+                Take(connection, ((ExchangeValidator)connection.ServerState!).Take(told));
                 _testimony.Probes.IsTold = false;
                 break;
             case ChannelKind.Fetch when connection.Client == this:
@@ -260,7 +260,7 @@ internal class WitnessParty : Party, IWitnessOutputs
     {
         foreach (Connection call in _publishers.ToArray())
         {
-            Interest interest = ((PublishIntake)call.ServerState!).Interest;
+            AckFilter interest = ((PublishValidator)call.ServerState!).AckFilter;
             if (Cluster.KeyOf(call.Client) == publisher && (frame is TipFrame ? interest.HearsTip(slot) : interest.Hears(slot)))
             {
                 Send(call, frame);
@@ -278,17 +278,17 @@ internal class WitnessParty : Party, IWitnessOutputs
         }
     }
 
-    void IWitnessOutputs.Fetch(FetchOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new CatchUpIntake(Cluster.File, Cluster.Scheme, _batches, order, EdgeLimits.Default.InputBytesPerCallMax)));
+    void IWitnessOutputs.Fetch(FetchOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new CatchUpValidator(Cluster.File, Cluster.Scheme, _batches, order, EdgeLimits.Default.InputBytesPerCallMax)));
 
     void IWitnessOutputs.Abandon(FetchOrder order) => _fetches.Abandon(order);
 
-    void IWitnessOutputs.Repair(RepairOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new RepairIntake(Cluster.File, Cluster.Scheme, _batches, _store, order)));
+    void IWitnessOutputs.Repair(RepairOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new RepairValidator(Cluster.File, Cluster.Scheme, _batches, _store, order)));
 
     void IWitnessOutputs.Abandon(RepairOrder order) => _fetches.Abandon(order);
 
     void IWitnessOutputs.Answer(StoredSlotOffer offer)
     {
-        Intake intake = new StoredAnswers(_store, _batches).Of(offer);
+        ValidatedFrame intake = new StoredAnswers(_store, _batches).Of(offer);
         if (intake.Reply is { } reply)
         {
             ((IWitnessOutputs)this).ToPublisher(offer.Offered.Statement.Header.Publisher, offer.Offered.Reference.Slot, reply, 0);
@@ -341,7 +341,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         SealSoon();
     }
 
-    private void Take(Connection connection, Intake intake)
+    private void Take(Connection connection, ValidatedFrame intake)
     {
         if (intake.Reply is { } reply)
         {

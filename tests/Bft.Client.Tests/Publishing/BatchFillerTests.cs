@@ -214,7 +214,7 @@ public sealed class BatchFillerTests
         Assert.True(fillers[0].TryTake(true, _ => true, out FilledBatch underWay));
         foreach (BatchFiller waiting in fillers[1..])
         {
-            waiting.TryAdd(new Message(new byte[2 * SendLine.SmallBytes]), false, out _);
+            waiting.TryAdd(new Message(new byte[2 * SendScheduler.SmallBytes]), false, out _);
             Assert.False(waiting.TryTake(true, _ => true, out _));
         }
 

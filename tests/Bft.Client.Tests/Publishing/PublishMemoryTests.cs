@@ -117,15 +117,15 @@ public sealed class PublishMemoryTests
     {
         Uri one = new($"https://witness-{Guid.NewGuid()}");
         Uri other = new($"https://witness-{Guid.NewGuid()}");
-        List<DialTurns.Turn> turns = [];
+        List<DialPermits.Permit> turns = [];
         for (int i = 0; i < 32; i++)
         {
-            turns.Add(await DialTurns.TakeAsync(one, default).WaitAsync(TimeSpan.FromSeconds(30)));
+            turns.Add(await DialPermits.TakeAsync(one, default).WaitAsync(TimeSpan.FromSeconds(30)));
         }
 
-        Task<DialTurns.Turn> next = DialTurns.TakeAsync(one, default);
+        Task<DialPermits.Permit> next = DialPermits.TakeAsync(one, default);
         Assert.False(next.IsCompleted);
-        (await DialTurns.TakeAsync(other, default).WaitAsync(TimeSpan.FromSeconds(30))).Dispose();
+        (await DialPermits.TakeAsync(other, default).WaitAsync(TimeSpan.FromSeconds(30))).Dispose();
 
         turns[0].Dispose();
         await next.WaitAsync(TimeSpan.FromSeconds(30));

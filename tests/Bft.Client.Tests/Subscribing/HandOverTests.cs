@@ -106,7 +106,7 @@ public sealed class HandOverTests
     {
         await using LocalCluster cluster = new(); // none of its witnesses runs
         using WitnessConnection connection = ConnectTo(cluster);
-        HandOvers handOvers = NewHandOvers(cluster, connection, input => input(null!));
+        WriteBackSender handOvers = NewHandOvers(cluster, connection, input => input(null!));
         await handOvers.Send(new WitnessIndex(0), Frames("first"), CancellationToken.None).WaitAsync(LocalCluster.Patience);
 
         Task next = handOvers.Send(new WitnessIndex(0), Frames("second"), CancellationToken.None);
@@ -142,7 +142,7 @@ public sealed class HandOverTests
             }
         };
         using WitnessConnection connection = ConnectTo(cluster);
-        HandOvers handOvers = NewHandOvers(cluster, connection, _ => { });
+        WriteBackSender handOvers = NewHandOvers(cluster, connection, _ => { });
 
         Task call = handOvers.Send(new WitnessIndex(0), Frames("first"), CancellationToken.None);
         Assert.Same(Task.CompletedTask, handOvers.Send(new WitnessIndex(0), Frames("second"), CancellationToken.None));
@@ -177,7 +177,7 @@ public sealed class HandOverTests
 
     private static WitnessConnection ConnectTo(LocalCluster cluster) => new(cluster.File.Witnesses[0], cluster.File.Limits, TimeSpan.FromSeconds(1), _ => { });
 
-    private static HandOvers NewHandOvers(LocalCluster cluster, WitnessConnection connection, Action<ReceiverInput> post, Allowance? allowance = null) => new(
+    private static WriteBackSender NewHandOvers(LocalCluster cluster, WitnessConnection connection, Action<ReceiverInput> post, Allowance? allowance = null) => new(
         [connection],
         new Session(cluster.Committee.Cluster, cluster.Reader),
         (input, _) =>

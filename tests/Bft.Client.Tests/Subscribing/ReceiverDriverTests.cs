@@ -18,7 +18,7 @@ public sealed class ReceiverDriverTests : DriverFixture
     {
         PooledBuffer memory = PooledBuffer.Rent(100);
         BodyFrame body = new(new Slot(new StreamId(Sha256.Hash([1])), Sequence.Zero), memory.Memory, memory);
-        ReceivedFrame received = Driver.NewIntake().Read(Server, SubscriptionChannel.Bodies, body);
+        ReceivedFrame received = Driver.NewValidator().Read(Server, SubscriptionChannel.Bodies, body);
         Assert.Equal(100, Driver.Credit.Bytes);
 
         Driver.Drop(received);

@@ -80,10 +80,10 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
     {
         await using ByzantineWitness next = await ByzantineWitness.StartAsync(_cluster, 1);
         CancellationToken deadline = Clients.Deadline;
-        List<DialTurns.Turn> others = [];
+        List<DialPermits.Permit> others = [];
         while (others.Count < 32)
         {
-            others.Add(await DialTurns.TakeAsync(_cluster.File.Witnesses[Server.Value].Address, deadline));
+            others.Add(await DialPermits.TakeAsync(_cluster.File.Witnesses[Server.Value].Address, deadline));
         }
 
         Run();

@@ -1,0 +1,262 @@
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Publishing;
+using Bft.Protocol.Roles;
+using Bft.Protocol.Verification;
+using Bft.Wire.Frames;
+
+namespace Bft.Client;
+
+/// <summary>P7: what witnesses and journal know of this publisher's earlier runs in the topic: whether the last one goes on, what a new one links to, and what is finished beside it.</summary>
+internal sealed class PublisherRecovery
+{
+    private readonly Committee _committee;
+    private readonly Topic _topic;
+    private readonly ISigner _signer;
+    private readonly PublisherPatience _patience;
+    private PublisherReplay? _journal; // null, too, when it is of no use
+    private readonly IPublisherOutputs _outputs;
+    private readonly Inquiry _inquiry;
+    private readonly FinishingStreams _finishing;
+    private RestoredStream? _restored;
+    private ShownStream? _linkTarget;
+    private readonly int[] _questions; // to each witness, on this call, that it did not answer yet
+    private WitnessSet _connected;
+
+    public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
+    {
+        _committee = committee;
+        _topic = topic;
+        _signer = signer;
+        _patience = patience;
+        _journal = journal?.Found;
+        _outputs = outputs;
+        _questions = new int[committee.Size.Count];
+        _inquiry = new Inquiry(committee, patience);
+        BatchVerifier batches = new(committee.Cluster, committee.Limits, scheme);
+        _finishing = new FinishingStreams(committee, batches, outputs);
+        if (journal?.Found.Incarnation is { } incarnation)
+        {
+            _restored = journal.Found.TryRestore(journal, HeaderOf(incarnation), batches, acks);
+        }
+    }
+
+    /// <summary>What the journal held, until it is decided what becomes of it.</summary>
+    public IEnumerable<VerifiedBatch> Held => _restored?.Uncovered ?? [];
+
+    /// <summary>Witnesses that have answered.</summary>
+    public int Answers => _inquiry.Answers;
+
+    /// <summary>Enough have.</summary>
+    public bool IsAnswered => _inquiry.IsAnswered;
+
+    public StreamHeader HeaderOf(Incarnation incarnation) => new(_committee.Cluster, _signer.PublicKey, _topic, incarnation);
+
+    public void OnConnected(WitnessIndex witness)
+    {
+        _connected = _connected.With(witness);
+        if (_inquiry.OnConnected(witness))
+        {
+            Ask(witness);
+        }
+
+        SendTarget(witness);
+        _finishing.OnConnected(witness);
+    }
+
+    public void OnDisconnected(WitnessIndex witness)
+    {
+        _connected = _connected.Without(witness);
+        _questions[witness.Value] = 0;
+        _inquiry.OnDisconnected(witness);
+        _finishing.OnDisconnected(witness);
+    }
+
+    public void OnTick()
+    {
+        foreach (WitnessIndex witness in _inquiry.OnTick())
+        {
+            Ask(witness);
+        }
+
+        _finishing.OnTick();
+    }
+
+    /// <returns>False when nobody asked: what it shows costs more than to send it.</returns>
+    public bool TryStanding(WitnessIndex witness, CheckedStanding standing)
+    {
+        if (_questions[witness.Value] == 0)
+        {
+            return false;
+        }
+
+        _questions[witness.Value]--;
+        _inquiry.OnStanding(witness, standing);
+        foreach (VerifiedCertificate tip in standing.Certificates)
+        {
+            _finishing.On(tip.Batch.Stream, (role, effects) => role.OnTip(witness, tip, effects));
+        }
+
+        return true;
+    }
+
+    /// <summary>W11: originals that a refusal showed.</summary>
+    /// <param name="by">By whom.</param>
+    /// <param name="originals">Verified.</param>
+    /// <param name="current">The stream that goes on, if one does: its originals are known.</param>
+    public void OnShown(WitnessIndex by, IEnumerable<VerifiedStatement> originals, StreamId? current) => _inquiry.Add(
+        originals.Where(shown => shown.Statement.Header.Publisher == _signer.PublicKey && shown.Statement.Header.Topic == _topic && shown.Reference.Stream != current), by);
+
+    public void OnAcks(IReadOnlyList<VerifiedAck> acks) => _finishing.OnAcks(acks);
+
+    public void OnBody(BodyFrame body) => _finishing.OnBody(body);
+
+    /// <inheritdoc cref="FinishingStreams.On"/>
+    public void On(StreamId stream, Action<PublisherRole, PublisherEffects> input) => _finishing.On(stream, input);
+
+    /// <summary>
+    /// What the journal holds of a run that was begun under a clock far ahead: no witness takes it before its own clock gets there. Where none knows of the run, its incarnation counts for nothing, and these are published in
+    /// another; their bodies are the caller's. To be called before all else, when enough have answered.
+    /// </summary>
+    public IReadOnlyList<VerifiedBatch> TakeHeldBack(long nowMs)
+    {
+        _inquiry.CounterMax = (ulong)nowMs + Incarnation.AheadMax;
+        if (_journal?.Incarnation is not { } last || last.Counter <= _inquiry.CounterMax || _inquiry.Highest >= last || _restored?.Covered is not null)
+        {
+            return [];
+        }
+
+        IReadOnlyList<VerifiedBatch> heldBack = _restored?.Uncovered ?? [];
+        (_journal, _restored) = (null, null);
+        return heldBack;
+    }
+
+    /// <summary>Why the journal's incarnation is not continued; null when it is (<see cref="Continue"/>).</summary>
+    public string? WhyNotContinued() =>
+#if PLANTED
+        Planted.Is("sequence-reused") && _restored is not null ? null :
+#endif
+        _journal is null ? "No journal is kept, or it is of a clock far ahead."
+        : _journal.Incarnation is not { } incarnation || _restored is not { } restored ? "The journal holds nothing to go on with."
+        : _journal.IsAbandoned ? "The journal's last incarnation was given up, or the journal's end was torn."
+        : _inquiry.Highest > incarnation || _inquiry.StreamOf(HeaderOf(incarnation)).IsAheadOf(restored.Covered?.Batch, [.. restored.Uncovered.Select(batch => batch.Statement)])
+            ? "The witnesses show batches of ours that the journal does not hold."
+        : null;
+
+    /// <summary>The journal's stream, whose bodies are the caller's now.</summary>
+    public (StreamHeader Header, RestoredStream Stream) Continue()
+    {
+        RestoredStream restored = _restored!;
+        _restored = null;
+        return (HeaderOf(_journal!.Incarnation!.Value), restored);
+    }
+
+    /// <summary>What a new incarnation is above, and follows: the highest certified batch that is known. All witnesses are given its certificate.</summary>
+    public (Incarnation Above, Ancestor Link) Succeed()
+    {
+        if (_restored is { } restored)
+        {
+            ShownStream ours = _inquiry.StreamOf(HeaderOf(_journal!.Incarnation!.Value));
+            _inquiry.Add(restored.Uncovered.Select(batch => batch.Statement));
+            if (restored.Covered is { } covered)
+            {
+                ours.Add(covered);
+            }
+        }
+
+        Ancestor link = default;
+        if (_inquiry.Certified is { Certificate: { } target } linked)
+        {
+            link = Ancestor.Link(linked.Header.Incarnation, target.Batch.Sequence, target.Batch.Digest);
+            _linkTarget = linked;
+            foreach (WitnessIndex witness in _committee.Members.Where(_connected.Contains))
+            {
+                SendTarget(witness);
+            }
+        }
+
+        Incarnation known = _journal?.Incarnation ?? default;
+        return (_inquiry.Highest > known ? _inquiry.Highest : known, link);
+    }
+
+    /// <summary>What was shown and is not certified is sent again, beside the current stream; and so is the certificate that it links to.</summary>
+    public void FinishShown(StreamId current)
+    {
+        Dictionary<Digest, VerifiedBatch> bodies = _restored?.Uncovered.ToDictionary(batch => batch.Digest) ?? [];
+        _restored = null;
+        foreach (ShownStream shown in _inquiry.Shown)
+        {
+            if (shown.Header.Id == current || _finishing.Has(shown.Header.Incarnation))
+            {
+                continue;
+            }
+
+            IReadOnlyList<VerifiedStatement> unfinished = shown.Unfinished();
+            if (unfinished.Count > 0 || shown == _linkTarget)
+            {
+                List<VerifiedBatch> held = [];
+                while (held.Count < unfinished.Count && bodies.Remove(unfinished[held.Count].Digest, out VerifiedBatch? batch))
+                {
+                    held.Add(batch);
+                }
+
+                PublisherRole role = new(_committee, shown.Header, _signer, _patience);
+                role.Restore(shown.Certificate, held);
+                foreach ((WitnessIndex witness, VerifiedCertificate tip) in shown.Tips())
+                {
+                    role.TryTip(witness, tip.Batch);
+                }
+
+                _finishing.Add(role, unfinished.Skip(held.Count));
+            }
+        }
+
+        foreach (VerifiedBatch batch in bodies.Values)
+        {
+            batch.BodyOwner!.Dispose();
+        }
+    }
+
+    /// <summary>P6: the current stream is given up: what it sent is finished, what lives is asked for again, and a new one follows its last covered batch.</summary>
+    /// <param name="role">Of the stream; owns its batches' bodies.</param>
+    /// <param name="covered">Its batch and all before it are covered; null when none is.</param>
+    public void Leave(PublisherRole role, VerifiedCertificate? covered)
+    {
+        _inquiry.AskAgain();
+        ShownStream left = _inquiry.StreamOf(role.Header);
+        if (covered is not null)
+        {
+            left.Add(covered);
+        }
+
+        _finishing.Add(role, []);
+    }
+
+    /// <summary>Gives all bodies back.</summary>
+    public void End()
+    {
+        foreach (VerifiedBatch batch in Held)
+        {
+            batch.BodyOwner!.Dispose();
+        }
+
+        _restored = null;
+        _finishing.End();
+    }
+
+    private void Ask(WitnessIndex witness)
+    {
+        _questions[witness.Value]++;
+        _outputs.Send(witness, new InquiryFrame(_topic));
+    }
+
+    /// <summary>W1: a batch with a link is acked only where the link's target is stored.</summary>
+    private void SendTarget(WitnessIndex witness)
+    {
+        if (_linkTarget?.Certificate is { } target)
+        {
+            _outputs.Send(witness, new CertifiedFrame(target.Certificate.Bytes, []));
+        }
+    }
+}

@@ -1,0 +1,319 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Roles;
+using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
+using Bft.Storage;
+using Bft.Wire.Frames;
+
+namespace Bft.Node;
+
+/// <summary>A witness without threads: role, journal and store, one input after the other (W1: append → flush → sign → send).</summary>
+/// <remarks>
+/// Life: <see cref="Start"/>; then <see cref="Apply"/> and <see cref="Tick"/> in any order; <see cref="Seal"/> whenever it suits, each commit performed and handed to
+/// <see cref="OnDurable"/> before the next is sealed. The host decides when and on which thread; after an exception of the journal nothing here may be called again.
+/// </remarks>
+internal sealed class WitnessDriver
+{
+    private readonly WitnessRole _role;
+    private readonly WitnessJournal _journal;
+    private readonly BatchStore _store;
+    private readonly IWitnessOutputs _outputs;
+    private readonly WitnessEffects _effects = new();
+    private readonly Repairs _repairs;
+    private readonly HeldAcks _heldAcks;
+    private readonly PublisherTips _publisherTips = new();
+    private CommitBodies _open = new();
+    private CommitBodies _sealed = new();
+    private JournalCommit? _outstanding;
+    private JournalCommit? _checkpoint; // sealed, and not yet taken by the host
+    private ulong _durableMark;
+    private volatile WitnessState _state = WitnessState.Recovering;
+
+    /// <param name="role">Replayed, with the journal and the store, by <see cref="WitnessJournal.Open"/>.</param>
+    /// <param name="journal">Open.</param>
+    /// <param name="store">What it indexes.</param>
+    /// <param name="outputs">Where everything leaves.</param>
+    /// <param name="self">Which witness.</param>
+    /// <param name="witnesses">How many there are.</param>
+    public WitnessDriver(WitnessRole role, WitnessJournal journal, BatchStore store, IWitnessOutputs outputs, WitnessIndex self, int witnesses)
+    {
+        _repairs = new Repairs(journal, store, outputs, self, witnesses);
+        _heldAcks = new HeldAcks(store);
+        _role = role;
+        _journal = journal;
+        _store = store;
+        _outputs = outputs;
+        _durableMark = journal.Journal.DurableMark;
+    }
+
+    /// <summary>The last durable commit. Any thread reads it.</summary>
+    public Mark DurableMark => new(Volatile.Read(ref _durableMark));
+
+    /// <summary>R5: who waits for what it handed over.</summary>
+    public PendingWriteBacks HandOvers { get; } = new();
+
+    /// <summary>Sees the commits that are performed here before a checkpoint (S2), before anything follows from them: for those who check.</summary>
+    public Action<JournalCommit>? Performed { get; init; }
+
+    /// <summary>S2: a checkpoint at the next tick that finds no commit under way, whether much was cut or not: for those who check.</summary>
+    public bool IsCheckpointWanted { get; set; }
+
+    /// <summary>Sees what each input made the role decide, before any of it is performed: for those who check.</summary>
+    public Action<WitnessEffects>? Decided { get; init; }
+
+    /// <summary>Sees the certificates of repairs, which the role does not decide, when their records are appended: for those who check.</summary>
+    public Action<VerifiedCertificate>? Mended
+    {
+        init => _repairs.Mended = value;
+    }
+
+    /// <summary>Evidence kept, offenders counted once. Any thread reads it.</summary>
+    public long EvidenceCount => _journal.EvidenceCount;
+
+    public RecordCounts Recorded { get; } = new();
+
+    /// <summary>Acks wait for <see cref="TellPeers"/>.</summary>
+    public bool IsHoldingAcks => !_heldAcks.IsEmpty;
+
+    /// <summary>Whether it acks. Any thread reads it.</summary>
+    public WitnessState State => _state;
+
+    /// <summary>A run begins.</summary>
+    /// <param name="run">Its name.</param>
+    /// <param name="isMemoryLost">W9: there were others, of which nothing is left.</param>
+    public void Start(Run run, bool isMemoryLost = false)
+    {
+        _role.Start(run, _effects);
+        if (isMemoryLost)
+        {
+            _role.LoseMemory(_effects);
+        }
+
+        Perform();
+    }
+
+    public void Apply(CoreInput input)
+    {
+        int recorded = _open.Count;
+        if (input is RepairInput repair && repair.Apply(_repairs) is { } mended)
+        {
+            _open.Add(mended);
+            _open.Keep(input);
+            return;
+        }
+
+        input.Apply(_role, _effects);
+        Perform();
+        if (input.Answer(_store) is { } answer)
+        {
+            AfterDurable(answer);
+        }
+
+        BatchInput? brought = input as BatchInput;
+        if (brought is not null && _open.Count > recorded && _open.Holds(brought.Batch))
+        {
+            _open.Keep(input);
+            return;
+        }
+
+        // The role bounds what it holds, and gives back what it holds no more. What is ignored is given back at once: who sends megabytes of it is faster than the garbage collector.
+        if (brought is not null && !_role.Holds(brought.Batch))
+        {
+            brought.Batch.BodyOwner?.Dispose();
+        }
+
+        input.Release();
+    }
+
+    /// <summary>Time passed.</summary>
+    /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
+    public void Tick(long nowMs)
+    {
+        _role.OnTick(nowMs, _effects);
+        if (_heldAcks.OnTick())
+        {
+            TellPeers();
+        }
+
+        if (_effects.PeerHeartbeat is not null && _heldAcks.TakeUntold() is { } last)
+        {
+            Outgoing.Tell(null, last, _outputs);
+        }
+
+        Perform();
+        _publisherTips.TellTo(_outputs);
+        _journal.OnTick(nowMs);
+        _repairs.OnTick();
+        CheckpointIfDue();
+    }
+
+    /// <summary>Makes a commit of all records that wait; null when none does, or when the last commit is not durable yet.</summary>
+    /// <param name="isProof">A commit even of nothing: it proves that the last records were durable.</param>
+    public JournalCommit? Seal(bool isProof = false)
+    {
+        if (_checkpoint is { } checkpoint)
+        {
+            _checkpoint = null;
+            return checkpoint;
+        }
+
+        if (_outstanding is not null || (isProof ? _journal.Journal.SealProof() : _journal.Journal.Seal()) is not { } commit)
+        {
+            return null;
+        }
+
+        _role.OnSealed(new Mark(commit.Mark));
+        return Take(commit);
+    }
+
+    /// <summary>Acks for the peers were held long enough. The host calls it a few milliseconds after <see cref="OnDurable"/>; else the second tick does.</summary>
+    public void TellPeers()
+    {
+        foreach (AckBundle acks in _heldAcks.Take())
+        {
+            Outgoing.Tell(null, acks, _outputs);
+        }
+    }
+
+    /// <summary>The commit sealed last was performed: acks leave, tips rise.</summary>
+    /// <param name="commit">Which.</param>
+    /// <param name="isAlone">No input waits behind it: the peers' acks may wait for <see cref="TellPeers"/>.</param>
+    public void OnDurable(JournalCommit commit, bool isAlone = false)
+    {
+        OnLastDurable(commit);
+        if (!commit.IsCheckpoint)
+        {
+            _role.OnDurable(new Mark(commit.Mark), _effects);
+        }
+
+        _sealed.Release();
+        Perform(isAlone);
+        _heldAcks.DropStored();
+        if (!isAlone)
+        {
+            TellPeers();
+        }
+    }
+
+    /// <summary>The same at a clean stop: nothing of these records is told any more.</summary>
+    public void OnLastDurable(JournalCommit commit)
+    {
+        _journal.OnDurable(commit);
+        _outstanding = null;
+        Volatile.Write(ref _durableMark, commit.Mark);
+    }
+
+    /// <summary>S2: between two commits, with all that waits made durable first, here. The checkpoint itself is a commit like any other, so the core waits for one flush, and not for what it writes.</summary>
+    private void CheckpointIfDue()
+    {
+        if (!(_journal.IsCheckpointDue || IsCheckpointWanted) || _outstanding is not null)
+        {
+            return;
+        }
+
+        IsCheckpointWanted = false;
+
+        while (Seal() is { } commit)
+        {
+            commit.Perform();
+            Performed?.Invoke(commit);
+            OnDurable(commit);
+        }
+
+        // W9: the role learns nothing of it. A root is signed only under a mark that a replay finds, whatever becomes of either copy.
+        _checkpoint = Take(_journal.SealCheckpoint(_role));
+        _outputs.Log($"checkpoint at mark {_checkpoint.Mark}: {_checkpoint.Bytes} bytes");
+    }
+
+    private JournalCommit Take(JournalCommit commit)
+    {
+        (_open, _sealed) = (_sealed, _open);
+        return _outstanding = commit;
+    }
+
+    /// <summary>W1, last sentence: what reveals records leaves when all that are appended so far are flushed.</summary>
+    private void AfterDurable(Action answer)
+    {
+        if (_journal.Journal.PendingBytes > 0)
+        {
+            _open.Then(answer);
+        }
+        else if (_outstanding is not null)
+        {
+            _sealed.Then(answer);
+        }
+        else
+        {
+            answer();
+        }
+    }
+
+    /// <summary>Records first, then what may leave; see <see cref="WitnessEffects"/>.</summary>
+    private void Perform(bool isAlone = false)
+    {
+        Decided?.Invoke(_effects);
+        if (_effects.LostMemory is not null)
+        {
+            _heldAcks.Clear();
+        }
+
+        if (isAlone)
+        {
+            _heldAcks.Hold(_effects.PeerAcks);
+        }
+
+        foreach (WitnessRecord record in _effects.Records)
+        {
+            _journal.Append(record);
+            if (record is BatchRecord { Batch: { } batch })
+            {
+                _open.Add(batch);
+                Recorded.OnRecorded(batch);
+            }
+        }
+
+        foreach (StoredTip tip in _effects.StoredTips)
+        {
+            _store.OnStoredTip(tip);
+            Recorded.OnStored(tip);
+        }
+
+        Show(_role.IsSilenced ? WitnessState.NotAcking : _role.IsAsking ? WitnessState.Recovering : WitnessState.Serving);
+        Outgoing.Perform(_effects, _outputs, _publisherTips, HandOvers, _store);
+        TipFork[] forks = [.. _effects.TipForks];
+        _effects.Clear();
+        foreach (TipFork fork in forks)
+        {
+            // C2: a tip that cannot be read is repaired, and the certificate comes again.
+            if (_store.TryFind(fork.Tip.Stream, out StreamLog? log) && log.TryReadTip(out VerifiedCertificate? tip) && tip.Batch == fork.Tip)
+            {
+                _role.OnTipFork(tip, fork, _effects);
+                Perform();
+            }
+        }
+    }
+
+    private void Show(WitnessState state)
+    {
+        if (state != _state || _effects.LostMemory is not null)
+        {
+            // At every start, too: whoever reads only that log must find why it does not ack. And again when that lasts longer.
+            string? line = (_state, state) switch
+            {
+                (_, WitnessState.NotAcking) => $"MEMORY LOST: this witness has signed what its data directory does not know of. It serves what it has, and acks no stream that begins before {TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm} UTC (W9).",
+                (WitnessState.NotAcking, WitnessState.Serving) => "acks again, in streams that begin from now on: whatever it forgot is older (W9)",
+                (_, WitnessState.Serving) => "acks: its peers hold nothing of it that it does not remember (W9)",
+                _ => null,
+            };
+            if (line is not null)
+            {
+                _outputs.Log(line);
+            }
+        }
+
+        _state = state;
+    }
+
+    private static DateTimeOffset TimeOf(ulong unixMs) => DateTimeOffset.FromUnixTimeMilliseconds((long)Math.Min(unixMs, (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()));
+}

@@ -1,0 +1,152 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Roles;
+using Bft.Protocol.Verification;
+using Bft.Storage;
+using Bft.Wire.Frames;
+using Bft.Wire.Services;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using static Grpc.Health.V1.HealthCheckResponse.Types;
+
+namespace Bft.Node;
+
+/// <summary>Assembles a witness from its parts, runs it, and stops it.</summary>
+public static class NodeHost
+{
+    /// <summary>Runs a witness until the token fires, or until it must stop.</summary>
+    /// <exception cref="NodeFailure">It did not start, or stopped by itself; with the exit code and what to do.</exception>
+    public static async Task RunAsync(NodeOptions options, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        if (!Platform.TryUseLinuxCalls())
+        {
+            throw new NodeFailure(NodeExitCode.Settings, "A witness runs only on Linux. Clients also run on Windows and macOS.");
+        }
+
+        using SighupHandler sighup = new();
+        try
+        {
+            Ed25519.EnsureStrict();
+            using NodeIdentity identity = NodeIdentity.Load(options);
+            using DirectoryLock directory = Take(options.DataDirectory);
+            await RunAsync(options with { Edge = options.Edge.With(identity.Cluster.Edge) }, identity, directory, sighup, cancellationToken);
+        }
+        catch (Exception e)
+        {
+            throw NodeFailure.Of(e);
+        }
+    }
+
+    private static async Task RunAsync(NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, CancellationToken cancellationToken)
+    {
+        NodeLog log = new(options.Log, identity.Index);
+        using NodeLifetime lifetime = new(log);
+        BatchStore store = new();
+        WitnessRole role = new(identity.Committee, identity.Index, identity.Signer, options.Limits);
+        long begun = Stopwatch.GetTimestamp();
+        JournalOptions journalOptions = new() { NewId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes)), SegmentBytes = options.Edge.JournalSegmentBytes };
+        IDisk disk = options.Disk(options.DataDirectory);
+        using WitnessJournal journal = WitnessJournal.Open(
+            disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, RetentionPolicies.In(identity));
+        double replayed = Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
+
+        CoreMailbox mailbox = new();
+        ByteBudget input = new(options.Edge.InputBytesMax);
+        AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone));
+        PublisherCalls publishers = new(options.Edge);
+        TopicSignals topics = new();
+        SlowReaders slowReaders = new(options.Edge);
+        PeerDialer dialer = new(identity, options.Edge, log);
+        PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
+        PeerFetches fetches = new(dialer, mailbox, input, options.Edge);
+        using CatchUp catchUp = new(identity, dialer, fetches, mailbox, options.Edge, log, lifetime.Stopping);
+        RepairFetches repairs = new(identity, store, dialer, fetches, mailbox, log, lifetime.Stopping);
+        StoredOffers offers = new(new StoredAnswers(store, new BatchVerifier(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance)), publishers);
+        WitnessDriver driver = new(role, journal, store, new NodeOutputs(publishers, peers, topics, catchUp, repairs, offers, log), identity.Index, identity.Committee.Size.Count);
+        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval);
+        WitnessCore core = new(driver, mailbox);
+        Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
+        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers);
+        IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
+        ConnectionLimiter limiter = new(options.Edge, log);
+        Sessions sessions = new(identity, options.Edge, limiter);
+        await using WebApplication app = GrpcServer.Build(
+            identity,
+            options.Edge,
+            limiter,
+            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.HandOvers, topics, slowReaders, status, lifetime),
+            new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
+
+        HealthService health = app.Services.GetRequiredService<HealthService>();
+        sighup.Serve(new ConfigurationReload(options, identity, lifetime, limiter, log).Run);
+        core.Start(run, isMemoryLost: options.IsDataLost && journal.Journal.DurableMark == 0);
+        Task inPlace = lifetime.EverySecondAsync(_ => ThrowIfGone(directory, options.DataDirectory));
+        Task background = Task.WhenAll(((Task[])
+        [
+            inPlace,
+            scrub.RunAsync(lifetime.Stopping),
+            offers.RunAsync(mailbox, lifetime.Stopping),
+            peers.RunAsync(lifetime.Stopping),
+            lifetime.EverySecondAsync(limiter.Sweep),
+            lifetime.EverySecondAsync(slowReaders.Relieve),
+            lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),
+            lifetime.EverySecondAsync(_ => ShowHealth(health, driver)),
+        ]).Select(lifetime.SeenAsync));
+        try
+        {
+            await app.StartAsync(cancellationToken);
+            ShowHealth(health, driver);
+            await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, new MetricsPage(status, driver.Recorded, limiter));
+            log.Write($"ready on https://{identity.Listen}{(identity.Self.Socket is { } socket ? $" and, in plain text for those that its folder and group let in, on unix:{socket}" : "")} (cluster {identity.Committee.Cluster}, mark {journal.Journal.DurableMark}, replayed {store.StreamCount} streams in {replayed:0} ms{(journal.Journal.WasScanned ? ", all of it: both copies of the checkpoint are damaged" : "")})");
+            await await Task.WhenAny(core.Ended, inPlace, Task.Delay(Timeout.Infinite, cancellationToken));
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            log.Write("stopping");
+        }
+        finally
+        {
+            // The last flush may take long, or never end.
+            health.OnStopping();
+            await lifetime.StopAsync();
+            await core.StopAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await app.StopAsync(CancellationToken.None);
+            await background.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        log.Write($"stopped at mark {journal.Journal.DurableMark}");
+    }
+
+    private static DirectoryLock Take(string directory)
+    {
+        try
+        {
+            return DirectoryLock.TryTake(directory)
+                ?? throw new NodeFailure(NodeExitCode.DataInUse, $"{directory} is used by another process. Two processes with one key would be a faulty witness; stop the other one.");
+        }
+        catch (DiskException refused) when (refused.IsWrongPlace)
+        {
+            throw new NodeFailure(NodeExitCode.Settings, $"The data directory cannot be used: {refused.Message} Give another one with --data, or let this user write there.", refused);
+        }
+    }
+
+    /// <summary>What is acknowledged after that no start would find.</summary>
+    private static void ThrowIfGone(DirectoryLock directory, string path)
+    {
+        if (!directory.IsInPlace)
+        {
+            throw new NodeFailure(
+                NodeExitCode.Disk, $"The data directory {path}, or the file 'lock' in it, was removed or replaced while the witness ran. This process signs nothing more. Put the directory back, whole, then start it again.");
+        }
+    }
+
+    /// <summary>Probes ask for the server as a whole, which answers calls, or for the witness, which also acks: not while it recovers, or has lost its memory (W9).</summary>
+    private static void ShowHealth(HealthService health, WitnessDriver driver)
+    {
+        health.SetStatus("", ServingStatus.Serving);
+        health.SetStatus(WitnessServiceBase.Name, driver.State == WitnessState.Serving ? ServingStatus.Serving : ServingStatus.NotServing);
+    }
+}

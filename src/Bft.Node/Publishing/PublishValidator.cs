@@ -1,0 +1,155 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Storage;
+using Bft.Wire.Frames;
+
+namespace Bft.Node;
+
+/// <summary>What a publisher sends: cheap checks, then policy, then the signature, then the body's hash; what passes goes to the core.</summary>
+/// <param name="cluster">Its policies.</param>
+/// <param name="store">Says what is known already.</param>
+/// <param name="batches">Of this cluster.</param>
+/// <param name="scheme">Checks certificates.</param>
+/// <param name="client">Who opened the call.</param>
+/// <param name="writeBacks">Who handed what over.</param>
+/// <param name="reply">Sends an answer on this call, later; with what it counts for. Unit: bytes.</param>
+internal sealed class PublishValidator(
+    ClusterFile cluster, BatchStore store, BatchVerifier batches, ISignatureScheme scheme, PublicKey client, PendingWriteBacks writeBacks, Action<IPublishReply, int> reply)
+{
+    /// <summary>Most bytes of a publisher's own bodies in one answer, or one batch.</summary>
+    public const int OwnBodiesBytes = 512 * 1024;
+
+    private readonly Dictionary<Slot, VerifiedStatement> _covered = []; // bound: the statements of one frame
+    private readonly RangeVerifier _ranges = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax), batches);
+
+    public AckFilter AckFilter { get; } = new();
+
+    public ValidatedFrame Take(IPublishRequest frame) => frame switch
+    {
+        BatchFrame batch => OnBatch(batch.Batch),
+        CertifiedFrame certified => OnCertified(certified),
+        InquiryFrame inquiry => ValidatedFrame.Of(new InquiryInput(inquiry.Topic, client, reply)),
+        FetchFrame fetch => ValidatedFrame.Of(new OwnBodiesInput(fetch, client, OwnBodiesBytes, reply)),
+        MalformedFrame malformed => ValidatedFrame.Faulty(malformed.Sentence),
+        _ => default,
+    };
+
+    /// <summary>The call is over.</summary>
+    public void OnClosed() => writeBacks.Leave(reply);
+
+    private ValidatedFrame OnBatch(SignedBatch signed)
+    {
+        if (!BatchStatement.TryParse(cluster.Committee.Cluster, signed.Statement.Span, out BatchStatement? statement, out RejectReason reason))
+        {
+            return ValidatedFrame.Faulty($"A batch statement (docs/wire.md, Statements) was not taken: {RejectSentence.Of(reason)}.");
+        }
+
+        if (_covered.Remove(statement.Reference.Slot, out VerifiedStatement? covered) && covered.Digest == statement.Reference.Digest)
+        {
+            // R5, W5: a certificate beats policy, and the caller showed it.
+            return batches.TryVerifyBody(covered, signed.Body, signed.BodyOwner, out VerifiedBatch? whole, out reason)
+                ? ValidatedFrame.Of(new BatchInput(whole))
+                : ValidatedFrame.Faulty($"A body that was handed over does not hold: {RejectSentence.Of(reason)}.");
+        }
+
+        if (WhyRefused(statement) is { } refusal)
+        {
+            return Refuse(signed, refusal);
+        }
+
+        AckFilter.Add(statement.Reference.Slot);
+        if (store.TryFind(statement.Header.Id, out StreamLog? log) && log.Tip is { } stored && !AckFilter.HearsTip(stored.Slot) && log.TryReadTip(out VerifiedCertificate? tip))
+        {
+            // Peers were far quicker than this call. Untold, its publisher would go on to send all that lies between.
+            AckFilter.Add(stored.Slot);
+            reply(new TipFrame(tip.Certificate.Bytes), FrameBytes.Overhead + tip.Certificate.Bytes.Length);
+        }
+
+        return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)
+            ? ValidatedFrame.Of(new BatchInput(batch))
+            : Refuse(
+                signed,
+                new Refusal(statement.Reference.Slot, ReasonOf(reason), Text: $"the batch was not taken: {RejectSentence.Of(reason)}"),
+                reason == RejectReason.BadSignature ? "batches under its key that it did not sign" : null);
+    }
+
+    private Refusal? WhyRefused(BatchStatement statement)
+    {
+        StreamHeader header = statement.Header;
+        Slot slot = statement.Reference.Slot;
+        return !cluster.HasPolicyFor(header.Topic) ? new Refusal(
+                slot, RefusalReason.UnknownTopic, Text: $"no policy in cluster.yaml covers the topic '{header.Topic}'; add one under topics, or publish to another")
+            : header.Publisher != client ? new Refusal(slot, RefusalReason.NotAllowed, Text: "a call carries the batches of the key that opened it, and no others")
+            : !cluster.MayPublish(header.Topic, header.Publisher) ? new Refusal(
+                slot, RefusalReason.NotAllowed, Text: $"the policy of the topic '{header.Topic}' does not let {cluster.ClientOf(client)?.Name ?? "this key"} publish")
+            : null;
+    }
+
+    /// <summary>P5: a hand-over; or a link's target.</summary>
+    private ValidatedFrame OnCertified(CertifiedFrame frame)
+    {
+        if (!QuorumCertificate.TryParse(frame.Certificate.Span, out QuorumCertificate? parsed))
+        {
+            return ValidatedFrame.Faulty("A certificate could not be read.");
+        }
+
+        // R5, W5: at or below the tip it says nothing new, and signatures cost; unless it names another batch (C2).
+        // P5: its own publisher hands it over because it missed the tip, which is told only once.
+        bool isOwn = store.TryFind(parsed.Batch.Stream, out StreamLog? log) && log.Header.Publisher == client;
+        if (isOwn)
+        {
+            AckFilter.Add(parsed.Batch.Slot);
+        }
+
+        if (store.IsStored(parsed.Batch.Slot))
+        {
+            return StoredForks.Find(store, _ranges, parsed, out RejectReason doubt) is { } fork ? ValidatedFrame.Of(fork)
+                : doubt != RejectReason.None ? ValidatedFrame.Faulty($"A certificate does not hold: {RejectSentence.Of(doubt)}.")
+                : log is null || !log.TryReadTip(out VerifiedCertificate? tip) ? default
+                : ValidatedFrame.Answer(new TipFrame(tip.Certificate.Bytes), FrameBytes.Overhead + tip.Certificate.Bytes.Length);
+        }
+
+        if (isOwn && store.IsCertified(parsed.Batch))
+        {
+            // Its record is on its way already: the peers' acks were quicker.
+            return default;
+        }
+
+        if (!isOwn && !writeBacks.TryEnter(parsed.Batch, client, reply))
+        {
+            return default;
+        }
+
+        if (!_ranges.TryVerify(frame, out VerifiedCertificate? certificate, out VerifiedStatement[] statements, out RejectReason reason))
+        {
+            // S1: a receiver looks at no signature but the certificate's, and passes on what it was given. The certificate counts (W5), and others have the originals.
+            return certificate is not null && reason == RejectReason.BadSignature ? ValidatedFrame.Of(new CertificateInput(certificate, []))
+                : ValidatedFrame.Faulty($"A certificate or its statements do not hold: {RejectSentence.Of(reason)}.");
+        }
+
+        _covered.Clear();
+        foreach (VerifiedStatement statement in isOwn ? [] : statements)
+        {
+            _covered.Add(statement.Reference.Slot, statement);
+        }
+
+        return ValidatedFrame.Of(new CertificateInput(certificate, statements));
+    }
+
+    private static ValidatedFrame Refuse(SignedBatch signed, Refusal refusal, string? offence = null)
+    {
+        signed.BodyOwner?.Dispose();
+        return ValidatedFrame.Answer(RefusalFrame.From(refusal), FrameBytes.Of(refusal), offence: offence);
+    }
+
+    private static RefusalReason ReasonOf(RejectReason reason) => reason switch
+    {
+        RejectReason.BadSignature or RejectReason.BadKey => RefusalReason.BadSignature,
+        RejectReason.OverLimit => RefusalReason.OverLimit,
+        RejectReason.OtherCluster or RejectReason.OtherEpoch => RefusalReason.OtherCluster,
+        _ => RefusalReason.Malformed,
+    };
+}

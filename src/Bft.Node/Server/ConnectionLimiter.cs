@@ -1,0 +1,445 @@
+using System.Diagnostics.CodeAnalysis;
+using Bft.Crypto;
+using Microsoft.AspNetCore.Connections;
+
+namespace Bft.Node;
+
+/// <summary>Who may be connected: counts connections and calls by address and identity, and shows strangers out, so that they cannot take the clients' places.</summary>
+/// <remarks>
+/// A stranger is a connection on which nobody has proven a key. What strangers do wrong is held against their address, and what a client does wrong
+/// against its key alone. An address that is banned keeps its open sessions, and a few of its new connections a second are let in all the same: a
+/// client may sit behind the same one.
+/// </remarks>
+internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
+{
+    /// <summary>Connections that a peer always has room for: it needs two, and some more while they are dialled again.</summary>
+    private const int PeerConnections = 8;
+
+    /// <summary>What a client that publishes and receives needs: none is displaced for fewer.</summary>
+    private const int ClientConnections = 2;
+
+    private readonly Lock _lock = new();
+    private readonly LinkedList<ConnectionState> _waiting = []; // bound: StrangersMax
+    private readonly HashSet<ConnectionState> _connections = []; // bound: ConnectionsMax and StrangersMax
+    private readonly Dictionary<NetworkPart, AddressCounters> _addresses = []; // bound: one per visitor
+    private readonly Dictionary<PublicKey, int> _owned = []; // connections; bound: keys that cluster.yaml names
+    private int _calls;
+    private int _pending;
+    private long _unread;
+    private long _lastLogMs;
+    private int _unlogged;
+
+    /// <summary>Addresses of strangers.</summary>
+    public Bans<NetworkPart> Addresses { get; } = new(limits);
+
+    /// <summary>Keys that were proven.</summary>
+    public Bans<PublicKey> Identities { get; } = new(limits);
+
+    public FailedCalls FailedCalls { get; } = new(log);
+
+    /// <summary>Body bytes, over all connections, that no call has taken. Unit: bytes.</summary>
+    public long UnreadBytes => Volatile.Read(ref _unread);
+
+    public int ConnectionCount
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _connections.Count;
+            }
+        }
+    }
+
+    /// <summary>Serves a connection, from its first byte on.</summary>
+    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        ConnectionState state = new(this, connection, limits);
+        if (!TryEnter(state))
+        {
+            state.Abort("There is no place for it.");
+            return;
+        }
+
+        connection.Features.Set(state);
+        try
+        {
+            await next(connection);
+        }
+        finally
+        {
+            Leave(state);
+        }
+    }
+
+    /// <summary>Looks for those that only take up room; to be called every second.</summary>
+    public void Sweep(long nowMs)
+    {
+        List<BodyReader> overdue;
+        List<ConnectionState> lingering;
+        lock (_lock)
+        {
+            overdue = [.. _connections.SelectMany(state => state.Bodies).Where(body => body.IsOverdue(nowMs, limits.MessagePatience))];
+            lingering = [.. _waiting.Where(state => nowMs - state.WaitingSinceMs > limits.StrangerPatience.TotalMilliseconds)];
+        }
+
+        foreach (BodyReader body in overdue)
+        {
+            const string Why = "a message that does not come to its end";
+            if (Dismiss(body.ConnectionState, Why))
+            {
+                Offend(body, Offence.Overdue, Why);
+            }
+        }
+
+        lingering.ForEach(state => Dismiss(state, "It has had time enough to say who it is."));
+    }
+
+    /// <summary>Counts an offence: against the key, if one was proven on the connection, or else against the address.</summary>
+    public void Offend(ConnectionState state, double weight, string why) => Offend(state.Owner, state.Address, weight, why);
+
+    /// <summary>The same of a call: only a key that was proven on this one counts, for others may share the connection.</summary>
+    public void Offend(BodyReader call, double weight, string why) => Offend(call.Caller, call.ConnectionState.Address, weight, why);
+
+    /// <summary>Counts an offence against a key that was proven.</summary>
+    public void Offend(PublicKey owner, double weight, string why)
+    {
+        if (Identities.Offend(owner, weight, Environment.TickCount64) is { } length)
+        {
+            Log($"key {owner} may open no session for {length.TotalSeconds:0} s: {why}");
+        }
+    }
+
+    /// <summary>Ends the connections under another TLS key than this one: it was replaced.</summary>
+    public void KeepOnly(Digest pin)
+    {
+        List<ConnectionState> others;
+        lock (_lock)
+        {
+            others = [.. _connections.Where(state => state.HasTls && state.Pin != pin)];
+        }
+
+        others.ForEach(state => Dismiss(state, "The TLS key was replaced."));
+    }
+
+    /// <summary>An offence that ends the connection.</summary>
+    public void Expel(ConnectionState state, double weight, string why)
+    {
+        if (Dismiss(state, why))
+        {
+            Offend(state, weight, why);
+        }
+    }
+
+    /// <summary>A call begins.</summary>
+    /// <param name="state">On this connection.</param>
+    /// <param name="body">Its request.</param>
+    /// <param name="refusal">Why it may not.</param>
+    public bool TryBegin(ConnectionState state, BodyReader body, [NotNullWhen(false)] out string? refusal)
+    {
+        lock (_lock)
+        {
+            AddressCounters address = _addresses.GetValueOrDefault(state.Address) ?? new AddressCounters();
+            refusal = _calls >= limits.CallsMax ? "The witness has as many calls open as it may."
+                : _pending >= limits.PendingCallsMax ? "Too many calls wait here for a hello."
+                : address.Pending >= limits.PendingCallsPerAddressMax ? "Too many calls from this address wait for a hello."
+                : state.Pending >= limits.PendingCallsPerConnectionMax ? "Too many calls on this connection wait for a hello."
+                : null;
+            if (refusal is not null)
+            {
+                return false;
+            }
+
+            _calls++;
+            state.Bodies.Add(body);
+            Pend(state, 1);
+            return true;
+        }
+    }
+
+    /// <summary>A call is over.</summary>
+    public void End(ConnectionState state, BodyReader body)
+    {
+        lock (_lock)
+        {
+            _calls--;
+            state.Bodies.Remove(body);
+            Pend(state, -1);
+        }
+    }
+
+    /// <summary>A session was opened on a call.</summary>
+    /// <param name="state">On this connection.</param>
+    /// <param name="client">The key that was proven.</param>
+    /// <param name="isKeyFull">It was refused for the connections of this key, not of all.</param>
+    /// <param name="isPeer">The key is a witness's.</param>
+    /// <returns>False when there is no place.</returns>
+    public bool TryAdmit(ConnectionState state, PublicKey client, out bool isKeyFull, bool isPeer = false)
+    {
+        ConnectionState? displaced = null;
+        lock (_lock)
+        {
+            isKeyFull = false;
+            if (state.Owner != client)
+            {
+                int owned = _owned.GetValueOrDefault(client);
+                isKeyFull = state.IsGone || owned >= limits.ConnectionsPerIdentityMax;
+                if (isKeyFull || !TryMakeRoom(state, owned, isPeer, out displaced))
+                {
+                    return false;
+                }
+
+                Disown(state);
+                state.Owner = client;
+                state.IsPeer = isPeer;
+                _owned[client] = owned + 1;
+            }
+
+            state.Sessions++;
+            Pend(state, -1);
+            GiveUpPlace(state);
+        }
+
+        Displace(displaced);
+        return true;
+    }
+
+    /// <summary>A session is over; its call is, soon.</summary>
+    public void OnSessionEnded(ConnectionState state)
+    {
+        ConnectionState? displaced = null;
+        lock (_lock)
+        {
+            state.Sessions--;
+            Pend(state, 1);
+            if (state.Sessions == 0 && !state.IsGone)
+            {
+                displaced = TakePlace(state);
+            }
+        }
+
+        Displace(displaced);
+    }
+
+    public void OnUnread(long bytes)
+    {
+        if (Interlocked.Add(ref _unread, bytes) > limits.UnreadBytesMax && bytes > 0)
+        {
+            Relieve();
+        }
+    }
+
+    /// <summary>Too much lies unread: the identity that has the most of it loses the connection that has the most of that. Of a connection that several share each has its part.</summary>
+    private void Relieve()
+    {
+        ConnectionState? heaviest;
+        lock (_lock)
+        {
+            heaviest = UnreadBytes <= limits.UnreadBytesMax ? null : _connections
+                .Where(state => !state.IsGone)
+                .GroupBy(state => state.Owner)
+                .MaxBy(states => states.Sum(state => state.UnreadBytes / Math.Max(1, state.Callers)))?
+                .MaxBy(state => state.UnreadBytes);
+        }
+
+        if (heaviest is not null && Dismiss(heaviest, "Too much of what it sent lies unread."))
+        {
+            Log($"{limits.UnreadBytesMax >> 20} MiB of requests lie unread: a connection of {heaviest.Owner?.ToString() ?? heaviest.Address.ToString()} ends, which has the most of it");
+        }
+    }
+
+    private void Offend(PublicKey? client, NetworkPart address, double weight, string why)
+    {
+        if (client is { } key)
+        {
+            Offend(key, weight, why);
+        }
+        else if (Addresses.Offend(address, weight, Environment.TickCount64) is { } length)
+        {
+            Log($"address {address} gets {limits.BannedEntriesPerSecond} new connections a second for {length.TotalSeconds:0} s: {why}");
+        }
+    }
+
+    private bool TryEnter(ConnectionState state)
+    {
+        long now = Environment.TickCount64;
+        if (!Addresses.MayEnter(state.Address, now))
+        {
+            return false;
+        }
+
+        ConnectionState? displaced = null;
+        lock (_lock)
+        {
+            if (!_addresses.TryGetValue(state.Address, out AddressCounters? address))
+            {
+                _addresses.Add(state.Address, address = new AddressCounters());
+            }
+
+            if (address.Connections >= limits.ConnectionsPerAddressMax)
+            {
+                displaced = _waiting.FirstOrDefault(other => other.Address == state.Address);
+                if (displaced is null)
+                {
+                    return false;
+                }
+            }
+
+            address.Connections++;
+            _connections.Add(state);
+            ConnectionState? oldest = TakePlace(state);
+            displaced ??= oldest;
+        }
+
+        Displace(displaced);
+        return true;
+    }
+
+    private void Displace(ConnectionState? state)
+    {
+        if (state is not null)
+        {
+            Dismiss(state, "Others need its place.");
+        }
+    }
+
+    private void Leave(ConnectionState state)
+    {
+        bool wasUnfinished;
+        lock (_lock)
+        {
+            wasUnfinished = !state.HasTls && !state.Address.IsLocal && !state.IsGone;
+            state.IsGone = true;
+            GiveUpPlace(state);
+            Disown(state);
+            _connections.Remove(state);
+            AddressCounters address = _addresses[state.Address];
+            address.Connections--;
+            if (address is { Connections: 0, Pending: 0 })
+            {
+                _addresses.Remove(state.Address);
+            }
+        }
+
+        state.Forget();
+        if (wasUnfinished)
+        {
+            Offend(state, Offence.Unfinished, "connections that never came to TLS");
+        }
+    }
+
+    /// <returns>False when it was on its way out already.</returns>
+    private bool Dismiss(ConnectionState state, string why)
+    {
+        lock (_lock)
+        {
+            if (state.IsGone)
+            {
+                return false;
+            }
+
+            state.IsGone = true;
+            GiveUpPlace(state);
+        }
+
+        state.Forget();
+        state.Abort(why);
+        return true;
+    }
+
+    /// <summary>It waits.</summary>
+    /// <returns>Who is to go for it when too many wait: the oldest of the address that has most of them.</returns>
+    private ConnectionState? TakePlace(ConnectionState state)
+    {
+        state.WaitingSinceMs = Environment.TickCount64;
+        state.Place = _waiting.AddLast(state);
+        _addresses[state.Address].Waiting++;
+        return _waiting.Count > limits.StrangersMax ? _waiting.MaxBy(other => _addresses[other.Address].Waiting) : null;
+    }
+
+    private void GiveUpPlace(ConnectionState state)
+    {
+        if (state.Place is { } place)
+        {
+            _waiting.Remove(place);
+            state.Place = null;
+            _addresses[state.Address].Waiting--;
+        }
+    }
+
+    /// <summary>
+    /// When clients have all their places, the key that has most gives one up for a key that will have fewer, so that no few keys keep others out, and nobody is displaced in turn. Of a peer some
+    /// connections have their place always.
+    /// </summary>
+    private bool TryMakeRoom(ConnectionState state, int owned, bool isPeer, out ConnectionState? leaving)
+    {
+        leaving = null;
+        ConnectionState[] clients = [.. _connections.Where(other => other != state && other is { IsGone: false, IsKnown: true })];
+        if (clients.Length < limits.ConnectionsMax)
+        {
+            return true;
+        }
+
+        IGrouping<PublicKey?, ConnectionState>? most = clients.GroupBy(other => other.Owner)
+            .Where(others => !others.First().IsPeer || others.Count() > PeerConnections)
+            .MaxBy(others => others.Count());
+        leaving = most?.Count() > Math.Max(owned + 1, ClientConnections) || (isPeer && owned < PeerConnections) ? most?.First() : null;
+        return leaving is not null;
+    }
+
+    private void Disown(ConnectionState state)
+    {
+        if (state.Owner is { } owner && --_owned[owner] == 0)
+        {
+            _owned.Remove(owner);
+        }
+    }
+
+    private void Pend(ConnectionState state, int change)
+    {
+        _pending += change;
+        state.Pending += change;
+
+        // Calls may outlast their connection.
+        if (!_addresses.TryGetValue(state.Address, out AddressCounters? address))
+        {
+            _addresses.Add(state.Address, address = new AddressCounters());
+        }
+
+        address.Pending += change;
+        if (address is { Connections: 0, Pending: 0 })
+        {
+            _addresses.Remove(state.Address);
+        }
+    }
+
+    /// <summary>One line a second at most: what strangers make happen must not fill a disk.</summary>
+    private void Log(string line)
+    {
+        long now = Environment.TickCount64;
+        int unlogged;
+        lock (_lock)
+        {
+            if (now - _lastLogMs < 1000)
+            {
+                _unlogged++;
+                return;
+            }
+
+            _lastLogMs = now;
+            unlogged = _unlogged;
+            _unlogged = 0;
+        }
+
+        log.Write(unlogged == 0 ? line : $"{line} ({unlogged} lines like this were left out)");
+    }
+
+    private sealed class AddressCounters
+    {
+        public int Connections { get; set; }
+
+        public int Waiting { get; set; }
+
+        public int Pending { get; set; }
+    }
+}

@@ -1,0 +1,130 @@
+using System.IO.Pipelines;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Bft.Wire;
+using Bft.Wire.Dialing;
+using Grpc.AspNetCore.Server;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>The server's edge: HTTP/2 over TLS 1.3, or over the Unix socket, and nothing else, with every default of Kestrel that is open closed.</summary>
+internal static class GrpcServer
+{
+    private const int HeaderBytesMax = 16 * 1024;
+    private const int HeaderCountMax = 32;
+
+    public static WebApplication Build(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter, WitnessService witness, PeerService peer)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.Logging.ClearProviders();
+        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => Configure(kestrel, identity, limits, limiter));
+        builder.WebHost.UseSockets(sockets =>
+        {
+            sockets.MaxReadBufferSize = limits.TransportBufferBytes;
+
+            // A block for each connection, idle ones too, of which there are at most ConnectionsMax and StrangersMax; otherwise each read is two system calls.
+            sockets.WaitForDataBeforeAllocatingBuffer = false;
+            sockets.CreateBoundListenSocket = WitnessSocket.Bind;
+        });
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = limits.StopTimeout / 2);
+        builder.Services.AddGrpc(grpc =>
+        {
+            grpc.MaxReceiveMessageSize = FrameLimits.MessageBytesMax(identity.Cluster.Limits);
+            grpc.Interceptors.Add<CallStreams>();
+        });
+
+        // The size limit does not cover what a compressed message expands to. AddGrpc puts gzip back if it is cleared there.
+        builder.Services.PostConfigure<GrpcServiceOptions>(grpc => grpc.CompressionProviders.Clear());
+        builder.Services.AddGrpcReflection();
+        builder.Services.AddSingleton<CallStreams>();
+        builder.Services.AddSingleton<HealthService>();
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool());
+        builder.Services.AddSingleton(witness);
+        builder.Services.AddSingleton(peer);
+        WebApplication app = builder.Build();
+        app.Use(new CallAdmission(limiter).ServeAsync);
+        app.MapGrpcService<WitnessService>();
+        app.MapGrpcService<PeerService>();
+        app.MapGrpcService<HealthService>();
+        app.MapGrpcReflectionService();
+        return app;
+    }
+
+    private static void Configure(KestrelServerOptions kestrel, NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
+    {
+        kestrel.AddServerHeader = false;
+        kestrel.Limits.MaxConcurrentConnections = limits.ConnectionsMax + limits.StrangersMax + Math.Max(1, limits.ConnectionsMax / 8); // the lobby decides who goes, and they take a moment
+        kestrel.Limits.MaxConcurrentUpgradedConnections = 0;
+        kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytesMax;
+        kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;
+        kestrel.Limits.RequestHeadersTimeout = limits.HelloTimeout;
+        kestrel.Limits.KeepAliveTimeout = limits.MessagePatience; // of a connection without a call
+
+        // Streams last and idle: heartbeats of our own tell a dead one.
+        kestrel.Limits.MaxRequestBodySize = null;
+        kestrel.Limits.MinRequestBodyDataRate = null;
+        kestrel.Limits.MinResponseDataRate = null;
+
+        // Several bodies on their way to a subscriber, not one after the other.
+        kestrel.Limits.MaxResponseBufferSize = limits.ResponseBufferBytes;
+        Http2Limits http2 = kestrel.Limits.Http2;
+        http2.MaxStreamsPerConnection = limits.CallsPerConnectionMax;
+        http2.MaxRequestHeaderFieldSize = HeaderBytesMax / 2;
+        http2.InitialStreamWindowSize = limits.StreamWindowBytes;
+        http2.InitialConnectionWindowSize = limits.ConnectionWindowBytes;
+        http2.KeepAlivePingDelay = TimeSpan.FromSeconds(10);
+        http2.KeepAlivePingTimeout = TimeSpan.FromSeconds(20);
+
+        // First: who finds the address finds the socket.
+        if (identity.Self.Socket is { } path)
+        {
+            kestrel.ListenUnixSocket(path, listen =>
+            {
+                listen.Protocols = HttpProtocols.Http2;
+                listen.Use(next => connection => limiter.ServeAsync(connection, next));
+                listen.Use(next => connection => GuardedAsync(connection, next));
+            });
+        }
+
+        kestrel.Listen(identity.Listen, listen =>
+        {
+            listen.Protocols = HttpProtocols.Http2;
+
+            // Before TLS: a handshake that never ends waits in the lobby like others.
+            listen.Use(next => connection => limiter.ServeAsync(connection, next));
+            listen.UseHttps(https =>
+            {
+                https.ServerCertificateSelector = (connection, _) =>
+                {
+                    X509Certificate2 certificate = identity.Certificate;
+                    connection!.Features.GetRequiredFeature<ConnectionState>().Pin = PinnedChannel.PinOf(certificate);
+                    return certificate;
+                };
+                https.SslProtocols = SslProtocols.Tls13;
+                https.HandshakeTimeout = limits.HelloTimeout;
+            });
+            listen.Use(next => connection =>
+            {
+                connection.Features.GetRequiredFeature<ConnectionState>().HasTls = true;
+                return GuardedAsync(connection, next);
+            });
+        });
+
+        Task GuardedAsync(ConnectionContext connection, ConnectionDelegate next)
+        {
+            FrameGuard guard = new(connection.Transport.Input, connection.Features.GetRequiredFeature<ConnectionState>(), limits);
+            connection.Transport = new GuardedTransport(guard, connection.Transport.Output);
+            return next(connection);
+        }
+    }
+
+    private sealed record GuardedTransport(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+}

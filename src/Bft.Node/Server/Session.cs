@@ -1,0 +1,140 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Security.Cryptography;
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Verification;
+using Bft.Wire.Frames;
+using Bft.Wire.Services;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Bft.Node;
+
+/// <summary>Who is at the other end of a call, proven for this call alone.</summary>
+internal sealed class Session(PublicKey client, WitnessIndex? peer, ConnectionLimiter limiter)
+{
+    public PublicKey Client { get; } = client;
+
+    /// <summary>The client is this witness; null for others.</summary>
+    public WitnessIndex? Peer { get; } = peer;
+
+    /// <summary>Counts an offence against the key, whoever else has a session on the same connection.</summary>
+    /// <exception cref="RpcException">That was one too many: the call ends.</exception>
+    public void Offend(double weight, string why)
+    {
+        limiter.Offend(Client, weight, why);
+        Sessions.ThrowIfHeldOff(limiter, Client);
+    }
+}
+
+/// <summary>Opens sessions: challenge, hello, welcome.</summary>
+internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
+{
+    private readonly ConcurrentDictionary<PublicKey, int> _open = new(); // bound: keys that cluster.yaml names
+
+    /// <param name="requests">Of a call that has just begun.</param>
+    /// <param name="replies">Of the same call.</param>
+    /// <param name="isForPeers">Only witnesses may call.</param>
+    /// <param name="context">Of the same call: says which connection leaves the lobby for as long as the session lasts.</param>
+    /// <param name="cancellationToken">The call is over.</param>
+    /// <exception cref="RpcException">The caller did not prove who it is, or is nobody.</exception>
+    public async Task<Session> OpenAsync<TRequest, TReply>(
+        IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TReply> replies, bool isForPeers, ServerCallContext context, CancellationToken cancellationToken)
+        where TRequest : class, IFrame
+        where TReply : class, IFrame
+    {
+        BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
+        ConnectionState state = call.ConnectionState;
+        Digest nonce = new(RandomNumberGenerator.GetBytes(Digest.Length));
+        await replies.WriteAsync((TReply)(object)new ChallengeFrame(nonce), cancellationToken);
+        HelloFrame hello = await HelloAsync(requests, call, cancellationToken);
+        WitnessIndex? peer = identity.Committee.IndexOf(hello.Client);
+        if (peer is null && (isForPeers || identity.Cluster.ClientOf(hello.Client) is null))
+        {
+            limiter.Offend(call, Offence.UnknownKey, "hellos of unknown keys");
+            throw Refused(StatusCode.PermissionDenied, isForPeers
+                ? "Only witnesses of this cluster may call here."
+                : $"The key {hello.Client} is no client's in this witness's cluster.yaml.");
+        }
+
+        call.IsAskingForPlace = true;
+        ThrowIfHeldOff(limiter, hello.Client);
+
+        HelloStatement statement = new(identity.Committee.Cluster, hello.Client, identity.Index, state.Pin, nonce);
+        if (!statement.IsSigned(hello.Signature, Ed25519.Instance))
+        {
+            // Not against the key that it names: anybody can name one.
+            limiter.Offend(call, Offence.Hostile, "hellos that are not signed by their key");
+            throw Refused(StatusCode.Unauthenticated, "The hello does not sign this cluster, this witness, its TLS key and the challenge of this call.");
+        }
+
+        call.Caller = hello.Client;
+        if (_open.AddOrUpdate(hello.Client, 1, static (_, count) => count + 1) > limits.SessionsPerIdentityMax)
+        {
+            Close(hello.Client);
+            throw TooMany(limits.SessionsPerIdentityMax, "calls");
+        }
+
+        if (!limiter.TryAdmit(state, hello.Client, out bool isKeyFull, peer is not null))
+        {
+            Close(hello.Client);
+            throw isKeyFull
+                ? TooMany(limits.ConnectionsPerIdentityMax, "connections")
+                : Refused(StatusCode.ResourceExhausted, $"The witness has {limits.ConnectionsMax} connections of clients, which is the most: raise connectionsMax under edge in its cluster.yaml.");
+        }
+
+        call.IsAskingForPlace = false;
+        call.OnOver = () =>
+        {
+            limiter.OnSessionEnded(state);
+            Close(hello.Client);
+        };
+        await replies.WriteAsync((TReply)(object)WelcomeFrame.Instance, cancellationToken);
+        return new Session(hello.Client, peer, limiter);
+    }
+
+    /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>
+    public static void ThrowIfHeldOff(ConnectionLimiter limiter, PublicKey client)
+    {
+        if (limiter.Identities.Remaining(client, Environment.TickCount64) is { Ticks: > 0 } wait)
+        {
+            throw new RpcException(
+                new Status(StatusCode.ResourceExhausted, $"This key misbehaved here and may open no session for {Math.Ceiling(wait.TotalSeconds):0} s."),
+                new Metadata { { StatusTrailers.RetryAfter, ((long)wait.TotalMilliseconds).ToString(CultureInfo.InvariantCulture) } });
+        }
+    }
+
+    private static RpcException Refused(StatusCode code, string detail) => new(new Status(code, detail));
+
+    private static RpcException TooMany(int most, string what) => new(
+        new Status(
+            StatusCode.ResourceExhausted,
+            $"This key has {most} {what} open, which is the most. Close publishers or subscriptions, use another key, or raise perKeyMax under edge in each witness's cluster.yaml."),
+        new Metadata { { StatusTrailers.OpenMax, most.ToString(CultureInfo.InvariantCulture) } });
+
+    private void Close(PublicKey client) => _open.AddOrUpdate(client, 0, static (_, count) => count - 1);
+
+    private async Task<HelloFrame> HelloAsync<TRequest>(IAsyncStreamReader<TRequest> requests, BodyReader call, CancellationToken cancellationToken)
+        where TRequest : class, IFrame
+    {
+        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        patience.CancelAfter(limits.HelloTimeout);
+        try
+        {
+            IFrame? first = await requests.MoveNext(patience.Token) ? requests.Current : null;
+            if (first is HelloFrame hello)
+            {
+                return hello;
+            }
+
+            limiter.Offend(call, Offence.Unfinished, "calls without a hello");
+            throw Refused(StatusCode.Unauthenticated, (first as MalformedFrame)?.Sentence ?? "The first message of a call is a hello.");
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            limiter.Offend(call, Offence.Unfinished, "calls without a hello");
+            throw Refused(StatusCode.Unauthenticated, $"No hello came within {limits.HelloTimeout.TotalSeconds:0} s.");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+using Bft.Crypto;
+using Bft.Protocol.Verification;
+using Bft.Storage;
+using Bft.Wire.Frames;
+using Bft.Wire.Services;
+using Grpc.Core;
+
+namespace Bft.Node;
+
+/// <summary>The calls that clients make.</summary>
+internal sealed class WitnessService(
+    NodeIdentity identity, EdgeLimits limits, Sessions sessions, BatchStore store, CoreMailbox core, AdmissionQueue admissions,
+    PublisherCalls publishers, PendingWriteBacks writeBacks, TopicSignals topics, SlowReaders slowReaders, StatusReport status, NodeLifetime lifetime) : WitnessServiceBase
+{
+    /// <summary>How long a publisher's call goes on once the client closed its side: a flush, and what waits before it, take far less.</summary>
+    private static readonly TimeSpan LastAnswersTime = TimeSpan.FromSeconds(1);
+
+    private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
+
+    public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
+
+    public override Task Publish(IAsyncStreamReader<IPublishRequest> requestStream, IServerStreamWriter<IPublishReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(over => PublishAsync(requestStream, responseStream, context, over), context.CancellationToken);
+
+    public override Task Subscribe(IAsyncStreamReader<ISubscribeRequest> requestStream, IServerStreamWriter<ISubscribeReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(over => SubscribeAsync(requestStream, responseStream, context, over), context.CancellationToken);
+
+    public override Task Fetch(IAsyncStreamReader<IFetchRequest> requestStream, IServerStreamWriter<IFetchReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                FetchAnswers answers = new(identity.Cluster, store, session.Client, session.Peer);
+                await new FetchCall(answers, new RangeWriter<IFetchReply>(Bounded(responseStream, session, context), limits.SlowConsumerTimeout)).RunAsync(requestStream, over);
+            },
+            context.CancellationToken);
+
+    public override Task Evidence(IAsyncStreamReader<IEvidenceRequest> requestStream, IServerStreamWriter<IEvidenceReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                TaskCompletionSource<IReadOnlyList<VerifiedEvidence>> held = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                core.Post(new EvidenceListInput(held));
+                foreach (VerifiedEvidence evidence in await held.Task.WaitAsync(over))
+                {
+                    await responseStream.WriteAsync(new EvidenceFrame(evidence.Evidence.Encode()), over);
+                }
+            },
+            context.CancellationToken);
+
+    public override Task Status(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                await responseStream.WriteAsync(status.Now(), over);
+            },
+            context.CancellationToken);
+
+    private BoundedWriter<T> Bounded<T>(IServerStreamWriter<T> replies, Session session, ServerCallContext context)
+        where T : class, IFrame => new(replies, slowReaders, session.Client, context.GetHttpContext().Abort);
+
+    private async Task PublishAsync(
+        IAsyncStreamReader<IPublishRequest> requests, IServerStreamWriter<IPublishReply> replies, ServerCallContext context, CancellationToken cancellationToken)
+    {
+        Session session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
+        Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
+        PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post);
+        PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox);
+        validator.AckFilter.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
+        publishers.Add(session.Client, outbox, validator.AckFilter);
+        Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
+        try
+        {
+            await await Task.WhenAny(ReadAsync(), writing);
+        }
+        catch (OperationCanceledException) when (outbox.Over.IsCancellationRequested)
+        {
+            throw new RpcException(new Status(StatusCode.ResourceExhausted, "Too many answers wait for this client to read them; call again."));
+        }
+        finally
+        {
+            publishers.Remove(session.Client, outbox);
+            validator.OnClosed();
+            outbox.Close();
+
+            // A client that reads nothing holds what is on its way to it.
+            outbox.Over.CancelAfter(limits.HelloTimeout);
+            await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            outbox.Over.Dispose(); // or its timer keeps all of the call until it rings
+        }
+
+        async Task ReadAsync()
+        {
+            await call.ReadAllAsync(requests, over.Token);
+
+            // The client closed its side; the answers to what it sent last come from the core, and some only after a flush.
+            await Task.Delay(LastAnswersTime, over.Token);
+        }
+    }
+
+    private async Task SubscribeAsync(
+        IAsyncStreamReader<ISubscribeRequest> requests, IServerStreamWriter<ISubscribeReply> replies, ServerCallContext context, CancellationToken cancellationToken)
+    {
+        Session session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
+        RangeWriter<ISubscribeReply> writer = new(Bounded(replies, session, context), limits.SlowConsumerTimeout);
+        ISubscribeRequest? first = await requests.MoveNext(cancellationToken) ? requests.Current : null;
+        if (first is not StartFrame start)
+        {
+            await writer.WriteAsync(new EndFrame(EndReason.Malformed, (first as MalformedFrame)?.Sentence ?? "after the welcome comes a start"));
+            return;
+        }
+
+        if (SubscriptionFeed.WhyRefused(identity.Cluster, start, session.Client, session.Peer) is { } refused)
+        {
+            await writer.WriteAsync(refused);
+            return;
+        }
+
+        using TopicSignals.Watch watch = topics.WatchOf(start.Topic);
+        try
+        {
+            await new Subscription(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval, writer).RunAsync(cancellationToken);
+        }
+        catch (StoreDamageException)
+        {
+            await writer.WriteAsync(new EndFrame(EndReason.Faulted, "a stored record is damaged; resume at another witness"));
+            throw;
+        }
+    }
+}

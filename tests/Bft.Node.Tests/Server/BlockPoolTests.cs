@@ -1,0 +1,20 @@
+using System.Buffers;
+
+namespace Bft.Node.Tests.Server;
+
+public sealed class BlockPoolTests
+{
+    [Fact]
+    public void A_buffer_is_used_again_however_many_were_before()
+    {
+        using BlockPool pool = new();
+        for (int i = 0; i < 5000; i++)
+        {
+            pool.Rent().Dispose();
+        }
+
+        IMemoryOwner<byte> last = pool.Rent();
+        last.Dispose();
+        Assert.Same(last, pool.Rent());
+    }
+}
