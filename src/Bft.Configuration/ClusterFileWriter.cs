@@ -27,7 +27,7 @@ internal static class ClusterFileWriter
               windowBytes: {file.Limits.WindowBytes}
 
             # The witnesses, in index order from 0. 'key' is the Ed25519 public key that verifies a witness's signatures.
-            # 'pin' is the SHA-256 hash of its TLS public key. Optional are 'nextPin', a second pin for a key rotation,
+            # 'pin' is the SHA-256 hash of its TLS public key. You can add 'nextPin', a second pin for a key rotation,
             # and 'unix', the path of a Unix socket for processes on the witness's host.
             witnesses:
 
@@ -47,7 +47,7 @@ internal static class ClusterFileWriter
         text.Append("""
 
             # The clients that may connect, with their public keys. `bft identity NAME` creates another one.
-            # Optional are 'weight', a publisher's relative share under load (default 1), and the rate limits
+            # You can add 'weight', a publisher's relative share under load (default 1), and the rate limits
             # 'messagesPerSecond' and 'bytesPerSecond'.
             clients:
             """);
