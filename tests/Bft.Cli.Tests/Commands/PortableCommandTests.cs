@@ -17,8 +17,8 @@ public sealed class PortableCommandTests(RunningCluster running)
               $BFT identity bob --cluster portable
               printf 'one\ntwo\n' | $BFT publish portable --lines - --receipt portable.receipt
               $BFT verify portable.receipt
-              $BFT status
-              $BFT evidence
+              $BFT status --timeout 30s
+              $BFT evidence --timeout 30s
             } >&2
             $BFT subscribe portable --raw --cursor portable --count 1
             $BFT subscribe portable --raw --cursor portable --count 1
