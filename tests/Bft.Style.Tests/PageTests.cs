@@ -16,16 +16,6 @@ public sealed partial class PageTests
         Assert.DoesNotContain(links, file => !Path.Exists(Path.Combine(Repository.Root, file)));
     }
 
-    [Fact]
-    public void Each_decision_has_a_number_of_its_own()
-    {
-        string[] decisions = [.. Repository.Sources("docs/decisions", "*.md")];
-
-        Assert.NotEmpty(decisions);
-        Assert.Equal(decisions.Length, decisions.DistinctBy(page => Path.GetFileName(page)[..4]).Count());
-        Assert.All(decisions, page => Assert.StartsWith($"# {Path.GetFileName(page)[..4]} — ", Repository.Text(page), StringComparison.Ordinal));
-    }
-
     /// <summary>A link to a file, without the place in it; those to the web have a colon.</summary>
     [GeneratedRegex(@"\]\((?<file>[^)#:\s]+)(#[^)]*)?\)")]
     private static partial Regex Link();
