@@ -6,12 +6,13 @@ using Bft.Protocol.Model;
 
 namespace Bft.Client;
 
-/// <summary>A cluster as one client sees it. Thread-safe; keep one per process and identity.</summary>
+/// <summary>A client of one cluster. It is thread-safe; keep one for each process and key.</summary>
 /// <remarks>
-/// At each witness a publisher holds one session and a subscription one or two; a witness allows 128 per identity unless it is configured otherwise. Each witness is spoken to over two connections, which are dialled with the first call
-/// and again whenever they break: one for receiving, and one for publishing that all clients of the process share, whatever their identity.
+/// The client has two connections to each witness. One is for reading. The other is for publishing, and all clients of
+/// the process share it. They are dialled with the first call, and again whenever they break. A publisher uses one call
+/// at each witness and a subscription one or two; by default a witness allows a key 128.
 /// </remarks>
-public sealed class BftClient : IAsyncDisposable
+public sealed class BftClient : IBftClient
 {
     private readonly BftClientOptions _options;
     private readonly Ed25519Signer? _ownKey;
@@ -33,16 +34,18 @@ public sealed class BftClient : IAsyncDisposable
         _connections = [.. options.Cluster.Witnesses.Select(witness => new WitnessConnection(witness, options.Cluster.Limits, options.ConnectTimeout, Notify))];
     }
 
+    /// <inheritdoc/>
     public PublicKey Identity => _session.Client;
 
+    /// <inheritdoc/>
     public ClusterFile Cluster => _options.Cluster;
 
     private Committee Committee => _options.Cluster.Committee;
 
-    /// <summary>Makes a client. Dials nothing yet: witnesses that cannot be reached are a matter of the calls.</summary>
-    /// <exception cref="ArgumentException">An option is illegal.</exception>
+    /// <summary>Creates a client. It dials no witness until the first call.</summary>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
     /// <exception cref="Bft.Storage.KeyFileException">The key file is missing, open to others, or malformed.</exception>
-    /// <exception cref="CryptoLibraryException">libsodium is missing, or its verdicts are not those this project rests on.</exception>
+    /// <exception cref="CryptoLibraryException">libsodium cannot be loaded, or failed the self-test.</exception>
     public static BftClient Connect(BftClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -51,10 +54,14 @@ public sealed class BftClient : IAsyncDisposable
         return new BftClient(options);
     }
 
-    /// <summary>Opens a publisher: goes on with the journal's incarnation, or begins a new one.</summary>
-    /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
-    /// <exception cref="PublishRefusedException">This client's cluster.yaml does not let it publish there.</exception>
-    /// <exception cref="Bft.Storage.DiskException">The journal's folder cannot be used.</exception>
+    /// <summary>Creates a client with default options. Its journals and cursors are kept in the key file's folder.</summary>
+    /// <param name="clusterFile">The path of cluster.yaml.</param>
+    /// <param name="keyFile">The path of the client's key file.</param>
+    /// <exception cref="ClusterFileException">cluster.yaml is missing or invalid.</exception>
+    /// <inheritdoc cref="Connect(BftClientOptions)"/>
+    public static BftClient Connect(string clusterFile, string keyFile) => Connect(BftClientOptions.FromFiles(clusterFile, keyFile));
+
+    /// <inheritdoc cref="IBftClient.OpenPublisherAsync"/>
     public Task<Publisher> OpenPublisherAsync(Topic topic, PublisherOptions? options = null, CancellationToken cancellationToken = default)
     {
         PublisherOptions chosen = options ?? PublisherOptions.Default;
@@ -68,11 +75,7 @@ public sealed class BftClient : IAsyncDisposable
         return Task.Run(() => OpenAsync(topic, chosen), cancellationToken);
     }
 
-    /// <summary>Subscribes to a topic. Returns at once, except that "from latest" needs the tips of n − f witnesses first.</summary>
-    /// <remarks>Where no witness can be reached nothing comes, and it goes on dialling: <see cref="BftClientOptions.OnNotice"/> says so.</remarks>
-    /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
-    /// <exception cref="SubscriptionException">This client may not read there, or its cursor is in use.</exception>
-    /// <exception cref="Bft.Storage.DiskException">The cursor's folder cannot be used.</exception>
+    /// <inheritdoc cref="IBftClient.SubscribeAsync"/>
     public async Task<Subscription> SubscribeAsync(Topic topic, SubscriptionOptions? options = null, CancellationToken cancellationToken = default)
     {
         SubscriptionOptions chosen = options ?? SubscriptionOptions.Default;
@@ -81,7 +84,7 @@ public sealed class BftClient : IAsyncDisposable
         {
             throw new SubscriptionRefusedException(topic, Cluster.HasPolicyFor(topic)
                 ? "cluster.yaml does not let this key read. Add it under topics in every witness's cluster.yaml."
-                : "cluster.yaml has no policy for it. Add one under topics in every witness's cluster.yaml.");
+                : "cluster.yaml has no policy for this topic. Add one under topics in every witness's cluster.yaml.");
         }
 
         ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -103,20 +106,24 @@ public sealed class BftClient : IAsyncDisposable
         return await KeepAsync(opened).ConfigureAwait(false);
     }
 
-    /// <summary>Asks every witness how it is, at once.</summary>
-    /// <returns>In the order of their index.</returns>
+    /// <inheritdoc/>
     public Task<WitnessHealth[]> GetStatusAsync(CancellationToken cancellationToken = default) =>
         Task.WhenAll(_connections.Select(connection => WitnessHealth.AskAsync(connection, _session, cancellationToken)));
 
-    /// <summary>Asks every witness for the evidence that it holds (W10), at once.</summary>
-    /// <returns>In the order of their index.</returns>
+    /// <inheritdoc/>
     public Task<WitnessEvidence[]> GetEvidenceAsync(CancellationToken cancellationToken = default) =>
         Task.WhenAll(_connections.Select(connection => WitnessEvidence.AskAsync(connection, _session, Cluster, cancellationToken)));
+
+    async Task<IPublisher> IBftClient.OpenPublisherAsync(Topic topic, PublisherOptions? options, CancellationToken cancellationToken) =>
+        await OpenPublisherAsync(topic, options, cancellationToken).ConfigureAwait(false);
+
+    async Task<ISubscription> IBftClient.SubscribeAsync(Topic topic, SubscriptionOptions? options, CancellationToken cancellationToken) =>
+        await SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
 
     /// <summary>One publisher's part of the memory, by this client's weight.</summary>
     internal MemoryShare JoinMemory() => _options.PublishMemory.Join(_options.Cluster.ClientOf(Identity)?.Weight ?? 1);
 
-    /// <summary>Disposes what was opened and not disposed, then the connections.</summary>
+    /// <summary>Disposes the publishers and subscriptions that are still open, then closes the connections.</summary>
     public async ValueTask DisposeAsync()
     {
         IAsyncDisposable[] open;

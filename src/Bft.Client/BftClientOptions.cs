@@ -4,39 +4,58 @@ using Bft.Storage;
 
 namespace Bft.Client;
 
-/// <summary>Who a client is, and which cluster it talks to.</summary>
+/// <summary>Says which cluster a client talks to, and with which key.</summary>
 public sealed record BftClientOptions
 {
-    /// <summary>The cluster: witnesses, their keys and pins, limits, topics.</summary>
+    /// <summary>The cluster: its witnesses, limits and topics.</summary>
     public required ClusterFile Cluster { get; init; }
 
-    /// <summary>Holds the client's key. The client does not dispose it. <value>Default: null; then <see cref="KeyFile"/> is read.</value></summary>
+    /// <summary>Signs with the client's key. The client does not dispose it.</summary>
+    /// <value>Set exactly one of this and <see cref="KeyFile"/>.</value>
     public ISigner? Identity { get; init; }
 
-    /// <summary>Path of an Ed25519 key file (mode 0600). <value>Default: null; then <see cref="Identity"/> is used. Exactly one of the two is set.</value></summary>
+    /// <summary>The path of the client's key file, which only its owner may be able to read.</summary>
+    /// <value>Set exactly one of this and <see cref="Identity"/>.</value>
     public string? KeyFile { get; init; }
 
-    /// <summary>
-    /// Where journals and cursors are kept. <value>Default: the folder of <see cref="KeyFile"/>; without one, nothing is kept: each publisher opens a new incarnation, and cursors
-    /// live as long as their subscription.</value>
-    /// </summary>
+    /// <summary>The folder for journals and cursors. Never copy it or restore it from a backup.</summary>
+    /// <value>
+    /// The default is the folder of <see cref="KeyFile"/>. With neither, nothing is kept: each publisher begins a new
+    /// stream, and there are no durable cursors.
+    /// </value>
     public string? DataDirectory { get; init; }
 
-    /// <summary>How long one attempt to connect and to open a session may take. <value>Default 5 s, from 100 ms to 1 minute.</value></summary>
+    /// <summary>How long one attempt to connect and authenticate may take.</summary>
+    /// <value>From 100 ms to 1 minute. The default is 5 s.</value>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>What this client's publishers may hold, together with those of other clients that name the same. <value>Default: <see cref="PublishMemory.Shared"/>, 128 MiB for the process.</value></summary>
+    /// <summary>
+    /// Limits the memory of uncertified messages, together with other clients that use the same object.
+    /// </summary>
+    /// <value>The default is <see cref="PublishMemory.Shared"/>, 128 MiB for the process.</value>
     public PublishMemory PublishMemory { get; init; } = PublishMemory.Shared;
 
-    /// <summary>Told what happens beside the calls: see <see cref="ClientNotice"/>. Called on any thread; must not block or throw. <value>Default: nobody is told.</value></summary>
+    /// <summary>Receives events such as a lost witness. See <see cref="ClientNotice"/>.</summary>
+    /// <remarks>It is called on any thread, and must not block or throw.</remarks>
     public Action<ClientNotice>? OnNotice { get; init; }
 
     internal string? DataFolder => DataDirectory ?? (KeyFile is null ? null : Path.GetDirectoryName(Path.GetFullPath(KeyFile)));
 
-    /// <summary>What is wrong with these options, as a sentence that names the option; null when they are legal.</summary>
+    /// <summary>Reads cluster.yaml and returns default options. Use <c>with</c> to change some.</summary>
+    /// <param name="clusterFile">The path of cluster.yaml.</param>
+    /// <param name="keyFile">The path of the client's key file.</param>
+    /// <exception cref="ClusterFileException">cluster.yaml is missing or invalid.</exception>
+    public static BftClientOptions FromFiles(string clusterFile, string keyFile)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(clusterFile);
+        ArgumentException.ThrowIfNullOrEmpty(keyFile);
+        return new BftClientOptions { Cluster = ClusterFile.Load(clusterFile), KeyFile = keyFile };
+    }
+
+    /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
         Identity is null == KeyFile is null ? "Set either Identity or KeyFile."
-        : ConnectTimeout < TimeSpan.FromMilliseconds(100) || ConnectTimeout > TimeSpan.FromMinutes(1) ? "ConnectTimeout is from 100 ms to 1 minute."
+        : ConnectTimeout < TimeSpan.FromMilliseconds(100) || ConnectTimeout > TimeSpan.FromMinutes(1) ? "ConnectTimeout must be from 100 ms to 1 minute."
         : null;
 
     internal Ed25519Signer? LoadKey()

@@ -6,7 +6,7 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
-/// <summary>A batch of our own that is certified: published for good (P5).</summary>
+/// <summary>A batch of this publisher that a quorum of witnesses has stored and signed.</summary>
 public sealed class CertifiedBatch
 {
     private readonly ClusterLimits _limits;
@@ -28,66 +28,75 @@ public sealed class CertifiedBatch
         Certificate = certificate;
     }
 
+    /// <summary>The stream that the batch belongs to.</summary>
     public StreamHeader Header => _batch.Statement.Statement.Header;
 
+    /// <summary>The batch's position in its stream, from 0.</summary>
     public Sequence Sequence => _batch.Sequence;
 
+    /// <summary>The number of messages in the batch.</summary>
     public int MessageCount => _batch.Statement.Statement.Body.MessageCount;
 
-    /// <summary>Of the body as it is stored and sent. Unit: bytes.</summary>
+    /// <summary>The size of the batch as it is sent and stored, in bytes.</summary>
     public int BodyBytes => _batch.Statement.Statement.Body.Length;
 
-    /// <summary>Covers the batch's slot; perhaps a later batch's of the stream.</summary>
+    /// <summary>The certificate that covers the batch. It may be that of a later batch of the stream.</summary>
     public VerifiedCertificate Certificate { get; }
 
-    /// <summary>A receipt for some of the batch's messages, or for all of them when none is named. Costs a hash pass over the body.</summary>
-    /// <exception cref="InvalidOperationException">The body was given back (see <see cref="PublisherOptions.KeepReceipts"/>).</exception>
-    /// <exception cref="ArgumentException">The batch has no such message.</exception>
+    /// <summary>Makes a receipt for the messages at these positions, or for all if none is given.</summary>
+    /// <remarks>It hashes the whole batch once.</remarks>
+    /// <exception cref="InvalidOperationException">
+    /// The batch's bytes were released. See <see cref="PublisherOptions.KeepReceipts"/>.
+    /// </exception>
+    /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions)
     {
         if (!_hasBody)
         {
-            throw new InvalidOperationException("The batch's body was given back when it was certified. Publish with PublishAsync, or set PublisherOptions.KeepReceipts.");
+            throw new InvalidOperationException("The batch's bytes were released when it was certified. Publish with PublishAsync, or set PublisherOptions.KeepReceipts.");
         }
 
         BatchVerifier verifier = new(Header.Cluster, _limits, Ed25519.Instance);
         return CertifiedRange.TryVerify(verifier, Certificate, [.. _upToCertificate.Select(SignedStatement.From)], out CertifiedRange? range, out RejectReason reason)
             ? Receipt.Create(_batch, range, _limits, positions)
-            : throw new InvalidOperationException($"A covered batch of our own makes no range: {reason}.");
+            : throw new InvalidOperationException($"The certificate does not cover this batch: {reason}.");
     }
 }
 
-/// <summary>A message of our own that is certified.</summary>
-/// <param name="Batch">The batch that it is part of.</param>
-/// <param name="Position">Its place there, from 0.</param>
+/// <summary>A message that a quorum of witnesses has certified.</summary>
+/// <param name="Batch">The batch that contains the message.</param>
+/// <param name="Position">The message's position in the batch, from 0.</param>
 public readonly record struct PublishedMessage(CertifiedBatch Batch, int Position)
 {
+    /// <summary>The position of the message's batch in its stream.</summary>
     public Sequence Sequence => Batch.Sequence;
 
-    /// <inheritdoc cref="CertifiedBatch.ToReceipt"/>
+    /// <summary>Makes a receipt that proves this message to anybody who has cluster.yaml.</summary>
     public Receipt ToReceipt() => Batch.ToReceipt(Position);
 }
 
-/// <summary>A message that was accepted, and will be certified. Cheap: all tickets of a batch share one task.</summary>
+/// <summary>Stands for a message that the publisher has accepted. All tickets of a batch share one task.</summary>
 public readonly struct PublishTicket
 {
-    private readonly PendingBatch? _batch;
+    private readonly Task<CertifiedBatch>? _certified;
 
-    internal PublishTicket(PendingBatch batch, int position)
+    internal PublishTicket(Task<CertifiedBatch> certified, int position)
     {
-        _batch = batch;
+        _certified = certified;
         Position = position;
     }
 
-    /// <summary>The message's place in its batch, from 0.</summary>
+    /// <summary>The message's position in its batch, from 0.</summary>
     public int Position { get; }
 
-    /// <summary>Completes when a quorum of witnesses made the message durable; fails with a <see cref="PublishException"/>.</summary>
-    public Task<CertifiedBatch> Certified => (_batch ?? throw new InvalidOperationException("default(PublishTicket) stands for no message.")).Certified;
+    /// <summary>Completes when the message is certified, or fails with a <see cref="PublishException"/>.</summary>
+    public Task<CertifiedBatch> Certified => _certified ?? throw new InvalidOperationException("default(PublishTicket) stands for no message.");
 
-    /// <summary>Waits for <see cref="Certified"/> and makes the receipt. Needs <see cref="PublisherOptions.KeepReceipts"/>.</summary>
-    /// <exception cref="PublishException">The publisher ended.</exception>
-    /// <exception cref="InvalidOperationException">The body was not kept.</exception>
+    /// <summary>
+    /// Waits for the certificate and makes the receipt. It needs <see cref="PublisherOptions.KeepReceipts"/>.
+    /// </summary>
+    /// <exception cref="PublishException">The publisher has ended.</exception>
+    /// <exception cref="InvalidOperationException">The batch's bytes were not kept.</exception>
     public async Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default)
     {
         int position = Position;

@@ -5,58 +5,65 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
-/// <summary>Something that an operator may want to know; the library writes no log of its own.</summary>
+/// <summary>An event that the application may want to log. The library writes no log of its own.</summary>
 public abstract record ClientNotice;
 
-/// <summary>A session with a witness is open.</summary>
+/// <summary>A call to a witness was opened.</summary>
 public sealed record WitnessReached(WitnessIndex Witness) : ClientNotice;
 
-/// <summary>A session with a witness ended or could not be opened; it is tried again, by itself, for ever.</summary>
-/// <param name="Witness">Which one.</param>
-/// <param name="Reason">What went wrong, and what to do where something can be done.</param>
-/// <param name="IsReached">Another call of the same subscription is open there: the witness is not gone.</param>
+/// <summary>A call to a witness ended or could not be opened. The client keeps trying.</summary>
+/// <param name="Witness">The witness.</param>
+/// <param name="Reason">What went wrong.</param>
+/// <param name="IsReached">Whether the subscription still has another call open at this witness.</param>
 public sealed record WitnessLost(WitnessIndex Witness, string Reason, bool IsReached = false) : ClientNotice;
 
-/// <summary>A witness showed another TLS key than cluster.yaml says: it was renewed without telling, or somebody stands in between.</summary>
+/// <summary>
+/// A witness showed a TLS key that cluster.yaml does not pin. It has a new key, or the connection is intercepted.
+/// </summary>
 public sealed record WrongPin(WitnessIndex Witness, Digest Expected, Digest Seen) : ClientNotice;
 
-/// <summary>A witness has a Unix socket on this host that is not used, for what the reason says: TLS to its address takes its place.</summary>
-/// <param name="Witness">Which one.</param>
-/// <param name="Path">Of the socket.</param>
-/// <param name="Reason">As a sentence, with the command that mends it where there is one.</param>
+/// <summary>A witness's Unix socket on this host cannot be used, so the client uses TLS.</summary>
+/// <param name="Witness">The witness.</param>
+/// <param name="Path">The path of the socket.</param>
+/// <param name="Reason">Why not, with the command that repairs it if there is one.</param>
 public sealed record SocketPassedOver(WitnessIndex Witness, string Path, string Reason) : ClientNotice;
 
-/// <summary>A witness sent what no correct one sends; it is not used for a while.</summary>
+/// <summary>A witness sent something that no correct witness sends. The client avoids it for a while.</summary>
 public sealed record WitnessMisbehaved(WitnessIndex Witness, string What) : ClientNotice;
 
-/// <summary>A publisher began: with its journal's incarnation, or with a new one.</summary>
-/// <param name="Topic">Where.</param>
-/// <param name="Incarnation">Which.</param>
-/// <param name="Why">In a sentence.</param>
+/// <summary>A publisher continued the stream in its journal, or began a new one.</summary>
+/// <param name="Topic">The publisher's topic.</param>
+/// <param name="Incarnation">The publisher's session, which identifies the stream.</param>
+/// <param name="Why">A sentence that gives the reason.</param>
 public sealed record IncarnationOpened(Topic Topic, Incarnation Incarnation, string Why) : ClientNotice;
 
-/// <summary>P7: a publisher that starts has asked all witnesses what they hold of it, and publishes nothing before enough have answered. Asked on by itself.</summary>
-/// <param name="Topic">Where.</param>
-/// <param name="Answers">Witnesses that have answered.</param>
-/// <param name="Needed">How many it takes: n − f.</param>
+/// <summary>
+/// A starting publisher is waiting for witnesses to say what they hold of its streams. It keeps asking.
+/// </summary>
+/// <param name="Topic">The publisher's topic.</param>
+/// <param name="Answers">How many witnesses have answered.</param>
+/// <param name="Needed">How many answers it needs, which is n − f.</param>
 public sealed record WitnessesAsked(Topic Topic, int Answers, int Needed) : ClientNotice;
 
 /// <summary>
-/// A witness holds this publisher's batches back: its run was begun under a clock more than a day ahead of the witness's. When f + 1 say so, set the clock right, and open the publisher anew: what is held back is then
-/// published from the journal.
+/// A witness holds back batches, because the publisher's clock was more than a day ahead when the stream began.
 /// </summary>
-/// <param name="Witness">Which.</param>
-/// <param name="Topic">Where.</param>
+/// <remarks>
+/// If f + 1 witnesses report this, correct the clock and open the publisher again. It then publishes those batches from
+/// its journal.
+/// </remarks>
+/// <param name="Witness">The witness.</param>
+/// <param name="Topic">The publisher's topic.</param>
 public sealed record ClockAhead(WitnessIndex Witness, Topic Topic) : ClientNotice;
 
-/// <summary>R4: slots that no witness keeps any more were skipped.</summary>
-/// <param name="Stream">In which stream.</param>
-/// <param name="First">The first of them.</param>
-/// <param name="Floor">The first slot that comes again.</param>
+/// <summary>Batches were skipped because the witnesses have deleted them.</summary>
+/// <param name="Stream">The stream.</param>
+/// <param name="First">The first batch that was skipped.</param>
+/// <param name="Floor">The first batch that is delivered again.</param>
 public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floor) : ClientNotice;
 
-/// <summary>Proof of a fault: save it and tell the operators.</summary>
+/// <summary>The client found proof that a witness or publisher is faulty. Save it and tell the operators.</summary>
 public sealed record EvidenceSeen(VerifiedEvidence Evidence) : ClientNotice;
 
-/// <summary>A publisher's journal could not be read, and was moved aside (its incarnation is not continued, P7), or could not be closed.</summary>
+/// <summary>A publisher's journal could not be closed, or could not be read and was moved aside.</summary>
 public sealed record JournalTrouble(Topic Topic, string What) : ClientNotice;

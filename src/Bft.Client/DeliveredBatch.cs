@@ -9,7 +9,7 @@ using Bft.Wire;
 
 namespace Bft.Client;
 
-/// <summary>A batch with all its messages. Its memory is pooled: everything here is valid until the enumeration moves on.</summary>
+/// <summary>A verified batch with its messages. Its memory is reused when the loop moves on.</summary>
 public sealed class DeliveredBatch
 {
     private readonly ReceivedBatch _covered;
@@ -31,23 +31,30 @@ public sealed class DeliveredBatch
         DecodedBody.Read(covered.Batch.Statement.Statement.Body, covered.Batch.Body, limits, _messages.AsSpan(0, Count), Rent);
     }
 
+    /// <summary>The stream that the batch belongs to.</summary>
     public StreamHeader Header => _covered.Batch.Statement.Statement.Header;
 
+    /// <summary>The batch's position in its stream, from 0.</summary>
     public Sequence Sequence => _covered.Batch.Sequence;
 
-    /// <summary>Messages in the batch.</summary>
+    /// <summary>The number of messages in the batch.</summary>
     public int Count => _covered.Batch.Statement.Statement.Body.MessageCount;
 
-    /// <summary>The first message that was not taken before; 0 but for a batch in the middle of which a commit stands, or in which messages were read one by one.</summary>
+    /// <summary>
+    /// The position of the first unread message. It is above 0 if a commit or an earlier loop stopped inside the batch.
+    /// </summary>
     public int FirstPosition { get; internal set; }
 
-    /// <summary>R3: an earlier run of this cursor may have delivered it.</summary>
+    /// <summary>Whether an earlier run with the same cursor may already have delivered it.</summary>
     public bool IsRedelivery { get; }
 
-    /// <summary>P6: its publisher signed the same messages before, in an incarnation that it gave up; they may have been delivered from there.</summary>
+    /// <summary>
+    /// Whether the publisher also signed the same messages in a stream that it abandoned, from which they may have been
+    /// delivered.
+    /// </summary>
     public bool IsPossibleRepeat => _covered.Batch.Statement.Statement.Body.IsPossibleRepeat;
 
-    /// <summary>Proves the batch; perhaps a later batch's of the stream.</summary>
+    /// <summary>The certificate that covers the batch. It may be that of a later batch of the stream.</summary>
     public VerifiedCertificate Certificate => _covered.Range.Certificate;
 
     /// <summary>All messages, in the order in which they were published.</summary>
@@ -55,14 +62,17 @@ public sealed class DeliveredBatch
 
     internal long Cost => ReceiverDriver.CostOf(_covered.Batch);
 
+    /// <summary>The message at this position.</summary>
     public Delivery this[int position] => new(this, position, Messages[position]);
 
-    /// <inheritdoc cref="CertifiedBatch.ToReceipt"/>
+    /// <summary>Makes a receipt for the messages at these positions, or for all if none is given.</summary>
+    /// <remarks>Call it before the loop moves on. The receipt stays valid afterwards.</remarks>
+    /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions)
     {
         // A receipt outlives the pooled body.
         Receipt receipt = Receipt.Create(_covered.Batch, _covered.Range, _limits, positions);
-        return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _) ? copy : throw new InvalidOperationException("A receipt that was just made is none.");
+        return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _) ? copy : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
     }
 
     /// <summary>Where a cursor is that took the messages up to and with this position.</summary>

@@ -1,34 +1,45 @@
+using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Client;
 
-/// <summary>One message, in its stream's order (R2), or the error that every reader has in its place (R1).</summary>
-/// <param name="Batch">The batch that it is part of.</param>
-/// <param name="Position">Its place there, from 0.</param>
-/// <param name="Content">The message refers to the batch's memory: it is valid until the enumeration moves on.</param>
+/// <summary>One verified message, in the order of its stream.</summary>
+/// <param name="Batch">The batch that contains the message.</param>
+/// <param name="Position">The message's position in the batch, from 0.</param>
+/// <param name="Content">
+/// The message or its error. It refers to the batch's memory, which is reused when the loop moves on.
+/// </param>
 public readonly record struct Delivery(DeliveredBatch Batch, int Position, DecodedMessage Content)
 {
+    /// <summary>The topic of the message.</summary>
     public Topic Topic => Batch.Header.Topic;
 
+    /// <summary>The stream of the message. Messages are ordered within a stream, not between streams.</summary>
     public StreamId Stream => Batch.Header.Id;
 
-    /// <summary>Who signed it.</summary>
+    /// <summary>The key that signed the message.</summary>
     public PublicKey Publisher => Batch.Header.Publisher;
 
+    /// <summary>The publisher's session that the stream belongs to.</summary>
     public Incarnation Incarnation => Batch.Header.Incarnation;
 
+    /// <summary>The position of the message's batch in its stream.</summary>
     public Sequence Sequence => Batch.Sequence;
 
-    /// <summary>Default when there is an <see cref="Error"/>.</summary>
+    /// <summary>The message. It is empty if there is an <see cref="Error"/>.</summary>
     public Message Message => Content.Message;
 
+    /// <summary>Says why a malformed message cannot be read. Every reader gets the same error.</summary>
     public DecodeError Error => Content.Error;
 
-    /// <summary>R3: an earlier run of this cursor may have delivered it.</summary>
+    /// <summary>Whether an earlier run with the same cursor may already have delivered it.</summary>
     public bool IsRedelivery => Batch.IsRedelivery;
 
     /// <inheritdoc cref="DeliveredBatch.IsPossibleRepeat"/>
     public bool IsPossibleRepeat => Batch.IsPossibleRepeat;
+
+    /// <summary>Returns the payload as UTF-8 text. Bytes that are not UTF-8 become U+FFFD.</summary>
+    public string GetText() => Encoding.UTF8.GetString(Message.Payload.Span);
 }

@@ -3,60 +3,92 @@ using Bft.Protocol.Publishing;
 
 namespace Bft.Client;
 
-/// <summary>A publisher cannot do what it was asked. The message says what to do.</summary>
-public abstract class PublishException(string message) : Exception(message);
+/// <summary>A publisher could not do what it was asked to do. The message says what to do next.</summary>
+public abstract class PublishException : BftException
+{
+    /// <summary>Creates the exception with its message.</summary>
+    protected PublishException(string message)
+        : base(message)
+    {
+    }
 
-/// <summary>P4: as much is in flight as may be, and <see cref="WhenFull.Fail"/> was chosen. Retry later.</summary>
-public sealed class PublisherFullException(Topic topic)
-    : PublishException($"The publisher of topic '{topic}' has as many batches in flight as it may (P4). Send again later, or set WhenFull to Wait.");
+    /// <summary>Creates the exception with its message and its cause.</summary>
+    protected PublishException(string message, Exception? innerException)
+        : base(message, innerException)
+    {
+    }
+}
 
-/// <summary>The cluster does not take what is published there: by its policy, or f + 1 witnesses refused a batch for good.</summary>
+/// <summary>The publisher has no room, and <see cref="WhenFull.Fail"/> was chosen. The message was not sent.</summary>
+public sealed class PublisherFullException(Topic topic) : PublishException(
+    $"The publisher of topic '{topic}' has too many batches in flight. Send the message again later, or set WhenFull to Wait.");
+
+/// <summary>cluster.yaml does not allow this key to publish in the topic, or f + 1 witnesses rejected a batch.</summary>
 public sealed class PublishRefusedException(RefusalReason reason, Topic topic, string what) : PublishException($"Topic '{topic}': {what}")
 {
+    /// <summary>Why publishing was refused.</summary>
     public RefusalReason Reason { get; } = reason;
 
+    /// <summary>The topic that was refused.</summary>
     public Topic Topic { get; } = topic;
 
     internal static PublishRefusedException Of(RefusalReason reason, Topic topic) => new(reason, topic, reason switch
     {
-        RefusalReason.NotAllowed => "the witnesses' policy does not let this key publish. Add it under topics in every witness's cluster.yaml.",
-        RefusalReason.UnknownTopic => "the witnesses have no policy for it. Add one under topics in every witness's cluster.yaml.",
-        RefusalReason.ProvenFaulty => "the witnesses hold proof that this key signed two batches for one slot: its journal was lost or its key copied. Use a new key.",
-        RefusalReason.OtherCluster => "the witnesses belong to another cluster. Compare name, nonce, keys and limits in cluster.yaml.",
-        RefusalReason.OverLimit => "the batch exceeds the cluster's limits as the witnesses know them, or this key (or all together) has as many streams as they keep. Compare limits in cluster.yaml; publish with a journal, which goes on with its stream. A key that has used up its streams is replaced by a new one.",
-        _ => $"f + 1 witnesses refused a batch for good ({reason}). Open the publisher anew; if it comes back, report it with the witnesses' logs.",
+        RefusalReason.NotAllowed =>
+            "the witnesses' policy does not let this key publish. Add it under topics in every witness's cluster.yaml.",
+        RefusalReason.UnknownTopic =>
+            "the witnesses have no policy for this topic. Add one under topics in every witness's cluster.yaml.",
+        RefusalReason.ProvenFaulty =>
+            "the witnesses hold proof that this key signed two batches for one slot. Its journal was lost, or the key was "
+            + "copied. Use a new key.",
+        RefusalReason.OtherCluster =>
+            "the witnesses belong to another cluster. Compare name, nonce, keys and limits in cluster.yaml.",
+        RefusalReason.OverLimit =>
+            "the batch exceeds the cluster's limits, or the witnesses keep no more streams for this key or for all keys "
+            + "together. Compare limits in cluster.yaml. Publish with a journal, so that a restart continues its stream. "
+            + "Replace a key that has used up its streams.",
+        _ =>
+            $"f + 1 witnesses rejected a batch permanently ({reason}). Open the publisher again. If the error comes back, "
+            + "report it with the witnesses' logs.",
     });
 }
 
-/// <summary>
-/// P6: a witness showed something that this publisher's key signed and its journal does not hold: the journal was lost or put back, or the key was copied.
-/// Nothing more is signed. Opening the publisher anew begins a new incarnation; a copied key must be replaced.
-/// </summary>
+/// <summary>A witness showed a batch that this key signed and that the publisher's journal does not contain.</summary>
+/// <remarks>
+/// The journal was lost or restored from a backup, or somebody else has the key. The publisher signs nothing more.
+/// Opening it again begins a new stream. A copied key must be replaced.
+/// </remarks>
 public sealed class JournalLostException(Topic topic, JournalLost proof) : PublishException(
-    $"Topic '{topic}': a witness proved that slot {proof.Slot} holds a batch which this publisher's journal does not know. The journal was lost or put back to an older state, or "
-    + "somebody else uses this key. If no backup was restored here, replace the key; then open the publisher anew.")
+    $"Topic '{topic}': a witness proved that slot {proof.Slot} holds a batch that is not in this publisher's journal. "
+    + "The journal was lost or restored from a backup, or somebody else uses this key. If no backup was restored here, "
+    + "replace the key. Then open the publisher again.")
 {
+    /// <summary>The signed batch that the witness showed.</summary>
     public JournalLost Proof { get; } = proof;
 }
 
-/// <summary>The journal's disk failed: nothing more can be made durable, so nothing more is signed (P2).</summary>
-public sealed class PublisherJournalException(Topic topic, Exception cause)
-    : PublishException($"Topic '{topic}': the publisher's journal cannot be used: {cause.Message} Repair the disk or choose another data directory, then open the publisher anew.");
+/// <summary>The publisher cannot write its journal, so it signs nothing more. The inner exception is the cause.</summary>
+public sealed class PublisherJournalException(Topic topic, Exception cause) : PublishException(
+    $"Topic '{topic}': the publisher's journal cannot be used: {cause.Message} Repair the disk or choose another data "
+    + "directory, then open the publisher again.",
+    cause);
 
-/// <summary>The publisher was disposed before this was certified.</summary>
+/// <summary>The publisher was disposed before the message was certified.</summary>
 public sealed class PublisherClosedException : PublishException
 {
     private PublisherClosedException(string message, bool isKept)
         : base(message) => IsKept = isKept;
 
-    /// <summary>It is signed and in the journal: the next start of a publisher goes on with it, and sending it again would publish it twice. False when it never left, or is in no journal: witnesses that have it may certify it all the same.</summary>
+    /// <summary>Whether the message is in the journal. If so, the next publisher sends it; do not send it again.</summary>
+    /// <remarks>If not, the message was never sent, or there is no journal and the witnesses may still certify it.</remarks>
     public bool IsKept { get; }
 
-    /// <summary>For what was signed.</summary>
     internal static PublisherClosedException Signed(Topic topic, bool hasJournal) => new(
-        $"The publisher of topic '{topic}' was closed before this was certified. {(hasJournal ? "The next start goes on with it, from the journal." : "It may be certified all the same; there is no journal that surely holds it, from which the next start could go on.")}",
+        $"The publisher of topic '{topic}' was closed before the message was certified. " + (hasJournal
+            ? "The next start sends it from the journal."
+            : "The witnesses may still certify it, but no journal holds it for the next start."),
         hasJournal);
 
-    /// <summary>For what was not.</summary>
-    internal static PublisherClosedException Unsigned(Topic topic) => new($"The publisher of topic '{topic}' was closed before this was sent. Send it again.", isKept: false);
+    internal static PublisherClosedException Unsigned(Topic topic) =>
+        new($"The publisher of topic '{topic}' was closed before the message was sent. Send it again.", isKept: false);
 }

@@ -1,10 +1,11 @@
 namespace Bft.Client;
 
-/// <summary>What publishers may hold together of messages that are not certified yet: a process with a thousand of them has no thousand times as much memory. Thread-safe.</summary>
+/// <summary>Limits the memory that publishers hold together for uncertified messages. It is thread-safe.</summary>
 /// <remarks>
-/// All that hold something have equal shares, and wait (P4) when theirs is full; one that is alone has all of it, within P4 and <see cref="PublisherOptions.WaitingBatchesMax"/>. A smaller share makes smaller batches, fewer of them in flight,
-/// and less kept for a slow witness (<see cref="PublisherOptions.SendQueueBytesMax"/>). Whoever holds less than 16 KiB takes another message all the same, so that nobody waits for others: beyond <see cref="BytesMax"/> that
-/// much, and a message, for each publisher is the most. About a quarter of it is under way at a time; who has more to send then waits in line, and its batch grows (<see cref="SendScheduler"/>).
+/// Publishers that hold messages get equal shares, and one whose share is full waits. A smaller share means smaller
+/// batches, fewer in flight, and less kept for a slow witness. A publisher that holds less than 16 KiB may always take
+/// one more message, so the total can exceed <see cref="BytesMax"/> by that much for each publisher. About a quarter of
+/// the limit is in flight at a time.
 /// </remarks>
 public sealed class PublishMemory
 {
@@ -15,8 +16,8 @@ public sealed class PublishMemory
     private long _bytes;
     private int _holders;
 
-    /// <param name="bytesMax">See <see cref="BytesMax"/>.</param>
-    /// <exception cref="ArgumentOutOfRangeException">Less than 1 MiB.</exception>
+    /// <summary>Creates a limit of this many bytes.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The limit is less than 1 MiB.</exception>
     public PublishMemory(long bytesMax)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(bytesMax, BytesMin);
@@ -24,13 +25,13 @@ public sealed class PublishMemory
         Line = new SendScheduler(bytesMax / 4, static () => Environment.TickCount64);
     }
 
-    /// <summary>Shared by all publishers of the process whose client names no other. <value>128 MiB.</value></summary>
+    /// <summary>The default limit, 128 MiB, which all clients of the process share.</summary>
     public static PublishMemory Shared { get; } = new(128L * 1024 * 1024);
 
-    /// <summary>Bodies that are filled, wait, or are in flight. Unit: bytes. <value>At least 1 MiB.</value></summary>
+    /// <summary>The limit, in bytes, for batches that are being filled, waiting or in flight.</summary>
     public long BytesMax { get; }
 
-    /// <summary>What is held now. Unit: bytes; of each batch that is being filled, up to 4 KiB are not counted yet.</summary>
+    /// <summary>The bytes held now. Up to 4 KiB of each batch that is being filled are not counted yet.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     internal SendScheduler Line { get; }

@@ -3,8 +3,10 @@ using Bft.Protocol.Model;
 
 namespace Bft.Client;
 
-/// <summary>Publishes in one topic. Thread-safe; made by <see cref="BftClient.OpenPublisherAsync"/>.</summary>
-public sealed class Publisher : IAsyncDisposable
+/// <summary>
+/// Publishes messages in one topic. It is thread-safe. <see cref="BftClient.OpenPublisherAsync"/> creates it.
+/// </summary>
+public sealed class Publisher : IPublisher
 {
     private readonly PublisherOptions _options;
     private readonly BatchFiller _filler;
@@ -27,21 +29,16 @@ public sealed class Publisher : IAsyncDisposable
         _running = Task.WhenAll([Task.Run(() => loop.RunAsync(_ending.Token)), .. loop.Links.Select(link => Task.Run(() => link.RunAsync(_ending.Token)))]);
     }
 
+    /// <inheritdoc/>
     public Topic Topic { get; }
 
-    /// <summary>The stream that batches go to now; null until n − f witnesses said what they hold of us (P7). A new incarnation changes it.</summary>
+    /// <inheritdoc/>
     public StreamHeader? Stream => _loop.Header;
 
-    /// <summary>Hands a message over. Its bytes are copied, so the caller's buffers are free once this returns a completed task.</summary>
-    /// <returns>A ticket, once the message is accepted; waits while there is no room (P4), if <see cref="PublisherOptions.WhenFull"/> says so.</returns>
-    /// <exception cref="ArgumentException">No batch of this cluster can hold the message.</exception>
-    /// <exception cref="PublishException">The publisher has ended, or is full.</exception>
+    /// <inheritdoc cref="IPublisher.SendAsync"/>
     public ValueTask<PublishTicket> SendAsync(in Message message, CancellationToken cancellationToken = default) => AcceptAsync(message, _options.KeepReceipts, cancellationToken);
 
-    /// <summary>Hands many messages over, in order. Cheaper than one call each where they are many.</summary>
-    /// <returns>The ticket of the last one; its batch is certified after all before it.</returns>
-    /// <exception cref="ArgumentException">There are none, or no batch of this cluster can hold one of them; those before it are sent.</exception>
-    /// <exception cref="PublishException">The publisher has ended, or is full.</exception>
+    /// <inheritdoc/>
     public async ValueTask<PublishTicket> SendManyAsync(ReadOnlyMemory<Message> messages, CancellationToken cancellationToken = default)
     {
         if (messages.IsEmpty)
@@ -58,22 +55,25 @@ public sealed class Publisher : IAsyncDisposable
         return ticket;
     }
 
-    /// <summary>Publishes a message and waits until it is certified (P5). Its receipt can be made from what this returns.</summary>
-    /// <remarks>Waits as long as fewer witnesses than a quorum can be reached: bound it by the token. <see cref="BftClientOptions.OnNotice"/> says who is missing. What was accepted may be certified after a cancellation.</remarks>
-    /// <exception cref="ArgumentException">No batch of this cluster can hold the message.</exception>
-    /// <exception cref="PublishException">The publisher has ended, or is full.</exception>
+    /// <inheritdoc/>
     public async ValueTask<PublishedMessage> PublishAsync(Message message, CancellationToken cancellationToken = default)
     {
         PublishTicket ticket = await AcceptAsync(message, keepBody: true, cancellationToken).ConfigureAwait(false);
         return new PublishedMessage(await ticket.Certified.WaitAsync(cancellationToken).ConfigureAwait(false), ticket.Position);
     }
 
-    /// <summary>Waits until all that was sent before is certified.</summary>
-    /// <exception cref="PublishException">The publisher has ended.</exception>
+    /// <inheritdoc/>
     public Task FlushAsync(CancellationToken cancellationToken = default) => _filler.Last is { } last ? last.Certified.WaitAsync(cancellationToken) : Task.CompletedTask;
 
-    /// <summary>Waits for what was sent, at most <see cref="PublisherOptions.DisposeTimeout"/>, then ends. What is not certified by then fails, or goes on with the journal's next start.</summary>
+    /// <summary>
+    /// Waits up to <see cref="PublisherOptions.DisposeTimeout"/> for the messages that were sent, then ends.
+    /// </summary>
+    /// <remarks>
+    /// The tickets of messages that are not certified by then fail with <see cref="PublisherClosedException"/>.
+    /// </remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
+
+    ValueTask<PublishTicket> IPublisher.SendAsync(Message message, CancellationToken cancellationToken) => SendAsync(in message, cancellationToken);
 
     private async Task EndAsync()
     {

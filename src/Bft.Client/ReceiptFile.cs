@@ -3,10 +3,11 @@ using Bft.Storage;
 
 namespace Bft.Client;
 
-/// <summary>Receipts in files: one after the other, each proven offline by <see cref="ReceiptVerifier"/>.</summary>
+/// <summary>Reads and writes files of receipts, which <see cref="ReceiptVerifier"/> checks offline.</summary>
 public static class ReceiptFile
 {
-    /// <summary>Writes receipts behind those that the file holds already, durably. When that fails, the file is as it was. Others that append to it, in this process or another, wait for their turn.</summary>
+    /// <summary>Appends receipts to a file and flushes it to disk. If that fails, the file is left as it was.</summary>
+    /// <remarks>Callers that append to the same file take turns, also across processes.</remarks>
     public static async Task AppendAsync(string path, IEnumerable<Receipt> receipts, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(receipts);
@@ -32,8 +33,10 @@ public static class ReceiptFile
         }
     }
 
-    /// <summary>Reads all receipts of a file, once nobody is appending to it; verifies nothing.</summary>
-    /// <exception cref="InvalidDataException">The file holds something else, or was cut short; the message says up to which byte it holds receipts.</exception>
+    /// <summary>Reads all receipts of a file without verifying them. It waits for anybody who is appending.</summary>
+    /// <exception cref="InvalidDataException">
+    /// The file is truncated or holds something else. The message says where the whole receipts end.
+    /// </exception>
     public static async Task<IReadOnlyList<Receipt>> LoadAsync(string path, CancellationToken cancellationToken = default)
     {
         ReadOnlyMemory<byte> bytes = await ReadAsync(path, cancellationToken).ConfigureAwait(false);

@@ -5,9 +5,8 @@ using Cursor = Bft.Protocol.Receiving.Cursor;
 
 namespace Bft.Client;
 
-/// <summary>Reads one topic: history and live as one ordered path (R7). Made by <see cref="BftClient.SubscribeAsync"/>; one reader at a time.</summary>
-/// <remarks>It goes on by itself, with another witness, whatever happens to one of them; what ends it is an exception from the enumeration that says why.</remarks>
-public sealed class Subscription : IAsyncEnumerable<Delivery>, IAsyncDisposable
+/// <inheritdoc cref="ISubscription"/>
+public sealed class Subscription : ISubscription
 {
     private readonly ClusterLimits _limits;
     private readonly SubscriberLoop _loop;
@@ -36,13 +35,14 @@ public sealed class Subscription : IAsyncEnumerable<Delivery>, IAsyncDisposable
         _end = new Lazy<Task>(EndAsync);
     }
 
+    /// <inheritdoc/>
     public Topic Topic { get; }
 
-    /// <summary>Bodies received and not yet taken, the one in hand included, and 1 KiB for each batch that waits. Unit: bytes.</summary>
+    /// <inheritdoc/>
     public long WaitingBytes => _loop.Driver.Credit.Bytes;
 
-    /// <summary>Message by message. Each is valid until the enumeration moves on; copy what is kept longer. An enumeration goes on where the last one was left.</summary>
-    /// <exception cref="SubscriptionException">Why the subscription cannot go on.</exception>
+    /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
+    /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
     public async IAsyncEnumerator<Delivery> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         while (_current is not null || await MoveNextAsync(cancellationToken).ConfigureAwait(false))
@@ -57,8 +57,7 @@ public sealed class Subscription : IAsyncEnumerable<Delivery>, IAsyncDisposable
         }
     }
 
-    /// <summary>Batch by batch: the fast way. Each is valid until the enumeration moves on. Where messages were read one by one before, the first batch begins behind the last of them (<see cref="DeliveredBatch.FirstPosition"/>).</summary>
-    /// <exception cref="SubscriptionException">Why the subscription cannot go on.</exception>
+    /// <inheritdoc/>
     public async IAsyncEnumerable<DeliveredBatch> ReadBatchesAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         while (_current is not null || await MoveNextAsync(cancellationToken).ConfigureAwait(false))
@@ -74,21 +73,19 @@ public sealed class Subscription : IAsyncEnumerable<Delivery>, IAsyncDisposable
         }
     }
 
-    /// <summary>R3: makes durable that this message, and all before it in its stream, are done. A commit below an earlier one changes nothing.</summary>
-    /// <remarks>Without <see cref="SubscriptionOptions.CursorName"/> there is nothing to do.</remarks>
-    /// <exception cref="Bft.Storage.DiskException">The cursor's disk refused; nothing more is committed.</exception>
-    /// <exception cref="ObjectDisposedException">The subscription was disposed; it comes again, marked.</exception>
+    /// <inheritdoc/>
     public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) =>
         _cursor?.CommitAsync(delivery.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken) ?? Task.CompletedTask;
 
-    /// <inheritdoc cref="CommitAsync(Delivery, CancellationToken)"/>
+    /// <inheritdoc/>
     public Task CommitAsync(DeliveredBatch batch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
         return _cursor?.CommitAsync(batch.Header.Id, batch.PositionAfter(batch.Count - 1), cancellationToken) ?? Task.CompletedTask;
     }
 
-    /// <summary>Ends the subscription, also while it is read: the enumeration ends behind the batch in hand, which stays valid. What was delivered and not committed comes again, marked.</summary>
+    /// <summary>Ends the subscription. A running loop ends after its current batch, which stays valid.</summary>
+    /// <remarks>Messages that were delivered and not committed come again next time, marked as redeliveries.</remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
 
     private async Task EndAsync()

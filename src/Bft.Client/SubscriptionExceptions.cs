@@ -4,26 +4,43 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
-/// <summary>A subscription cannot go on. The message says what to do. Witnesses that fail or end a call are no reason: others serve.</summary>
-public abstract class SubscriptionException(string message) : Exception(message);
+/// <summary>A subscription cannot continue. The message says what to do.</summary>
+/// <remarks>A witness that fails does not cause this exception, because the subscription moves to another one.</remarks>
+public abstract class SubscriptionException : BftException
+{
+    /// <summary>Creates the exception with its message.</summary>
+    protected SubscriptionException(string message)
+        : base(message)
+    {
+    }
 
-/// <summary>f + 1 witnesses, or this client's own cluster.yaml, do not let it read the topic.</summary>
+    /// <summary>Creates the exception with its message and its cause.</summary>
+    protected SubscriptionException(string message, Exception? innerException)
+        : base(message, innerException)
+    {
+    }
+}
+
+/// <summary>The client's cluster.yaml, or f + 1 witnesses, do not allow this key to read the topic.</summary>
 public sealed class SubscriptionRefusedException(Topic topic, string what) : SubscriptionException($"Topic '{topic}': {what}")
 {
+    /// <summary>The topic that was refused.</summary>
     public Topic Topic { get; } = topic;
 }
 
-/// <summary>R1, R4: two batches are certified where one can be: more than f witnesses are faulty. Nothing more is delivered.</summary>
+/// <summary>Two batches are certified for one slot, so more than f witnesses are faulty. Delivery has stopped.</summary>
 public sealed class ForkException(Topic topic, Fork fork, IReadOnlyList<VerifiedEvidence> evidence) : SubscriptionException(
-    $"Topic '{topic}': two different batches are certified in slot {fork.Slot}, so more witnesses are faulty than the cluster tolerates. Save the evidence, which names "
-    + $"{evidence.Count} of them, and stop using the cluster until its operators have looked.")
+    $"Topic '{topic}': two different batches are certified in slot {fork.Slot}, so more witnesses are faulty than the "
+    + $"cluster tolerates. Save the evidence, which names {evidence.Count} of them, and stop using the cluster until its "
+    + "operators have investigated.")
 {
+    /// <summary>The slot and the two certificates.</summary>
     public Fork Fork { get; } = fork;
 
-    /// <summary>C2: proves to anybody who is at fault.</summary>
+    /// <summary>Proof of which witnesses are faulty. Anybody who has cluster.yaml can verify it.</summary>
     public IReadOnlyList<VerifiedEvidence> Evidence { get; } = evidence;
 }
 
-/// <summary>R3: another subscription, in this process or another, uses the cursor.</summary>
+/// <summary>Another subscription, in this process or another, is using the cursor.</summary>
 public sealed class CursorInUseException(string name, string folder)
     : SubscriptionException($"The cursor '{name}' is in use by another subscription ({folder}). End that one, or choose another name.");

@@ -2,46 +2,52 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Client;
 
-/// <summary>Where a subscription begins when its cursor says nothing yet.</summary>
+/// <summary>Where a subscription begins when it has no saved position.</summary>
 public enum StartFrom
 {
-    /// <summary>With the oldest batches that are kept.</summary>
+    /// <summary>At the oldest messages that the witnesses keep.</summary>
     Earliest,
 
-    /// <summary>With what is certified from now on.</summary>
+    /// <summary>At the messages that are certified from now on.</summary>
     Latest,
 }
 
 /// <summary>How a subscription reads.</summary>
 public sealed record SubscriptionOptions
 {
+    /// <summary>The default options.</summary>
     public static SubscriptionOptions Default { get; } = new();
 
-    /// <summary>Where to begin; a durable cursor that was committed before goes first. <value>Default: earliest.</value></summary>
+    /// <summary>Where to begin. A cursor that already exists takes precedence.</summary>
+    /// <value>The default is <see cref="StartFrom.Earliest"/>.</value>
     public StartFrom From { get; init; } = StartFrom.Earliest;
 
-    /// <summary>
-    /// R3: the name of a durable cursor (needs a data directory); one subscription at a time uses it. <value>Default: null; then <see cref="Subscription.CommitAsync(Delivery, CancellationToken)"/> does nothing
-    /// and nothing is marked as a redelivery.</value>
-    /// </summary>
+    /// <summary>The name of a durable cursor in the data directory. One subscription at a time can use it.</summary>
+    /// <value>The default is null: commits do nothing, and no message is marked as a redelivery.</value>
     public string? CursorName { get; init; }
 
     /// <summary>
-    /// R6: bodies that were received and not yet taken by the application; beyond it nothing is read, which slows the serving witness for this subscription.
-    /// (As much again, while streams wait for one another, R2.) Unit: bytes. <value>Default 16 MiB, at least 1.</value>
+    /// How many bytes are received ahead of the application. Beyond it, the subscription stops reading from the
+    /// witness.
     /// </summary>
+    /// <remarks>As much again may be held while a publisher's new stream waits for its previous one.</remarks>
+    /// <value>At least 1. The default is 16 MiB.</value>
     public long QueueBytesMax { get; init; } = 16L * 1024 * 1024;
 
-    /// <summary>R4: a serving witness that sent nothing for this long is replaced; heartbeats come every second. <value>Default 2 s, from 1.2 s to 1 minute.</value></summary>
+    /// <summary>
+    /// How long the serving witness may be silent before it is replaced. Witnesses send a heartbeat every second.
+    /// </summary>
+    /// <value>From 1.2 s to 1 minute. The default is 2 s.</value>
     public TimeSpan SilenceMax { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Which witness is asked to serve first, for instance the nearest. <value>Default: null, any: subscriptions spread over the witnesses.</value></summary>
+    /// <summary>The witness to read from first, for example the nearest.</summary>
+    /// <value>The default is null, which spreads subscriptions over the witnesses.</value>
     public WitnessIndex? FirstServing { get; init; }
 
-    /// <summary>What is wrong with these options, as a sentence that names the option; null when they are legal.</summary>
+    /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
-        CursorName is { Length: 0 or > 255 } ? "CursorName has 1 to 255 characters."
-        : QueueBytesMax < 1 ? "QueueBytesMax is at least 1."
-        : SilenceMax < TimeSpan.FromMilliseconds(1200) || SilenceMax > TimeSpan.FromMinutes(1) ? "SilenceMax is from 1.2 s to 1 minute."
+        CursorName is { Length: 0 or > 255 } ? "CursorName must have 1 to 255 characters."
+        : QueueBytesMax < 1 ? "QueueBytesMax must be at least 1."
+        : SilenceMax < TimeSpan.FromMilliseconds(1200) || SilenceMax > TimeSpan.FromMinutes(1) ? "SilenceMax must be from 1.2 s to 1 minute."
         : null;
 }

@@ -7,13 +7,15 @@ using Grpc.Core;
 
 namespace Bft.Client;
 
-/// <summary>The evidence that a witness holds, each piece verified here, or why it gave none.</summary>
-/// <param name="Witness">Which one.</param>
-/// <param name="Evidence">At most one about each witness and client of the cluster.</param>
-/// <param name="Problem">Null when it answered in full.</param>
+/// <summary>The evidence that one witness holds, verified by the client.</summary>
+/// <param name="Witness">The witness.</param>
+/// <param name="Evidence">At most one piece for each faulty witness or client.</param>
+/// <param name="Problem">Why the answer is missing or incomplete. It is null for a complete answer.</param>
 public sealed record WitnessEvidence(WitnessIndex Witness, IReadOnlyList<VerifiedEvidence> Evidence, string? Problem)
 {
-    /// <summary>It is there, and does not answer this client: its cluster.yaml does not name the key.</summary>
+    /// <summary>
+    /// Whether the witness answered but refused the client, because its cluster.yaml does not name the key.
+    /// </summary>
     public bool IsRefusal { get; init; }
 
     internal static async Task<WitnessEvidence> AskAsync(WitnessConnection connection, Session session, ClusterFile cluster, CancellationToken cancellationToken)
@@ -40,12 +42,12 @@ public sealed record WitnessEvidence(WitnessIndex Witness, IReadOnlyList<Verifie
 
             if (!verifier.TryVerify(frame.Proof.Span, out VerifiedEvidence? verified, out RejectReason reason))
             {
-                return $"It sent evidence that proves nothing: {reason}.";
+                return $"The witness sent evidence that fails verification: {reason}.";
             }
 
             if (held.Count == offendersMax || held.Exists(known => known.Offender == verified.Offender))
             {
-                return "It sent more than one piece of evidence about one key.";
+                return "The witness sent more than one piece of evidence about one key.";
             }
 
             held.Add(verified);

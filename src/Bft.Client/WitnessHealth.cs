@@ -4,14 +4,16 @@ using Grpc.Core;
 
 namespace Bft.Client;
 
-/// <summary>What a witness says of itself, or why it said nothing.</summary>
-/// <param name="Witness">Which one.</param>
-/// <param name="Status">Null when it did not answer.</param>
-/// <param name="Problem">Null when it answered.</param>
-/// <param name="RoundTrip">From dialling to the answer.</param>
+/// <summary>The status that one witness reports about itself.</summary>
+/// <param name="Witness">The witness.</param>
+/// <param name="Status">The status, or null if the witness did not answer.</param>
+/// <param name="Problem">Why the witness did not answer, or null if it did.</param>
+/// <param name="RoundTrip">The time from dialling to the answer.</param>
 public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, string? Problem, TimeSpan RoundTrip)
 {
-    /// <summary>It is there, and does not answer this client: its cluster.yaml does not name the key.</summary>
+    /// <summary>
+    /// Whether the witness answered but refused the client, because its cluster.yaml does not name the key.
+    /// </summary>
     public bool IsRefusal { get; init; }
 
     internal static async Task<WitnessHealth> AskAsync(WitnessConnection connection, Session session, CancellationToken cancellationToken)
@@ -26,7 +28,7 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
                 using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Status(new CallOptions(cancellationToken: limit));
                 await session.OpenAsync(call, route, limit).ConfigureAwait(false);
                 status = await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) ? call.ResponseStream.Current as StatusFrame : null;
-                return status is null ? "It answered with no status." : null;
+                return status is null ? "The witness answered without a status." : null;
             },
             cancellationToken).ConfigureAwait(false);
         return new WitnessHealth(connection.Witness, status, problem, TimeSpan.FromMilliseconds(Environment.TickCount64 - start)) { IsRefusal = isRefusal };

@@ -1,7 +1,9 @@
+using Bft.Client;
+
 namespace Bft.Configuration;
 
 /// <summary>cluster.yaml cannot be used. The message names the file, the line where there is one, what is wrong and what to do.</summary>
-public sealed class ClusterFileException : Exception
+public sealed class ClusterFileException : BftException
 {
     public ClusterFileException(string file, int line, string problem, Exception? inner = null)
         : base(line > 0 ? $"{file}:{line}: {problem}" : $"{file}: {problem}", inner)

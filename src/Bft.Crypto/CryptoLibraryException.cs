@@ -1,7 +1,9 @@
+using Bft.Client;
+
 namespace Bft.Crypto;
 
 /// <summary>libsodium cannot be loaded, or it failed the self-test. The message says what to do.</summary>
-public sealed class CryptoLibraryException : Exception
+public sealed class CryptoLibraryException : BftException
 {
     public CryptoLibraryException(string message)
         : base(message)

@@ -1,8 +1,5 @@
 using Bft.Client.Tests.Support;
-using Bft.Configuration;
 using Bft.Crypto;
-using Bft.Protocol.Bodies;
-using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Style.Tests;
 
@@ -15,54 +12,49 @@ public sealed class ReadmeTests(SharedCluster shared)
     [Fact]
     public async Task The_sample_publishes_proves_and_reads()
     {
-        ClusterFile cluster = shared.Cluster.File;
-        Ed25519Signer identity = shared.Cluster.Publisher;
         string folder = shared.Folder("readme");
-        string receipt = Path.Combine(folder, "rate.receipt");
-        Topic topic = Clients.NewTopic();
-        List<byte[]> processed = [];
+        string receipt = Path.Combine(folder, "quote.receipt");
+        string topic = Clients.NewTopic().Name;
+        BftClientOptions options = new() { Cluster = shared.Cluster.File, Identity = shared.Cluster.Publisher, DataDirectory = folder };
+        List<string> printed = [];
 
-        await using BftClient client = BftClient.Connect(new BftClientOptions { Cluster = cluster, Identity = identity, DataDirectory = folder });
+        await using BftClient client = BftClient.Connect(options);
 
         await using Publisher publisher = await client.OpenPublisherAsync(topic);
-        PublishedMessage published = await publisher.PublishAsync(new Message("EURUSD 1.0842"u8.ToArray()));
-        await ReceiptFile.AppendAsync(receipt, [published.ToReceipt()]); // proves this message, offline
+        PublishedMessage published = await publisher.PublishAsync("EURUSD 1.0842");
+        await ReceiptFile.AppendAsync(receipt, [published.ToReceipt()]);
 
-        await using Subscription rates = await client.SubscribeAsync(topic, new SubscriptionOptions { CursorName = "ledger" });
-        await foreach (Delivery delivery in rates)
+        await using Subscription quotes = await client.SubscribeAsync(topic, new() { CursorName = "ledger" });
+        await foreach (Delivery delivery in quotes)
         {
-            Process(delivery.Message.Payload);
-            await rates.CommitAsync(delivery); // durable: after a crash it goes on here
+            printed.Add(delivery.GetText());
+            await quotes.CommitAsync(delivery);
             break;
         }
 
-        Assert.Equal("EURUSD 1.0842"u8.ToArray(), Assert.Single(processed));
-        ReceiptVerifier verifier = new(cluster.Committee, Ed25519.Instance);
+        Assert.Equal(["EURUSD 1.0842"], printed);
+        ReceiptVerifier verifier = new(client.Cluster.Committee, Ed25519.Instance);
         Assert.True(verifier.TryVerify(Assert.Single(await ReceiptFile.LoadAsync(receipt)), out VerifiedReceipt? proof, out _));
         Assert.Equal("EURUSD 1.0842"u8.ToArray(), Assert.Single(proof.Messages).Content.Message.Payload.ToArray());
-
-        void Process(ReadOnlyMemory<byte> payload) => processed.Add(payload.ToArray());
     }
 
     [Fact]
     public void The_sample_stands_in_the_README()
     {
         string here = Repository.Text("tests/Bft.Client.Tests/ReadmeTests.cs");
-        string readme = Repository.Text("README.md");
-        string sample = readme.Split("```csharp")[1].Split("```")[0];
-        string[] namespaces = [.. new[] { typeof(BftClient), typeof(ClusterFile), typeof(Message), typeof(Topic) }.Select(type => $"using {type.Namespace};")];
-        Assert.All(namespaces, line => Assert.Contains(line, sample, StringComparison.Ordinal));
+        string sample = Repository.Text("README.md").Split("```csharp")[1].Split("```")[0];
         string[] lines =
         [
-            .. sample[sample.IndexOf("await using", StringComparison.Ordinal)..].Replace("ClusterFile.Load(\"cluster.yaml\")", "cluster", StringComparison.Ordinal)
-                .Replace("KeyFile = \"clients/client/identity.key\"", "Identity = identity, DataDirectory = folder", StringComparison.Ordinal)
-                .Replace("new Topic(\"rates\")", "topic", StringComparison.Ordinal)
-                .Replace("\"rate.receipt\"", "receipt", StringComparison.Ordinal)
-                .Replace("Console.WriteLine(Encoding.UTF8.GetString(delivery.Message.Payload.Span))", "Process(delivery.Message.Payload)", StringComparison.Ordinal)
-                .Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries),
+            .. sample.Replace("\"cluster.yaml\", \"clients/client/identity.key\"", "options", StringComparison.Ordinal)
+                .Replace("\"quotes\"", "topic", StringComparison.Ordinal)
+                .Replace("\"quote.receipt\"", "receipt", StringComparison.Ordinal)
+                .Replace("Console.WriteLine", "printed.Add", StringComparison.Ordinal)
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => line.Split("//")[0].Trim()),
         ];
 
+        Assert.Equal("using Bft.Client;", lines[0]);
         Assert.True(lines.Length > 8);
-        Assert.All(lines, line => Assert.Contains(line, here, StringComparison.Ordinal));
+        Assert.All(lines[1..], line => Assert.Contains(line, here, StringComparison.Ordinal));
     }
 }

@@ -15,7 +15,7 @@ public readonly record struct CursorPosition(Sequence Next, Digest Last = defaul
 }
 
 /// <summary>Where a reader is in a topic: a position per stream; streams that are not listed are read from their beginning (R3).</summary>
-/// <remarks>As large as the topic has streams that the reader met, about 80 bytes each; retention drops streams, and <see cref="Forget"/> follows.</remarks>
+/// <remarks>As large as the topic has streams that the reader met, about 80 bytes each.</remarks>
 public sealed class Cursor(Topic topic)
 {
     private const byte Version = 1;

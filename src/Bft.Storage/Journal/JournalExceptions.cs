@@ -1,9 +1,11 @@
+using Bft.Client;
+
 namespace Bft.Storage;
 
 /// <summary>What was durable reads back wrong: records are lost. Nothing on the disk was changed.</summary>
 public sealed class JournalDamageException(string file, long offset, string reason)
-    : Exception($"The journal file {file} is damaged at byte {offset}: {reason} Records that were durable are lost. Keep the directory for inspection; "
-        + "go on with a copy only if it was made after the last stop, since an older one has forgotten promises that were sent.")
+    : BftException($"The journal file {file} is damaged at byte {offset}: {reason} Durable records were lost. Keep the directory for inspection. "
+        + "Restore a copy only if it was made after the last stop, because an older copy lacks promises that were already sent.")
 {
     /// <summary>A record that is sound by its checksum, and is not what its owner writes.</summary>
     /// <param name="at">Its body's place.</param>
@@ -24,7 +26,7 @@ public sealed class JournalDamageException(string file, long offset, string reas
 /// Thrown by <see cref="IJournalReplay.OnRecord"/> before it took anything of a checkpoint: something that the checkpoint names is lost. The journal then replays all from its
 /// first commit on, if it still has all; if not, that is damage.
 /// </summary>
-public sealed class CheckpointLostException(string file, long offset, string reason) : Exception(reason)
+public sealed class CheckpointLostException(string file, long offset, string reason) : BftException(reason)
 {
     public string File { get; } = file;
 
@@ -35,7 +37,7 @@ public sealed class CheckpointLostException(string file, long offset, string rea
 }
 
 /// <summary>A file is sound but not this journal's: another journal's id, or a format that this version does not read.</summary>
-public sealed class JournalMismatchException(string file, string reason) : Exception($"The journal file {file} does not belong here: {reason}")
+public sealed class JournalMismatchException(string file, string reason) : BftException($"The journal file {file} cannot be used: {reason}")
 {
     public string File { get; } = file;
 }
@@ -45,4 +47,4 @@ public sealed class JournalMismatchException(string file, string reason) : Excep
 /// failed to write as clean. Start anew; opening rewrites what is in doubt.
 /// </summary>
 public sealed class JournalPoisonedException(Exception cause)
-    : Exception($"The journal takes no more records, because a write failed earlier: {cause.Message}", cause);
+    : BftException($"The journal takes no more records, because a write failed earlier: {cause.Message}", cause);

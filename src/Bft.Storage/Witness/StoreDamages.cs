@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Protocol.Model;
 
 namespace Bft.Storage;
@@ -101,7 +102,7 @@ public sealed class StoreDamages
 
 /// <summary>What is stored reads back wrong, or was cut meanwhile. It is not served; peers have it too.</summary>
 public sealed class StoreDamageException(StreamId stream, JournalRead read)
-    : Exception($"A record of stream {stream} cannot be read ({read.Status}): {read.File} at byte {read.Offset}: {read.Reason}")
+    : BftException($"A record of stream {stream} cannot be read ({read.Status}): {read.File} at byte {read.Offset}: {read.Reason}")
 {
     public JournalRead Reading { get; } = read;
 }

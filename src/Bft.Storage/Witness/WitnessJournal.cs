@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -360,4 +361,4 @@ public sealed class WitnessJournal : IDisposable
 }
 
 /// <summary>The journal in a data directory is sound but another cluster's or another witness's. Signing on top of it would be a fault.</summary>
-public sealed class ForeignJournalException(string message) : Exception(message);
+public sealed class ForeignJournalException(string message) : BftException(message);

@@ -19,6 +19,16 @@ internal sealed class PinnedChannel : IDisposable
     private readonly GrpcChannel _channel;
     private volatile StrongBox<Digest> _pin = new();
 
+    static PinnedChannel()
+    {
+        // macOS offers TLS 1.3 only through its Network framework, which .NET uses only if this switch is on.
+        const string NetworkFramework = "System.Net.Security.UseNetworkFramework";
+        if (OperatingSystem.IsMacOS() && !AppContext.TryGetSwitch(NetworkFramework, out _))
+        {
+            AppContext.SetSwitch(NetworkFramework, isEnabled: true);
+        }
+    }
+
     /// <param name="address">The witness's address.</param>
     /// <param name="accepts">Decides whether the pin of the key that the witness shows is the right one.</param>
     /// <param name="settings">Timeouts and sizes.</param>

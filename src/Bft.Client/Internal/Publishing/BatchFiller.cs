@@ -112,7 +112,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
 
             _pending ??= _last = new PendingBatch(GiveBack);
             _pending.IsBodyKept |= keepBody;
-            ticket = new PublishTicket(_pending, position);
+            ticket = new PublishTicket(_pending.Certified, position);
             _count = position + 1;
             int length = _builder.BodyLength;
             if (length - _pending.HeldBytes >= HeldStep)
