@@ -135,7 +135,7 @@ public sealed class FaultTests
 
         WitnessHealth[] answers = await client.GetStatusAsync(Clients.Deadline);
 
-        Assert.Equal((null, "No answer within 2 s."), (answers[0].Status, answers[0].Problem));
+        Assert.Equal((null, "The witness did not answer within 2 s."), (answers[0].Status, answers[0].Problem));
     }
 
     [Fact]

@@ -34,12 +34,12 @@ public sealed partial class ReloadTests : IAsyncLifetime
 
         string whole = await File.ReadAllTextAsync(_cluster.ClusterPath);
         await File.WriteAllTextAsync(_cluster.ClusterPath, Reader().Replace(whole, ""));
-        await HangUpAsync("read ");
+        await HangUpAsync("Reloaded ");
         await publisher.PublishAsync(new Message("between"u8.ToArray()), ProcessCluster.Deadline);
         await Assert.ThrowsAsync<SubscriptionRefusedException>(async () => await deliveries.MoveNextAsync());
 
         await File.WriteAllTextAsync(_cluster.ClusterPath, whole);
-        await HangUpAsync("read ");
+        await HangUpAsync("Reloaded ");
         await using Subscription again = await reading.SubscribeAsync(topic, cancellationToken: ProcessCluster.Deadline);
         int received = 0;
         await foreach (Delivery delivery in again.WithCancellation(ProcessCluster.Deadline))
@@ -57,13 +57,13 @@ public sealed partial class ReloadTests : IAsyncLifetime
     {
         string whole = await File.ReadAllTextAsync(_cluster.ClusterPath);
         await File.WriteAllTextAsync(_cluster.ClusterPath, whole + "surprise: 1\n");
-        await _cluster[0].HangUpAsync("goes on with what it had");
+        await _cluster[0].HangUpAsync("Reload failed");
         await File.WriteAllTextAsync(_cluster.ClusterPath, whole.Replace("cluster: \"bft\"", "cluster: \"other\"", StringComparison.Ordinal));
-        await _cluster[0].HangUpAsync("goes on with what it had");
+        await _cluster[0].HangUpAsync("Reload failed");
         await File.WriteAllTextAsync(_cluster.ClusterPath, whole);
 
         Assert.Contains("surprise", _cluster[0].Log, StringComparison.Ordinal);
-        Assert.Contains("make the cluster id", _cluster[0].Log, StringComparison.Ordinal);
+        Assert.Contains("determine the cluster id", _cluster[0].Log, StringComparison.Ordinal);
         await _cluster.AssertServesAsync(0);
     }
 
@@ -77,7 +77,7 @@ public sealed partial class ReloadTests : IAsyncLifetime
         using X509Certificate2 renewed = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(30));
         await File.WriteAllTextAsync(Path.Combine(home, "tls.pem"), renewed.ExportCertificatePem());
 
-        await _cluster[0].HangUpAsync("read ");
+        await _cluster[0].HangUpAsync("Reloaded ");
 
         await using SslStream stream = await RawClient.DialTlsAsync(_cluster.File.Witnesses[0]);
         Assert.Equal("CN=renewed", stream.RemoteCertificate?.Subject);
@@ -96,7 +96,7 @@ public sealed partial class ReloadTests : IAsyncLifetime
 
         // Everybody knows both keys; then it has the new one; then everybody forgets the old one.
         await File.WriteAllTextAsync(_cluster.ClusterPath, whole.Replace(pin, $"{pin}\n    nextP{nextPin}", StringComparison.Ordinal));
-        await HangUpAsync("read ");
+        await HangUpAsync("Reloaded ");
         await using BftClient client = _cluster.Connect("publisher", ClusterFile.Load(_cluster.ClusterPath));
         await using Publisher publisher = await client.OpenPublisherAsync(ProcessCluster.NewTopic(), cancellationToken: ProcessCluster.Deadline);
         await publisher.PublishAsync(new Message("under the old key"u8.ToArray()), ProcessCluster.Deadline);
@@ -104,10 +104,10 @@ public sealed partial class ReloadTests : IAsyncLifetime
         await using SslStream old = await RawClient.DialTlsAsync(_cluster.File.Witnesses[0]);
         await File.WriteAllTextAsync(Path.Combine(home, "tls.pem"), next.ExportCertificatePem());
         await File.WriteAllTextAsync(Path.Combine(home, "tls.key"), key.ExportPkcs8PrivateKeyPem());
-        await _cluster[0].HangUpAsync("read ");
+        await _cluster[0].HangUpAsync("Reloaded ");
         await EndAsync(old); // whoever has the old key may be who it was replaced for
         await File.WriteAllTextAsync(_cluster.ClusterPath, whole.Replace(pin, $"p{nextPin}", StringComparison.Ordinal));
-        await HangUpAsync("read ");
+        await HangUpAsync("Reloaded ");
 
         // Of the other three one is away: without the first witness nothing is certified.
         await _cluster.KillAsync(3);

@@ -34,7 +34,7 @@ public sealed class SecretTests : IAsyncLifetime
             await publisher.PublishAsync(new Message("x"u8.ToArray()), ProcessCluster.Deadline);
         }
 
-        await _cluster[0].HangUpAsync("read ");
+        await _cluster[0].HangUpAsync("Reloaded ");
         await RunAsync(0, "status", "--cluster", _cluster.ClusterPath, "--identity", "publisher", "--json");
         WitnessProcess crashed = _cluster[3];
         await crashed.AbortAsync();

@@ -35,13 +35,13 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
 
         FetchTask fetch = (FetchTask)call.ClientState!;
         fetch.Since = witness.SteadyMs;
-        ValidatedFrame intake = fetch.Take(reply);
-        if (intake.Input is { } input)
+        ValidatedFrame validated = fetch.Take(reply);
+        if (validated.Input is { } input)
         {
             apply(input);
         }
 
-        if (intake.Fault is not null || fetch.IsComplete)
+        if (validated.Fault is not null || fetch.IsComplete)
         {
             End(call);
         }

@@ -12,7 +12,7 @@ using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
-/// <summary>A witness process: the node's own driver, intakes and answers, on a simulated disk and network.</summary>
+/// <summary>A witness process: the node's own driver, validators and answers, on a simulated disk and network.</summary>
 internal class WitnessParty : Party, IWitnessOutputs
 {
     private const int HeartbeatMs = 1000;
@@ -160,7 +160,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         {
             case ChannelKind.Publish:
                 connection.ServerState = new PublishValidator(
-                    Cluster.File, _store, _batches, Cluster.Scheme, Cluster.KeyOf(connection.Client), _driver.HandOvers, (frame, _) => Send(connection, frame));
+                    Cluster.File, _store, _batches, Cluster.Scheme, Cluster.KeyOf(connection.Client), _driver.WriteBacks, (frame, _) => Send(connection, frame));
                 _publishers.Add(connection);
                 break;
             case ChannelKind.Exchange:
@@ -260,8 +260,8 @@ internal class WitnessParty : Party, IWitnessOutputs
     {
         foreach (Connection call in _publishers.ToArray())
         {
-            AckFilter interest = ((PublishValidator)call.ServerState!).AckFilter;
-            if (Cluster.KeyOf(call.Client) == publisher && (frame is TipFrame ? interest.HearsTip(slot) : interest.Hears(slot)))
+            AckFilter ackFilter = ((PublishValidator)call.ServerState!).AckFilter;
+            if (Cluster.KeyOf(call.Client) == publisher && (frame is TipFrame ? ackFilter.HearsTip(slot) : ackFilter.Hears(slot)))
             {
                 Send(call, frame);
             }
@@ -288,13 +288,13 @@ internal class WitnessParty : Party, IWitnessOutputs
 
     void IWitnessOutputs.Answer(StoredSlotOffer offer)
     {
-        ValidatedFrame intake = new StoredAnswers(_store, _batches).Of(offer);
-        if (intake.Reply is { } reply)
+        ValidatedFrame validated = new StoredAnswers(_store, _batches).Of(offer);
+        if (validated.Reply is { } reply)
         {
             ((IWitnessOutputs)this).ToPublisher(offer.Offered.Statement.Header.Publisher, offer.Offered.Reference.Slot, reply, 0);
         }
 
-        if (intake.Input is { } input)
+        if (validated.Input is { } input)
         {
             After(1_000, () => Apply(input));
         }
@@ -341,19 +341,19 @@ internal class WitnessParty : Party, IWitnessOutputs
         SealSoon();
     }
 
-    private void Take(Connection connection, ValidatedFrame intake)
+    private void Take(Connection connection, ValidatedFrame validated)
     {
-        if (intake.Reply is { } reply)
+        if (validated.Reply is { } reply)
         {
             Send(connection, reply);
         }
 
-        if (intake.Input is { } input)
+        if (validated.Input is { } input)
         {
             Apply(input);
         }
 
-        if (intake.Fault is not null)
+        if (validated.Fault is not null)
         {
             Cluster.Network.Close(connection);
         }

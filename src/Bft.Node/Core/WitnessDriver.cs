@@ -50,8 +50,8 @@ internal sealed class WitnessDriver
     /// <summary>The last durable commit. Any thread reads it.</summary>
     public Mark DurableMark => new(Volatile.Read(ref _durableMark));
 
-    /// <summary>R5: who waits for what it handed over.</summary>
-    public PendingWriteBacks HandOvers { get; } = new();
+    /// <summary>The clients that wait for this witness to store a certificate that they wrote back (R5).</summary>
+    public PendingWriteBacks WriteBacks { get; } = new();
 
     /// <summary>Sees the commits that are performed here before a checkpoint (S2), before anything follows from them: for those who check.</summary>
     public Action<JournalCommit>? Performed { get; init; }
@@ -223,7 +223,7 @@ internal sealed class WitnessDriver
 
         // W9: the role learns nothing of it. A root is signed only under a mark that a replay finds, whatever becomes of either copy.
         _checkpoint = Take(_journal.SealCheckpoint(_role));
-        _outputs.Log($"checkpoint at mark {_checkpoint.Mark}: {_checkpoint.Bytes} bytes");
+        _outputs.Log($"Writing a checkpoint of {_checkpoint.Bytes} bytes at commit {_checkpoint.Mark}.");
     }
 
     private JournalCommit Take(JournalCommit commit)
@@ -280,7 +280,7 @@ internal sealed class WitnessDriver
         }
 
         Show(_role.IsSilenced ? WitnessState.NotAcking : _role.IsAsking ? WitnessState.Recovering : WitnessState.Serving);
-        Outgoing.Perform(_effects, _outputs, _publisherTips, HandOvers, _store);
+        Outgoing.Perform(_effects, _outputs, _publisherTips, WriteBacks, _store);
         TipFork[] forks = [.. _effects.TipForks];
         _effects.Clear();
         foreach (TipFork fork in forks)
@@ -301,9 +301,13 @@ internal sealed class WitnessDriver
             // At every start, too: whoever reads only that log must find why it does not ack. And again when that lasts longer.
             string? line = (_state, state) switch
             {
-                (_, WitnessState.NotAcking) => $"MEMORY LOST: this witness has signed what its data directory does not know of. It serves what it has, and acks no stream that begins before {TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm} UTC (W9).",
-                (WitnessState.NotAcking, WitnessState.Serving) => "acks again, in streams that begin from now on: whatever it forgot is older (W9)",
-                (_, WitnessState.Serving) => "acks: its peers hold nothing of it that it does not remember (W9)",
+                (_, WitnessState.NotAcking) => "DATA LOSS: this witness has signed acknowledgements that are missing "
+                    + "from its data directory. It still serves stored batches, but will not acknowledge batches in "
+                    + $"streams that start before {TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm} UTC. See "
+                    + $"{StatusReport.DataLossHelp}.",
+                (WitnessState.NotAcking, WitnessState.Serving) =>
+                    "The waiting period after the data loss is over; now acknowledging batches in new streams.",
+                (_, WitnessState.Serving) => "Start-up check passed; now acknowledging batches.",
                 _ => null,
             };
             if (line is not null)

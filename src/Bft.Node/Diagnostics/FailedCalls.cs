@@ -48,7 +48,7 @@ internal sealed class FailedCalls(NodeLog log)
             _told.Enqueue(new Told(nowMs, party, reason));
         }
 
-        log.Write($"a call of {party} failed: {reason}");
+        log.Write($"A call from {party} failed: {reason}");
     }
 
     private readonly record struct Told(long AtMs, string Party, string Reason);

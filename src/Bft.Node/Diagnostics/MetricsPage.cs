@@ -15,27 +15,46 @@ internal sealed class MetricsPage(StatusReport report, RecordCounts recorded, Co
     {
         StatusFrame status = report.Summary();
         Lines lines = new();
-        lines.Add("bft_state", "gauge", "1 for what the witness does: serving, or why it does not ack.", [.. Enum.GetValues<WitnessState>().Where(state => state != WitnessState.Unspecified).Select(state => ($"state=\"{NameOf(state)}\"", state == status.State ? 1.0 : 0))]);
-        lines.Add("bft_peer_connected", "gauge", "1 while the call to another witness is open.", [.. status.Peers.Select(peer => ($"peer=\"{peer.Witness}\"", peer.IsConnected ? 1.0 : 0))]);
-        lines.Add("bft_connections", "gauge", "Open connections of clients, peers and strangers.", limiter.ConnectionCount);
-        lines.Add("bft_streams", "gauge", "Streams that are stored.", status.StreamCount);
-        lines.Add("bft_offenders", "gauge", "Parties proven faulty; see bft evidence.", status.EvidenceCount);
-        lines.Add("bft_damaged_records", "gauge", "Stored records that cannot be read at the moment.", status.DamagedCount);
-        lines.Add("bft_repaired_records_total", "counter", "Damaged records that came again from a peer.", status.RepairedCount);
+        lines.Add("bft_state", "gauge", "The state of the witness: 1 for the current state, 0 for the others.",
+            [.. Enum.GetValues<WitnessState>().Where(state => state != WitnessState.Unspecified).Select(state => ($"state=\"{NameOf(state)}\"", state == status.State ? 1.0 : 0))]);
+        lines.Add("bft_peer_connected", "gauge",
+            "1 while this witness is connected to the peer, otherwise 0.",
+            [.. status.Peers.Select(peer => ($"peer=\"{peer.Witness}\"", peer.IsConnected ? 1.0 : 0))]);
+        lines.Add("bft_connections", "gauge",
+            "Open incoming connections from clients, peers and unauthenticated callers.",
+            limiter.ConnectionCount);
+        lines.Add("bft_streams", "gauge", "Streams stored on this witness.", status.StreamCount);
+        lines.Add("bft_offenders", "gauge",
+            "Witnesses and publishers that are proven faulty. See bft evidence.", status.EvidenceCount);
+        lines.Add("bft_damaged_records", "gauge",
+            "Damaged records that have not been repaired yet.", status.DamagedCount);
+        lines.Add("bft_repaired_records_total", "counter",
+            "Damaged records that were repaired from a peer.", status.RepairedCount);
         lines.Add("bft_recorded_batches_total", "counter", "Batches written to the journal.", recorded.Batches);
-        lines.Add("bft_recorded_messages_total", "counter", "Messages in them.", recorded.Messages);
-        lines.Add("bft_recorded_bytes_total", "counter", "Bytes of their bodies.", recorded.BodyBytes);
-        lines.Add("bft_certified_batches_total", "counter", "Batches stored with the acks of a quorum.", recorded.Certified);
-        lines.Add("bft_commits_total", "counter", "Durable group commits, over all runs.", status.Mark.Value);
-        lines.Add("bft_journal_bytes", "gauge", "Size of the files in the data folder.", status.JournalBytes);
-        lines.Add("bft_disk_free_bytes", "gauge", "What its file system has left; at none the witness stops.", report.FreeBytes);
-        lines.Add("bft_disk_flush_seconds", "How long flushes of files took; no ack leaves before its own.", FileDisk.Flushes);
-        lines.Add("bft_signatures_total", "counter", "Signatures made.", status.Work.Signatures);
+        lines.Add("bft_recorded_messages_total", "counter", "Messages written to the journal.", recorded.Messages);
+        lines.Add("bft_recorded_bytes_total", "counter",
+            "Bytes of batch bodies written to the journal.", recorded.BodyBytes);
+        lines.Add("bft_certified_batches_total", "counter",
+            "Batches stored with a quorum certificate.", recorded.Certified);
+        lines.Add("bft_commits_total", "counter",
+            "Journal commits flushed to disk, including those before the last restart.", status.Mark.Value);
+        lines.Add("bft_journal_bytes", "gauge", "Total size of the files in the data directory.", status.JournalBytes);
+        lines.Add("bft_disk_free_bytes", "gauge",
+            "Free space on the data directory's file system. The witness stops when none is left.", report.FreeBytes);
+        lines.Add("bft_disk_flush_seconds",
+            "Duration of disk flushes. Every acknowledgement waits for one.", FileDisk.Flushes);
+        lines.Add("bft_signatures_total", "counter", "Signatures created.", status.Work.Signatures);
         lines.Add("bft_verifications_total", "counter", "Signatures verified.", status.Work.Verifications);
-        lines.Add("bft_gc_pause_seconds_total", "counter", "Time for which garbage collection held all threads.", status.Work.PauseMicroseconds / 1e6);
-        lines.Add("process_start_time_seconds", "gauge", "When the process began, since 1970.", status.StartedUnixMs / 1e3);
-        lines.Add("process_cpu_seconds_total", "counter", "Processor time, user and system.", Environment.CpuUsage.TotalTime.TotalSeconds);
-        lines.Add("process_resident_memory_bytes", "gauge", "Memory in use.", Environment.WorkingSet);
+        lines.Add("bft_gc_pause_seconds_total", "counter",
+            "Time for which garbage collection paused the process.",
+            status.Work.PauseMicroseconds / 1e6);
+        lines.Add("process_start_time_seconds", "gauge",
+            "Start time of the process, in seconds since the Unix epoch.",
+            status.StartedUnixMs / 1e3);
+        lines.Add("process_cpu_seconds_total", "counter",
+            "User and system CPU time of the process.",
+            Environment.CpuUsage.TotalTime.TotalSeconds);
+        lines.Add("process_resident_memory_bytes", "gauge", "Resident memory of the process.", Environment.WorkingSet);
         return lines.ToString();
     }
 

@@ -47,7 +47,8 @@ internal static class MetricsServer
         {
             await server.DisposeAsync();
             int exitCode = error.InnerException is AddressInUseException ? NodeExitCode.PortTaken : NodeExitCode.Settings;
-            throw new NodeFailure(exitCode, $"Metrics cannot be served on {address}: {error.Message.TrimEnd('.')}. Name another address of this machine with --metrics IP:PORT.", error);
+            throw new NodeFailure(exitCode, $"Cannot serve metrics on {address}: {error.Message.TrimEnd('.')}. Choose "
+                + "another address of this machine with --metrics IP:PORT.", error);
         }
     }
 

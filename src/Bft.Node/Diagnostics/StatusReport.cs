@@ -11,7 +11,7 @@ namespace Bft.Node;
 internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, Run run, BatchStore store, WitnessDriver driver, PeerLinks peers)
 {
     private const long LowSpace = 256L * 1024 * 1024; // free bytes from which on it is told
-    private const string WhereMemoryIsTold = "docs/operations.md, 'A disk rolled back, a witness wiped'";
+    internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
     private readonly long _startedUnixMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
     public InfoFrame Info { get; } = new(
@@ -56,11 +56,15 @@ internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, 
     [
         state switch
         {
-            WitnessState.Recovering => $"It acknowledges nothing before enough peers have said what they hold of it: {WhereMemoryIsTold}",
-            WitnessState.NotAcking => $"It has lost its memory, and acknowledges nothing for two days: {WhereMemoryIsTold}",
+            WitnessState.Recovering => "The witness acknowledges no batches until enough peers have answered its "
+                + "start-up rollback check. If this lasts, check that the other witnesses are running and reachable",
+            WitnessState.NotAcking =>
+                $"The witness has lost data and acknowledges no batches for two days. See {DataLossHelp}",
             _ => "",
         },
-        freeBytes < LowSpace ? $"{freeBytes >> 20} MiB are left on the disk: at none the witness stops" : "",
+        freeBytes < LowSpace
+            ? $"Only {freeBytes >> 20} MiB of disk space is left. The witness stops when the disk is full"
+            : "",
     ]).Where(sentence => sentence.Length > 0));
 
     /// <summary>The bytes of files. One that is gone since it was listed (a segment retired, a checkpoint renamed) counts nothing.</summary>

@@ -17,16 +17,20 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
             lifetime.EndCalls();
             string later = string.Join(", ", ((string[])
             [
-                identity.Cluster.Edge == edge ? "" : "what edge says",
-                options.Listen is not null || identity.Self.Address == self.Address ? "" : "its own address",
-                identity.Self.Socket == self.Socket ? "" : "its own socket",
+                identity.Cluster.Edge == edge ? "" : "the edge section",
+                options.Listen is not null || identity.Self.Address == self.Address ? "" : "this witness's address",
+                identity.Self.Socket == self.Socket ? "" : "this witness's socket",
             ]).Where(change => change.Length > 0));
-            log.Write($"read {options.ClusterFile} and the TLS certificate again: clients: {identity.Cluster.Clients.Count}, policies: {identity.Cluster.Topics.Count}; open calls end and come back{(later.Length == 0 ? "" : $"; from the next start on: {later}")}");
+            string restart = later.Length == 0 ? "" : $" Restart the witness to apply the changes to: {later}.";
+            log.Write($"Reloaded {options.ClusterFile} and the TLS certificate (clients: "
+                + $"{identity.Cluster.Clients.Count}, topic policies: {identity.Cluster.Topics.Count}). Clients and "
+                + $"peers will reconnect.{restart}");
         }
 #pragma warning disable CA1031 // Whatever is wrong with the new files, the witness runs on with the old.
         catch (Exception error)
         {
-            log.Write($"goes on with what it had: {NodeFailure.Of(error).Message}");
+            log.Write(
+                $"Reload failed; keeping the previous cluster.yaml and TLS certificate: {NodeFailure.Of(error).Message}");
         }
 #pragma warning restore CA1031
     }

@@ -2,15 +2,23 @@ using Bft.Configuration;
 
 namespace Bft.Node;
 
-/// <summary>What bounds the memory that connections, clients and peers can make a witness use.</summary>
+/// <summary>Limits on the connections, calls and memory that clients and peers can use on a witness.</summary>
+/// <remarks>
+/// A session is a call on which the caller has proven its key. An identity is such a key. A stranger, in the names
+/// below, is a connection without a session.
+/// </remarks>
 public sealed record EdgeLimits
 {
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
 
+    /// <summary>The default limits.</summary>
     public static EdgeLimits Default { get; } = new();
 
-    /// <summary>With what cluster.yaml says otherwise. What is counted in connections and calls keeps its share of <see cref="ConnectionsMax"/>.</summary>
+    /// <summary>
+    /// Returns these limits with the <c>edge</c> section of cluster.yaml applied. If that section changes
+    /// <see cref="ConnectionsMax"/>, the overall and per-address limits on connections and calls scale with it.
+    /// </summary>
     public EdgeLimits With(EdgePolicy policy)
     {
         ArgumentNullException.ThrowIfNull(policy);
@@ -38,129 +46,213 @@ public sealed record EdgeLimits
     /// <summary>How long empty frames may come at the highest rate before it counts. Unit: seconds.</summary>
     internal const int FrameBurstSeconds = 5;
 
-    /// <summary>Most connections on which a key was proven. <value>Default 512.</value></summary>
+    /// <summary>The maximum number of authenticated connections.</summary>
+    /// <value>The default is 512.</value>
     public int ConnectionsMax { get; init; } = EdgePolicy.ConnectionsByDefault;
 
-    /// <summary>Most connections from one address (for IPv6: one /64). <value>Default 384, well below <see cref="ConnectionsMax"/>; a hundred clients behind one address have two hundred.</value></summary>
+    /// <summary>
+    /// The maximum number of connections from one IPv4 address or one IPv6 /64 network. A client that both publishes
+    /// and subscribes uses two.
+    /// </summary>
+    /// <value>The default is 384.</value>
     public int ConnectionsPerAddressMax { get; init; } = 384;
 
-    /// <summary>Most connections on which one identity has opened a session. <value>Default 128.</value></summary>
+    /// <summary>The maximum number of connections that one key may have.</summary>
+    /// <value>The default is 128.</value>
     public int ConnectionsPerIdentityMax { get; init; } = 128;
 
-    /// <summary>Most connections on which no session is open; a newer one displaces the oldest of the address that has most. Strangers come beside the clients, and take no place of theirs. <value>Default 128.</value></summary>
+    /// <summary>
+    /// The maximum number of connections without a session, in addition to <see cref="ConnectionsMax"/>. At the limit,
+    /// a new connection replaces the oldest one from the address that has the most.
+    /// </summary>
+    /// <value>The default is 128.</value>
     public int StrangersMax { get; init; } = 128;
 
-    /// <summary>How long a connection may be without a session. <value>Default 2 min; who only watches the health service dials again then.</value></summary>
+    /// <summary>
+    /// How long a connection may stay open without a session. A caller that only watches the health service must
+    /// reconnect after this time.
+    /// </summary>
+    /// <value>The default is 2 minutes.</value>
     public TimeSpan StrangerPatience { get; init; } = TimeSpan.FromMinutes(2);
 
-    /// <summary>What may be sent on a connection, over all its calls, before a session is open. Unit: bytes. <value>Default 64 KiB.</value></summary>
+    /// <summary>The maximum number of request bytes that a connection may send before it authenticates.</summary>
+    /// <value>The default is 64 KiB.</value>
     public int StrangerBytesMax { get; init; } = 64 * KiB;
 
-    /// <summary>Most calls, over all connections. <value>Default 2,048.</value></summary>
+    /// <summary>The maximum number of open calls on all connections together.</summary>
+    /// <value>The default is 2,048.</value>
     public int CallsMax { get; init; } = 2048;
 
-    /// <summary>Most calls on one connection. <value>Default 64.</value></summary>
+    /// <summary>The maximum number of open calls on one connection.</summary>
+    /// <value>The default is 64.</value>
     public int CallsPerConnectionMax { get; init; } = 64;
 
-    /// <summary>Most calls without a session, yet or ever, over all connections. <value>Default 512.</value></summary>
+    /// <summary>The maximum number of unauthenticated calls on all connections together.</summary>
+    /// <value>The default is 512.</value>
     public int PendingCallsMax { get; init; } = 512;
 
-    /// <summary>The same of one address. <value>Default 256.</value></summary>
+    /// <summary>The maximum number of unauthenticated calls from one address.</summary>
+    /// <value>The default is 256.</value>
     public int PendingCallsPerAddressMax { get; init; } = 256;
 
-    /// <summary>The same on one connection. <value>Default 32.</value></summary>
+    /// <summary>The maximum number of unauthenticated calls on one connection.</summary>
+    /// <value>The default is 32.</value>
     public int PendingCallsPerConnectionMax { get; init; } = 32;
 
-    /// <summary>Most sessions of one identity at a time, over all connections: each publisher has one, and each subscription. <value>Default 128.</value></summary>
+    /// <summary>
+    /// The maximum number of sessions that one key may have open. Each publisher and each subscription needs its own.
+    /// </summary>
+    /// <value>The default is 128.</value>
     public int SessionsPerIdentityMax { get; init; } = 128;
 
-    /// <summary>Most HTTP/2 frames a second without content (all but DATA, and DATA of a few bytes) on a connection on which a key was proven. More is borne for five seconds. <value>Default 5,000.</value></summary>
+    /// <summary>
+    /// The maximum rate of HTTP/2 control frames and nearly empty DATA frames on an authenticated connection. A burst
+    /// may use five seconds' worth at once.
+    /// </summary>
+    /// <value>The default is 5,000 per second.</value>
     public int FramesPerSecond { get; init; } = 5000;
 
-    /// <summary>The same before. <value>Default 200.</value></summary>
+    /// <summary>The equivalent of <see cref="FramesPerSecond"/> for a connection that has not authenticated.</summary>
+    /// <value>The default is 200 per second.</value>
     public int StrangerFramesPerSecond { get; init; } = 200;
 
-    /// <summary>Request bytes, over all connections, that arrived and that no call has taken yet, unfinished messages too; beyond it the identity that holds most loses a connection. Unit: bytes. <value>Default 192 MiB.</value></summary>
+    /// <summary>
+    /// The maximum number of request bytes, on all connections together, that have arrived but have not been read yet.
+    /// Above it, the witness closes one connection of the key that has the most.
+    /// </summary>
+    /// <value>The default is 192 MiB.</value>
     public long UnreadBytesMax { get; init; } = 192 * MiB;
 
-    /// <summary>How long a message may take to come, beside a second per 16 KiB. <value>Default 30 s.</value></summary>
+    /// <summary>The timeout for receiving one message. It grows by one second for every 16 KiB received.</summary>
+    /// <value>The default is 30 seconds.</value>
     public TimeSpan MessagePatience { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Offences (see <see cref="Offence"/>) that are a ban. <value>Default 100.</value></summary>
+    /// <summary>
+    /// The offence score at which a key or address is banned. Each protocol violation adds between 0.25 and 10,
+    /// depending on how serious it is.
+    /// </summary>
+    /// <value>The default is 100.</value>
     public double OffencesMax { get; init; } = 100;
 
-    /// <summary>In which offences fade by half. <value>Default 1 min.</value></summary>
+    /// <summary>The time in which an offence score falls by half.</summary>
+    /// <value>The default is 1 minute.</value>
     public TimeSpan OffenceHalfLife { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>The first ban; each next one is twice as long. <value>Default 1 s.</value></summary>
+    /// <summary>The length of the first ban. Each further ban is twice as long as the previous one.</summary>
+    /// <value>The default is 1 second.</value>
     public TimeSpan BanMin { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The longest ban. <value>Default 10 min.</value></summary>
+    /// <summary>The maximum length of a ban.</summary>
+    /// <value>The default is 10 minutes.</value>
     public TimeSpan BanMax { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>For each such time without a ban the next one is half as long. <value>Default 5 min.</value></summary>
+    /// <summary>Each time this period passes without a ban, the length of the next ban is halved.</summary>
+    /// <value>The default is 5 minutes.</value>
     public TimeSpan BanForgivenAfter { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>Most addresses, and most identities, whose offences are remembered, some 200 bytes each. <value>Default 4,096.</value></summary>
+    /// <summary>
+    /// The maximum number of addresses, and separately of keys, whose offence scores are kept. Each takes about 200
+    /// bytes.
+    /// </summary>
+    /// <value>The default is 4,096.</value>
     public int BanEntriesMax { get; init; } = 4096;
 
-    /// <summary>New connections a second that a banned address gets all the same. <value>Default 10.</value></summary>
+    /// <summary>
+    /// The number of new connections per second that a banned address may still open, because a correct client may
+    /// share that address.
+    /// </summary>
+    /// <value>The default is 10.</value>
     public int BannedEntriesPerSecond { get; init; } = 10;
 
-    /// <summary>What a sender may have under way on one call before it is read. Unit: bytes. <value>Default 1 MiB.</value></summary>
+    /// <summary>The HTTP/2 flow-control window of one call, in bytes.</summary>
+    /// <value>The default is 1 MiB.</value>
     public int StreamWindowBytes { get; init; } = 1 * MiB;
 
     /// <summary>The same for a connection: as much as its calls may have together, so that those that are full, of other publishers perhaps, stop no other. <see cref="UnreadBytesMax"/> is what bounds memory. Unit: bytes.</summary>
     internal int ConnectionWindowBytes => checked(CallsPerConnectionMax * StreamWindowBytes);
 
-    /// <summary>Bytes of a connection, still under TLS, that are read ahead. Unit: bytes. <value>Default 256 KiB: with 64 KiB a witness took a sixth less from one publisher.</value></summary>
+    /// <summary>The number of bytes that the witness reads ahead from a socket, before TLS decryption.</summary>
+    /// <value>The default is 256 KiB.</value>
     public int TransportBufferBytes { get; init; } = 256 * KiB;
 
-    /// <summary>What is written ahead on one call for a reader that has not taken it yet. Unit: bytes. <value>Default 512 KiB.</value></summary>
+    /// <summary>The number of response bytes that the witness buffers for one call.</summary>
+    /// <value>The default is 512 KiB.</value>
     public int ResponseBufferBytes { get; init; } = 512 * KiB;
 
-    /// <summary>How long a client may take to prove who it is. <value>Default 10 s.</value></summary>
+    /// <summary>The time within which a caller must authenticate.</summary>
+    /// <value>The default is 10 seconds.</value>
     public TimeSpan HelloTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// What publishers sent that is being verified, or waits for the core or for its flush, while several share the witness; beyond it they wait in fair order. Never less than two batches. With more they no longer wait there but before it,
-    /// where weights count for nothing; with less a commit holds a batch or two, and each costs a signature and acks to all. Unit: bytes, with 4 KiB for each batch. <value>Default 512 KiB.</value>
+    /// The number of published bytes that may be in progress, from verification until the flush, while several
+    /// publishers are active. Further batches wait in the fair queue. Each batch counts an extra 4 KiB, and at least
+    /// two are always admitted.
+    /// A larger value makes publisher weights less effective. A smaller one makes commits smaller, and each commit
+    /// costs a signature and acknowledgements to all peers.
     /// </summary>
+    /// <value>The default is 512 KiB.</value>
     public int AdmittedBytesShared { get; init; } = 512 * KiB;
 
-    /// <summary>The same for a publisher that is alone, and makes nobody wait. <value>Default 8 MiB.</value></summary>
+    /// <summary>The equivalent of <see cref="AdmittedBytesShared"/> while only one publisher is active.</summary>
+    /// <value>The default is 8 MiB.</value>
     public int AdmittedBytesAlone { get; init; } = 8 * MiB;
 
-    /// <summary>Verified input of peers, all together, that waits for the core or for its flush. Unit: bytes. <value>Default 48 MiB.</value></summary>
+    /// <summary>The maximum number of verified bytes from all peers that wait to be processed or flushed.</summary>
+    /// <value>The default is 48 MiB.</value>
     public int InputBytesMax { get; init; } = 48 * MiB;
 
-    /// <summary>The same for one call, so that one peer cannot fill it. Unit: bytes. <value>Default 16 MiB.</value></summary>
+    /// <summary>
+    /// The part of <see cref="InputBytesMax"/> that one call may use, so that one peer cannot take it all.
+    /// </summary>
+    /// <value>The default is 16 MiB.</value>
     public int InputBytesPerCallMax { get; init; } = 16 * MiB;
 
-    /// <summary>Frames that wait for one peer or publisher; beyond it the call ends, and what matters is sent again on the next. Unit: bytes. <value>Default 8 MiB.</value></summary>
+    /// <summary>
+    /// The maximum number of bytes that wait to be sent on one call to a peer or publisher. Above it, the call ends,
+    /// and whatever is still needed is sent again on the next call.
+    /// </summary>
+    /// <value>The default is 8 MiB.</value>
     public int OutboxBytesMax { get; init; } = 8 * MiB;
 
-    /// <summary>The same for all calls of one publisher's key together. Unit: bytes. <value>Default 16 MiB.</value></summary>
+    /// <summary>The equivalent of <see cref="OutboxBytesMax"/> for all publish calls of one key together.</summary>
+    /// <value>The default is 16 MiB.</value>
     public int OutboxBytesPerIdentityMax { get; init; } = 16 * MiB;
 
-    /// <summary>What waits to be read on the subscriptions and fetches of one key, all together; beyond it the one that has waited longest ends. Unit: bytes, with a whole response buffer for each. <value>Default 128 MiB: some fifty readers that have batches of full size before them.</value></summary>
+    /// <summary>
+    /// The maximum number of response bytes that wait for one key to read them. Each waiting call also counts a full
+    /// response buffer. Above the limit, the witness ends the call that has waited longest.
+    /// </summary>
+    /// <value>
+    /// The default is 128 MiB, enough for about fifty subscriptions that read batches of the maximum size.
+    /// </value>
     public long UnsentBytesPerIdentityMax { get; init; } = 128 * MiB;
 
-    /// <summary>The same over all keys, of what has waited for a second. Unit: bytes. <value>Default 192 MiB.</value></summary>
+    /// <summary>
+    /// The equivalent of <see cref="UnsentBytesPerIdentityMax"/> for all keys together. Only calls that have waited for
+    /// at least a second count.
+    /// </summary>
+    /// <value>The default is 192 MiB.</value>
     public long UnsentBytesMax { get; init; } = 192 * MiB;
 
-    /// <summary>R6: a subscriber that takes nothing for so long is told to come back. <value>Default 60 s.</value></summary>
+    /// <summary>
+    /// How long a subscriber may read nothing before the witness ends its call. The subscriber then resumes from its
+    /// cursor.
+    /// </summary>
+    /// <value>The default is 60 seconds.</value>
     public TimeSpan SlowConsumerTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>How often a call that is otherwise silent says that it is alive. <value>Default 1 s.</value></summary>
+    /// <summary>The interval between heartbeats on an idle call.</summary>
+    /// <value>The default is 1 second.</value>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The same on a publisher's call: nobody there draws a conclusion from silence, and a beat a second for each of a thousand publishers is work for nothing. <value>Ten times <see cref="HeartbeatInterval"/>.</value></summary>
     internal TimeSpan PublisherHeartbeatInterval => 10 * HeartbeatInterval;
 
-    /// <summary>A graceful stop takes at most this long. <value>Default 5 s.</value></summary>
+    /// <summary>The maximum duration of a graceful stop.</summary>
+    /// <value>The default is 5 seconds.</value>
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Segment size of the journal. Unit: bytes. <value>Default 64 MiB.</value></summary>
+    /// <summary>The size of one journal segment file, in bytes.</summary>
+    /// <value>The default is 64 MiB.</value>
     public long JournalSegmentBytes { get; init; } = 64 * MiB;
 }

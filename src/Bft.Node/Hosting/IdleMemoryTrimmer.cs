@@ -2,8 +2,14 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Node;
 
-/// <summary>Gives back to the system, once a witness has come to rest, the memory that a load left behind. The runtime collects when memory is asked for, so at rest it would keep all of it.</summary>
-/// <remarks>A collection stops the process. All witnesses come to rest together, so each waits a second longer than the one before: the others are a quorum meanwhile.</remarks>
+/// <summary>
+/// Returns unused memory to the operating system once the witness is idle after a load. The runtime collects garbage
+/// only when it allocates, so an idle witness would otherwise keep that memory.
+/// </summary>
+/// <remarks>
+/// A collection pauses the process, and all witnesses become idle together. Each therefore waits one second longer than
+/// the previous one, so that the others still form a quorum.
+/// </remarks>
 /// <param name="self">Which witness.</param>
 /// <param name="collect">Collects, and says what is left on the heap. Unit: bytes.</param>
 internal sealed class IdleMemoryTrimmer(WitnessIndex self, Func<long> collect)

@@ -5,47 +5,53 @@ using Bft.Storage;
 
 namespace Bft.Node;
 
-/// <summary>Exit codes of a witness process. Below 30 are those of the command line.</summary>
+/// <summary>The exit codes of a witness process. Codes below 30 belong to the other <c>bft</c> commands.</summary>
 public static class NodeExitCode
 {
+    /// <summary>The witness was asked to stop, and stopped cleanly.</summary>
     public const int Ok = 0;
 
-    /// <summary>cluster.yaml or an option cannot be used.</summary>
+    /// <summary>cluster.yaml or an option is invalid.</summary>
     public const int Settings = 30;
 
-    /// <summary>A key or certificate is missing, open to others, malformed, or not the one that cluster.yaml names.</summary>
+    /// <summary>
+    /// A key or certificate is missing, accessible to other users, malformed, or does not match cluster.yaml.
+    /// </summary>
     public const int Key = 31;
 
-    /// <summary>Another process listens there.</summary>
+    /// <summary>Another process is listening on the port or Unix socket.</summary>
     public const int PortTaken = 32;
 
     /// <summary>The data directory belongs to another cluster or witness.</summary>
     public const int ForeignData = 33;
 
-    /// <summary>Records that were durable are lost.</summary>
+    /// <summary>Records that had been flushed to the journal are damaged or missing.</summary>
     public const int JournalDamaged = 34;
 
-    /// <summary>The disk refused a write or flush, is full, or lost the data directory.</summary>
+    /// <summary>The disk is full, a write or flush failed, or the data directory disappeared.</summary>
     public const int Disk = 35;
 
-    /// <summary>The crypto library is missing or too lax.</summary>
+    /// <summary>The cryptography library could not be loaded, or failed its self-test.</summary>
     public const int Crypto = 36;
 
-    /// <summary>Another process uses the data directory.</summary>
+    /// <summary>Another process is using the data directory.</summary>
     public const int DataInUse = 37;
 
-    /// <summary>A defect: an assertion about our own state does not hold.</summary>
+    /// <summary>The witness stopped because of a bug in Bft.</summary>
     public const int Defect = 70;
 }
 
-/// <summary>Why a witness did not start or had to stop. The message is for an operator and says what to do.</summary>
+/// <summary>Thrown when a witness cannot start or cannot continue. The message tells the operator what to do.</summary>
 [SuppressMessage("Naming", "CA1710", Justification = "It is what the operator sees: a failure with an exit code.")]
 public sealed class NodeFailure : Exception
 {
+    /// <summary>Creates a failure with an exit code, a message for the operator and an optional cause.</summary>
     public NodeFailure(int exitCode, string message, Exception? cause = null)
         : base(message, cause) => ExitCode = exitCode;
 
-    /// <summary>One of <see cref="NodeExitCode"/>.</summary>
+    /// <summary>
+    /// The code with which the process should exit: one of the constants in <see cref="NodeExitCode"/>.
+    /// </summary>
     public int ExitCode { get; }
 
     internal static NodeFailure Of(Exception cause) => cause switch
@@ -56,8 +62,10 @@ public sealed class NodeFailure : Exception
         ForeignJournalException or JournalMismatchException => new NodeFailure(NodeExitCode.ForeignData, cause.Message, cause),
         JournalDamageException => new NodeFailure(NodeExitCode.JournalDamaged, cause.Message, cause),
         DiskException or JournalPoisonedException => new NodeFailure(
-            NodeExitCode.Disk, $"{cause.Message} This process signs nothing more. Free or repair the disk, then start it again: what is in doubt is rewritten.", cause),
+            NodeExitCode.Disk, $"{cause.Message} The witness has stopped. Free space or repair the disk, then start it "
+                + "again; it will rewrite any incomplete records.", cause),
         CryptoLibraryException => new NodeFailure(NodeExitCode.Crypto, cause.Message, cause),
-        _ => new NodeFailure(NodeExitCode.Defect, $"Stopped by a defect: {cause}", cause),
+        _ => new NodeFailure(NodeExitCode.Defect,
+            $"The witness stopped because of an internal error. Please report this bug: {cause}", cause),
     };
 }

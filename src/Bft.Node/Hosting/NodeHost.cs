@@ -13,11 +13,11 @@ using static Grpc.Health.V1.HealthCheckResponse.Types;
 
 namespace Bft.Node;
 
-/// <summary>Assembles a witness from its parts, runs it, and stops it.</summary>
+/// <summary>Runs a witness in the current process.</summary>
 public static class NodeHost
 {
-    /// <summary>Runs a witness until the token fires, or until it must stop.</summary>
-    /// <exception cref="NodeFailure">It did not start, or stopped by itself; with the exit code and what to do.</exception>
+    /// <summary>Starts a witness and runs it until the token is cancelled or the witness fails.</summary>
+    /// <exception cref="NodeFailure">The witness could not start or could not continue.</exception>
     public static async Task RunAsync(NodeOptions options, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -77,7 +77,7 @@ public static class NodeHost
             identity,
             options.Edge,
             limiter,
-            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.HandOvers, topics, slowReaders, status, lifetime),
+            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, lifetime),
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
 
         HealthService health = app.Services.GetRequiredService<HealthService>();
@@ -100,12 +100,17 @@ public static class NodeHost
             await app.StartAsync(cancellationToken);
             ShowHealth(health, driver);
             await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, new MetricsPage(status, driver.Recorded, limiter));
-            log.Write($"ready on https://{identity.Listen}{(identity.Self.Socket is { } socket ? $" and, in plain text for those that its folder and group let in, on unix:{socket}" : "")} (cluster {identity.Committee.Cluster}, mark {journal.Journal.DurableMark}, replayed {store.StreamCount} streams in {replayed:0} ms{(journal.Journal.WasScanned ? ", all of it: both copies of the checkpoint are damaged" : "")})");
+            string onSocket = identity.Self.Socket is { } socket ? $" and, without TLS, on unix:{socket}" : "";
+            string scanned = journal.Journal.WasScanned
+                ? ". Both copies of the checkpoint are damaged, so the whole journal was read."
+                : "";
+            log.Write($"ready on https://{identity.Listen}{onSocket} (cluster {identity.Committee.Cluster}, commit "
+                + $"{journal.Journal.DurableMark}, loaded {store.StreamCount} streams in {replayed:0} ms){scanned}");
             await await Task.WhenAny(core.Ended, inPlace, Task.Delay(Timeout.Infinite, cancellationToken));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            log.Write("stopping");
+            log.Write("Stopping.");
         }
         finally
         {
@@ -117,7 +122,7 @@ public static class NodeHost
             await background.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        log.Write($"stopped at mark {journal.Journal.DurableMark}");
+        log.Write($"Stopped at commit {journal.Journal.DurableMark}.");
     }
 
     private static DirectoryLock Take(string directory)
@@ -125,11 +130,15 @@ public static class NodeHost
         try
         {
             return DirectoryLock.TryTake(directory)
-                ?? throw new NodeFailure(NodeExitCode.DataInUse, $"{directory} is used by another process. Two processes with one key would be a faulty witness; stop the other one.");
+                ?? throw new NodeFailure(NodeExitCode.DataInUse,
+                    $"The data directory {directory} is in use by another process. Stop that process first: two "
+                    + "witnesses with the same key could sign conflicting acknowledgements.");
         }
         catch (DiskException refused) when (refused.IsWrongPlace)
         {
-            throw new NodeFailure(NodeExitCode.Settings, $"The data directory cannot be used: {refused.Message} Give another one with --data, or let this user write there.", refused);
+            throw new NodeFailure(NodeExitCode.Settings,
+                $"The data directory cannot be used: {refused.Message} Choose another one with --data, or give this user "
+                + "write access to it.", refused);
         }
     }
 
@@ -139,7 +148,9 @@ public static class NodeHost
         if (!directory.IsInPlace)
         {
             throw new NodeFailure(
-                NodeExitCode.Disk, $"The data directory {path}, or the file 'lock' in it, was removed or replaced while the witness ran. This process signs nothing more. Put the directory back, whole, then start it again.");
+                NodeExitCode.Disk, $"The data directory {path}, or the file 'lock' in it, was removed or replaced while "
+                    + "the witness was running. The witness has stopped. Put the whole directory back, then start it "
+                    + "again.");
         }
     }
 

@@ -50,7 +50,9 @@ internal sealed class NodeIdentity : IDisposable
         try
         {
             WitnessIndex index = cluster.Committee.IndexOf(signer.PublicKey)
-                ?? throw new NodeFailure(NodeExitCode.Key, $"{options.KeyFile}: its public key {signer.PublicKey} is no witness's in {options.ClusterFile}.");
+                ?? throw new NodeFailure(NodeExitCode.Key,
+                    $"{options.KeyFile}: the public key {signer.PublicKey} does not belong to any witness in "
+                    + $"{options.ClusterFile}. Check that the key and the cluster file are from the same cluster.");
             WitnessEntry self = cluster.Witnesses[index.Value];
             return new NodeIdentity(cluster, index, signer, LoadCertificate(options, self), options.Listen ?? ListenAt(self));
         }
@@ -69,7 +71,10 @@ internal sealed class NodeIdentity : IDisposable
         ClusterFile cluster = ClusterFile.Load(options.ClusterFile);
         if (cluster.Committee.Cluster != Committee.Cluster)
         {
-            throw new NodeFailure(NodeExitCode.Settings, $"{options.ClusterFile}: name, nonce, witness keys and limits make the cluster id and cannot change ({cluster.Committee.Cluster} instead of {Committee.Cluster}).");
+            throw new NodeFailure(NodeExitCode.Settings,
+                $"{options.ClusterFile}: the name, nonce, witness keys and limits cannot change, because they determine "
+                + $"the cluster id. The file describes cluster {cluster.Committee.Cluster}, but this witness belongs to "
+                + $"{Committee.Cluster}.");
         }
 
         // The certificate before stays undisposed: handshakes under way use it.
@@ -95,11 +100,15 @@ internal sealed class NodeIdentity : IDisposable
             X509Certificate2 certificate = X509Certificate2.CreateFromPem(File.ReadAllText(certificatePath), keyText);
             return self.Accepts(PinnedChannel.PinOf(certificate))
                 ? certificate
-                : throw new NodeFailure(NodeExitCode.Key, $"{certificatePath}: cluster.yaml pins {self.Pin}{(self.NextPin is { } next ? $" and {next}" : "")} for witness {self.Index}, but this certificate has {PinnedChannel.PinOf(certificate)}.");
+                : throw new NodeFailure(NodeExitCode.Key,
+                    $"{certificatePath}: cluster.yaml pins {self.Pin}{(self.NextPin is { } next ? $" and {next}" : "")} "
+                    + $"for witness {self.Index}, but this certificate has the pin {PinnedChannel.PinOf(certificate)}. "
+                    + "Use the matching certificate, or update the pin in every copy of cluster.yaml.");
         }
         catch (Exception cause) when (cause is CryptographicException or ArgumentException or IOException or UnauthorizedAccessException)
         {
-            throw new NodeFailure(NodeExitCode.Key, $"{certificatePath} and {keyPath} make no TLS certificate: {cause.Message}", cause);
+            throw new NodeFailure(NodeExitCode.Key,
+                $"Cannot load the TLS certificate from {certificatePath} and {keyPath}: {cause.Message}", cause);
         }
         finally
         {

@@ -23,22 +23,26 @@ internal sealed class NodeLifetime(NodeLog log) : IDisposable
         }
         catch (OperationCanceledException) when (Stopping.IsCancellationRequested)
         {
-            throw new RpcException(new Status(StatusCode.Unavailable, "The witness is going down; go on at another."));
+            throw new RpcException(new Status(StatusCode.Unavailable,
+                "The witness is shutting down. Use another witness."));
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {
-            throw new RpcException(new Status(StatusCode.Unavailable, "The witness has a new cluster.yaml; call again."));
+            throw new RpcException(new Status(StatusCode.Unavailable,
+                "The witness reloaded cluster.yaml. Open the call again."));
         }
         catch (StoreDamageException damage)
         {
             log.Write(damage.Message);
-            throw new RpcException(new Status(StatusCode.DataLoss, "A stored record is damaged; ask another witness."));
+            throw new RpcException(new Status(StatusCode.DataLoss,
+                "A stored record is damaged on this witness. Use another witness."));
         }
 #pragma warning disable CA1031 // A defect that one call runs into ends that call, and is seen.
         catch (Exception defect) when (defect is not RpcException and not OperationCanceledException)
         {
-            log.Write($"a call failed by a defect: {defect}");
-            throw new RpcException(new Status(StatusCode.Internal, "The witness failed in this call; its log says how."));
+            log.Write($"A call failed because of an internal error. Please report this bug: {defect}");
+            throw new RpcException(new Status(StatusCode.Internal,
+                "The call failed because of an internal error in the witness. Its log has the details."));
         }
 #pragma warning restore CA1031
     }
@@ -53,7 +57,8 @@ internal sealed class NodeLifetime(NodeLog log) : IDisposable
 #pragma warning disable CA1031 // Whatever it is, calls are answered on.
         catch (Exception defect) when (defect is not OperationCanceledException and not NodeFailure && !Stopping.IsCancellationRequested)
         {
-            log.Write($"a task that runs beside the calls ended by a defect; restart the witness: {defect}");
+            log.Write("A background task stopped because of an internal error. Restart the witness and report this bug: "
+                + $"{defect}");
         }
 #pragma warning restore CA1031
     }

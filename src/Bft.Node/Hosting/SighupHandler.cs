@@ -2,8 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Bft.Node;
 
-/// <summary>SIGHUP: what may be replaced is read again, one time after the other.</summary>
-/// <remarks>Made before anything else: without it the signal ends the process. One that comes during the start counts as soon as there is something to replace.</remarks>
+/// <summary>Runs the configuration reload on SIGHUP, one reload at a time.</summary>
+/// <remarks>
+/// It is created first, because an unhandled SIGHUP ends the process. A signal that arrives during start-up is handled
+/// as soon as the witness can reload.
+/// </remarks>
 internal sealed class SighupHandler : IDisposable
 {
     private readonly Lock _lock = new();

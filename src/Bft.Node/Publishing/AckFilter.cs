@@ -2,8 +2,14 @@ using Bft.Protocol.Model;
 
 namespace Bft.Node;
 
-/// <summary>What a publish call is told of: each stream as far as the call has spoken of it (decision 0022). Thread-safe.</summary>
-/// <remarks>A key may have a hundred calls, also in one topic; and who finishes a batch of another incarnation (P7) wants nothing of those that follow it.</remarks>
+/// <summary>
+/// Decides which acks, refusals and tips a publish call receives: those of the streams that the call has sent to, up to
+/// the highest slot that it has sent. Thread-safe.
+/// </summary>
+/// <remarks>
+/// One key may have many calls, even in one topic, and each needs only its own replies. A call that finishes a batch of
+/// another incarnation (P7) does not need the batches after it. See 'Which acks a call hears' in docs/wire.md.
+/// </remarks>
 internal sealed class AckFilter
 {
     /// <summary>A call that speaks of more hears all of its key.</summary>

@@ -2,8 +2,12 @@ using Bft.Crypto;
 
 namespace Bft.Node;
 
-/// <summary>How much may be under way behind the gate: little while several publishers share it, since all of them wait behind that; whoever is alone makes nobody wait, and gets what keeps disk and processor busy.</summary>
-/// <remarks>No clock of its own.</remarks>
+/// <summary>
+/// Chooses how many bytes the admission queue may have in progress. The bound is small while several publishers are
+/// active, because they all wait behind those bytes. A single publisher gets a larger one that keeps the disk and CPU
+/// busy.
+/// </summary>
+/// <remarks>The caller supplies the time.</remarks>
 /// <param name="shared">While several share. Unit: bytes.</param>
 /// <param name="alone">For one that is alone. Unit: bytes.</param>
 internal sealed class AdmissionBound(long shared, long alone)

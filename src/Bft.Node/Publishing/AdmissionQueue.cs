@@ -5,10 +5,14 @@ using Bft.Crypto;
 
 namespace Bft.Node;
 
-/// <summary>The one door to what publishers share (verification, core, journal): an identity gets its share of it, over all its calls. Thread-safe.</summary>
+/// <summary>
+/// Admits publishers' frames to verification, the core and the journal, so that each key gets its fair share over all
+/// its calls. Thread-safe.
+/// </summary>
 /// <remarks>
-/// What is admitted and not yet durable is a short queue that everybody waits behind, so its bound is small; all else waits here in fair order, a few frames per call, and behind that in the transport's
-/// windows, which push back to whoever fills them. Weights and rates are those of cluster.yaml as it was read last.
+/// Every publisher waits behind what is admitted but not yet durable, so that amount is kept small. Other frames wait
+/// here in fair order, a few per call. Behind them, HTTP/2 flow control slows down the sender. Weights and rates come
+/// from the latest cluster.yaml.
 /// </remarks>
 /// <param name="cluster">As it was read last.</param>
 /// <param name="bound">Of what is admitted and not yet durable.</param>
@@ -17,10 +21,16 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     /// <summary>How unevenly a publisher may send and still get its share: seconds of a hundredth of a witness. Unit: bytes, or what messages count for.</summary>
     private const long UnevenMax = 1024 * 1024;
 
-    /// <summary>What a call may have waiting beside its largest frame when it asks for another: turns end several at a time, when a commit is durable, and only who waits then has one of the next. Unit: bytes.</summary>
+    /// <summary>
+    /// The bytes that a call may have waiting, apart from its largest frame, when it reads another frame. A durable
+    /// commit releases several admissions at once, and only frames that are already waiting can take them.
+    /// </summary>
     private const long AskedAheadMax = 256 * 1024;
 
-    /// <summary>Of all calls together. Each may have its first frame all the same, and each identity its part of this: whoever fills it takes no other its turns. Unit: bytes.</summary>
+    /// <summary>
+    /// The bytes that all calls together may have waiting. Each call may still queue one frame, and each key its equal
+    /// part, so a key that fills the queue cannot keep others out.
+    /// </summary>
     private const long AllAskedAheadMax = 32L * 1024 * 1024;
 
     private readonly Lock _lock = new();
@@ -30,10 +40,10 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private RateLimiter _bytes;
     private bool _isPaused;
 
-    /// <summary>Asks for a turn, when the publisher's own rates allow it.</summary>
+    /// <summary>Waits until the publisher's own rate limits allow the frame, then queues it for admission.</summary>
     /// <param name="publisher">Who sent the frame.</param>
     /// <param name="cost">Of the frame.</param>
-    /// <param name="after">What the call asked for before: these turns come in their order. Null for the first.</param>
+    /// <param name="after">The call's previous admission, which is granted before this one. Null for the first.</param>
     /// <param name="cancellationToken">The call is over.</param>
     public async ValueTask<Admission> AskAsync(PublicKey publisher, PublishCost cost, Admission? after, CancellationToken cancellationToken)
     {
@@ -52,9 +62,15 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         return admission;
     }
 
-    /// <summary>Whether a call that has so much waiting may ask for more: an own turn is to be there when one that others share ends, and waiting frames are memory.</summary>
+    /// <summary>
+    /// Whether a call may read and queue another frame. A call needs a frame waiting whenever capacity becomes free,
+    /// but waiting frames use memory.
+    /// </summary>
     /// <param name="publisher">Whose call.</param>
-    /// <param name="besideLargest">Of the call, without its largest frame: one of 2 MiB takes longer to come than a turn takes, and who has none there meanwhile loses what its weight gives it. Unit: bytes.</param>
+    /// <param name="besideLargest">
+    /// The call's waiting bytes without its largest frame. A 2 MiB frame takes longer to arrive than to process, and a
+    /// call with nothing queued meanwhile would lose its weighted share.
+    /// </param>
     public bool MayAskAhead(PublicKey publisher, long besideLargest)
     {
         if (besideLargest >= AskedAheadMax)
@@ -78,7 +94,8 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         {
             long wait = Math.Max(_messages.Wait(now), _bytes.Wait(now));
 
-            // A small turn that is next does not wait for what a large one before it took of the rate: 64 KiB of 5 MB/s are 13 ms. It adds to what is to be paid, and beyond this it waits, too.
+            // A small frame at the head does not wait for the rate that a large one before it used: 64 KiB at 5 MB/s
+            // take 13 ms. It is still charged, and it waits too once the debt exceeds the burst.
             wait -= _order.First is { IsSmall: true } ? RateLimiter.BurstMicroseconds : 0;
             if (wait > 0)
             {
@@ -138,13 +155,16 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         }
     }
 
-    /// <summary>A turn, asked for or given. To be disposed when the frame, and what came of it, is dealt with, or nobody wants it any more.</summary>
+    /// <summary>
+    /// One frame's place in the queue and, once granted, its permit. Dispose it when the frame has been processed or is
+    /// no longer wanted.
+    /// </summary>
     internal sealed class Admission(AdmissionQueue admissions, ClientQuota quota, PublishCost cost) : IDisposable
     {
         private readonly TaskCompletionSource _given = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private int _isOver;
 
-        /// <summary>Ends when the turn is given.</summary>
+        /// <summary>Completes when the frame is admitted.</summary>
         public Task Given => _given.Task;
 
         internal FairOrder<Admission>.Turn? Turn { get; set; }
@@ -155,7 +175,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
 
         internal void Give() => _given.TrySetResult();
 
-        /// <summary>Charges for the answer, before the turn ends. Unit: bytes.</summary>
+        /// <summary>Charges for the reply. Call it before disposing. Unit: bytes.</summary>
         public void OnAnswered(long bytes) => admissions.Charge(this, bytes);
 
         public void Dispose()
@@ -167,7 +187,9 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         }
     }
 
-    /// <summary>An identity, what it may send, and how often it does.</summary>
+    /// <summary>
+    /// Enforces one client key's limits on messages and bytes per second, and tracks how often it sends batches.
+    /// </summary>
 #pragma warning disable CA1001 // A semaphore whose wait handle nobody asks for holds nothing.
     internal sealed class ClientQuota
 #pragma warning restore CA1001
@@ -176,7 +198,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         private const int SeldomPerSecond = 200;
 
         private readonly Lock _lock = new();
-        private readonly SemaphoreSlim _line = new(1); // its calls pay in turn
+        private readonly SemaphoreSlim _waiters = new(1); // the key's calls are charged one at a time
         private RateLimiter _messages;
         private RateLimiter _bytes;
         private RateLimiter _batches;
@@ -202,7 +224,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
                 return Take(cost, client);
             }
 
-            await _line.WaitAsync(cancellationToken);
+            await _waiters.WaitAsync(cancellationToken);
             try
             {
                 if (Debt is { Ticks: > 0 } debt)
@@ -214,7 +236,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             }
             finally
             {
-                _line.Release();
+                _waiters.Release();
             }
         }
 

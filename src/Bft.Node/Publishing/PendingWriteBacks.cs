@@ -4,10 +4,14 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>R5: who handed certificates of which streams over, and so has what they cover, and waits to hear that they are stored. Thread-safe.</summary>
+/// <summary>
+/// Tracks the clients that wrote a certificate back to this witness (R5). They can supply the batches that it covers,
+/// and they wait to hear that those are stored. Thread-safe.
+/// </summary>
 /// <remarks>
-/// Bounded: each client enters at most <see cref="StreamsPerClientMax"/> streams, over all its calls, about 200 bytes each; a hand-over beyond is dropped before its signatures are
-/// looked at. A publisher's own streams are not entered: its calls hear of them anyway.
+/// Each client may have <see cref="StreamsPerClientMax"/> streams here over all its calls, at about 200 bytes each.
+/// Further write-backs are dropped before their signatures are checked. A publisher's own streams are not tracked,
+/// because its calls receive their tips anyway.
 /// </remarks>
 internal sealed class PendingWriteBacks
 {

@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Bft.Node;
 
-/// <summary>Reads one publisher's call: each frame waits for its turn, is looked at, and what it comes to goes to the core.</summary>
+/// <summary>Reads one publish call. Each frame waits for admission, is validated, and then goes to the core.</summary>
 internal sealed class PublishCall(Session session, Committee committee, AdmissionQueue admissions, PublishValidator validator, CoreMailbox core, Outbox<IPublishReply> outbox)
 {
     private readonly Queue<Asked> _waiting = new(); // bound: AdmissionQueue.MayAskAhead
@@ -21,19 +21,19 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
         {
             while (true)
             {
-                if (reading is null && !isRead && (_waiting.Count == 0 || admissions.MayAskAhead(session.Client, _waitingBytes - _waiting.Max(asked => asked.Turn.Cost.Bytes))))
+                if (reading is null && !isRead && (_waiting.Count == 0 || admissions.MayAskAhead(session.Client, _waitingBytes - _waiting.Max(asked => asked.Admission.Cost.Bytes))))
                 {
                     reading = ReadAsync(requests, over.Token);
                 }
 
                 if (_waiting.TryPeek(out Asked first))
                 {
-                    Task given = first.Turn.Given;
+                    Task given = first.Admission.Given;
                     await (reading is null ? given.WaitAsync(over.Token) : Task.WhenAny(given, reading));
                     if (given.IsCompleted)
                     {
                         _waiting.Dequeue();
-                        _waitingBytes -= first.Turn.Cost.Bytes;
+                        _waitingBytes -= first.Admission.Cost.Bytes;
                         Take(first);
                         continue;
                     }
@@ -47,7 +47,7 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
                 if (await reading is { } next)
                 {
                     _waiting.Enqueue(next);
-                    _waitingBytes += next.Turn.Cost.Bytes;
+                    _waitingBytes += next.Admission.Cost.Bytes;
                 }
                 else
                 {
@@ -79,7 +79,7 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
 
     private void Take(Asked asked)
     {
-        AdmissionQueue.Admission? admission = asked.Turn;
+        AdmissionQueue.Admission? admission = asked.Admission;
         try
         {
             ValidatedFrame taken = validator.Take(asked.Frame);
@@ -115,7 +115,7 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
     {
         while (_waiting.TryDequeue(out Asked asked))
         {
-            asked.Turn.Dispose();
+            asked.Admission.Dispose();
         }
 
         if (reading is not null)
@@ -123,10 +123,10 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
             await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (reading is { IsCompletedSuccessfully: true, Result: { } late })
             {
-                late.Turn.Dispose();
+                late.Admission.Dispose();
             }
         }
     }
 
-    private readonly record struct Asked(IPublishRequest Frame, AdmissionQueue.Admission Turn);
+    private readonly record struct Asked(IPublishRequest Frame, AdmissionQueue.Admission Admission);
 }

@@ -8,7 +8,10 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>What a publisher sends: cheap checks, then policy, then the signature, then the body's hash; what passes goes to the core.</summary>
+/// <summary>
+/// Validates a publisher's frames before they go to the core. The cheapest checks come first: the format, the topic
+/// policy, the signature, and then the body's hash.
+/// </summary>
 /// <param name="cluster">Its policies.</param>
 /// <param name="store">Says what is known already.</param>
 /// <param name="batches">Of this cluster.</param>
@@ -44,7 +47,8 @@ internal sealed class PublishValidator(
     {
         if (!BatchStatement.TryParse(cluster.Committee.Cluster, signed.Statement.Span, out BatchStatement? statement, out RejectReason reason))
         {
-            return ValidatedFrame.Faulty($"A batch statement (docs/wire.md, Statements) was not taken: {RejectSentence.Of(reason)}.");
+            return ValidatedFrame.Faulty(
+                $"The batch statement is invalid: {RejectSentence.Of(reason)}. See 'Batch statement' in docs/wire.md.");
         }
 
         if (_covered.Remove(statement.Reference.Slot, out VerifiedStatement? covered) && covered.Digest == statement.Reference.Digest)
@@ -52,7 +56,8 @@ internal sealed class PublishValidator(
             // R5, W5: a certificate beats policy, and the caller showed it.
             return batches.TryVerifyBody(covered, signed.Body, signed.BodyOwner, out VerifiedBatch? whole, out reason)
                 ? ValidatedFrame.Of(new BatchInput(whole))
-                : ValidatedFrame.Faulty($"A body that was handed over does not hold: {RejectSentence.Of(reason)}.");
+                : ValidatedFrame.Faulty(
+                    $"The body of a certified batch fails verification: {RejectSentence.Of(reason)}.");
         }
 
         if (WhyRefused(statement) is { } refusal)
@@ -72,8 +77,9 @@ internal sealed class PublishValidator(
             ? ValidatedFrame.Of(new BatchInput(batch))
             : Refuse(
                 signed,
-                new Refusal(statement.Reference.Slot, ReasonOf(reason), Text: $"the batch was not taken: {RejectSentence.Of(reason)}"),
-                reason == RejectReason.BadSignature ? "batches under its key that it did not sign" : null);
+                new Refusal(statement.Reference.Slot, ReasonOf(reason),
+                    Text: $"the batch fails verification: {RejectSentence.Of(reason)}"),
+                reason == RejectReason.BadSignature ? "sent batches with invalid signatures" : null);
     }
 
     private Refusal? WhyRefused(BatchStatement statement)
@@ -81,10 +87,15 @@ internal sealed class PublishValidator(
         StreamHeader header = statement.Header;
         Slot slot = statement.Reference.Slot;
         return !cluster.HasPolicyFor(header.Topic) ? new Refusal(
-                slot, RefusalReason.UnknownTopic, Text: $"no policy in cluster.yaml covers the topic '{header.Topic}'; add one under topics, or publish to another")
-            : header.Publisher != client ? new Refusal(slot, RefusalReason.NotAllowed, Text: "a call carries the batches of the key that opened it, and no others")
+                slot, RefusalReason.UnknownTopic,
+                    Text: $"no policy in cluster.yaml covers the topic '{header.Topic}'; add one under topics, or publish to "
+                    + "another topic")
+            : header.Publisher != client ? new Refusal(slot, RefusalReason.NotAllowed,
+                Text: "the batch's publisher is not the key that authenticated this call")
             : !cluster.MayPublish(header.Topic, header.Publisher) ? new Refusal(
-                slot, RefusalReason.NotAllowed, Text: $"the policy of the topic '{header.Topic}' does not let {cluster.ClientOf(client)?.Name ?? "this key"} publish")
+                slot, RefusalReason.NotAllowed,
+                    Text: $"the policy of the topic '{header.Topic}' does not allow "
+                    + $"{cluster.ClientOf(client)?.Name ?? "this key"} to publish")
             : null;
     }
 
@@ -93,7 +104,7 @@ internal sealed class PublishValidator(
     {
         if (!QuorumCertificate.TryParse(frame.Certificate.Span, out QuorumCertificate? parsed))
         {
-            return ValidatedFrame.Faulty("A certificate could not be read.");
+            return ValidatedFrame.Faulty("The certificate is malformed.");
         }
 
         // R5, W5: at or below the tip it says nothing new, and signatures cost; unless it names another batch (C2).
@@ -107,7 +118,8 @@ internal sealed class PublishValidator(
         if (store.IsStored(parsed.Batch.Slot))
         {
             return StoredForks.Find(store, _ranges, parsed, out RejectReason doubt) is { } fork ? ValidatedFrame.Of(fork)
-                : doubt != RejectReason.None ? ValidatedFrame.Faulty($"A certificate does not hold: {RejectSentence.Of(doubt)}.")
+                : doubt != RejectReason.None ? ValidatedFrame.Faulty(
+                    $"The certificate fails verification: {RejectSentence.Of(doubt)}.")
                 : log is null || !log.TryReadTip(out VerifiedCertificate? tip) ? default
                 : ValidatedFrame.Answer(new TipFrame(tip.Certificate.Bytes), FrameBytes.Overhead + tip.Certificate.Bytes.Length);
         }
@@ -127,7 +139,8 @@ internal sealed class PublishValidator(
         {
             // S1: a receiver looks at no signature but the certificate's, and passes on what it was given. The certificate counts (W5), and others have the originals.
             return certificate is not null && reason == RejectReason.BadSignature ? ValidatedFrame.Of(new CertificateInput(certificate, []))
-                : ValidatedFrame.Faulty($"A certificate or its statements do not hold: {RejectSentence.Of(reason)}.");
+                : ValidatedFrame.Faulty(
+                    $"The certificate or its statements fail verification: {RejectSentence.Of(reason)}.");
         }
 
         _covered.Clear();

@@ -1,7 +1,10 @@
 namespace Bft.Node;
 
-/// <summary>A rate that may not be exceeded for long: what was taken is paid for with time (GCRA, ITU-T I.371).</summary>
-/// <remarks>Taking always succeeds; whoever took waits until it is paid. So a rate is kept by waiting, and nothing is refused.</remarks>
+/// <summary>Limits an average rate with the generic cell rate algorithm (GCRA, ITU-T I.371).</summary>
+/// <remarks>
+/// <see cref="Take"/> always succeeds, and the caller then waits for the time that <see cref="Wait"/> returns. Work is
+/// therefore delayed and never refused.
+/// </remarks>
 internal struct RateLimiter
 {
     /// <summary>What may be taken at once after a pause: so much time's worth. Unit: microseconds.</summary>

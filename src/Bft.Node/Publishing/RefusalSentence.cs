@@ -7,14 +7,19 @@ internal static class RefusalSentence
 {
     public static string Of(RefusalReason reason) => reason switch
     {
-        RefusalReason.OverLimit => "the witness keeps as many streams as it may, of this publisher or in all, and this batch would begin another",
-        RefusalReason.Conflict => "another batch was acked in this slot",
-        RefusalReason.BelowFloor => "the slot lies below what this witness keeps",
-        RefusalReason.OutOfWindow => "the slot lies too far above the last one that is certified; send those below it first",
-        RefusalReason.TooFarAhead => "the incarnation is more than a day ahead of this witness's clock",
-        RefusalReason.Full => "this publisher has as many live incarnations in the topic as it may, and all have work left",
-        RefusalReason.Retired => "the incarnation was retired; go on with a new one",
-        RefusalReason.ProvenFaulty => "two batches of this publisher in one slot were shown",
+        RefusalReason.OverLimit => "the batch would start a new stream, but the witness has reached its limit on "
+            + "streams, for this publisher or in total",
+        RefusalReason.Conflict => "the witness has already acknowledged a different batch with this sequence number",
+        RefusalReason.BelowFloor => "the batch's sequence number is older than the oldest one that this witness retains",
+        RefusalReason.OutOfWindow =>
+            "the batch is too far ahead of the last certified batch; send the earlier batches first",
+        RefusalReason.TooFarAhead => "the publisher's session (incarnation) starts more than a day ahead of this "
+            + "witness's clock; check both clocks",
+        RefusalReason.Full => "the publisher has reached the limit on live sessions (incarnations) in this topic, and "
+            + "all of them have unfinished batches",
+        RefusalReason.Retired => "the publisher's session (incarnation) was retired; start a new one",
+        RefusalReason.ProvenFaulty =>
+            "the publisher is proven faulty: it signed two different batches with the same sequence number",
         _ => $"the batch was refused ({reason})",
     };
 }

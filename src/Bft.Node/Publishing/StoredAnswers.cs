@@ -35,7 +35,7 @@ internal sealed class StoredAnswers(BatchStore store, BatchVerifier verifier)
         if (log.RangeFrom(offered.Sequence) is not { } range)
         {
             // P6: nothing is left of the slot but that it is certified.
-            Refusal gone = new(offered.Reference.Slot, RefusalReason.BelowFloor, Certificate: log.TryReadTip(out VerifiedCertificate? tip) ? tip.Certificate : null, Text: "the slot lies below what this witness keeps");
+            Refusal gone = new(offered.Reference.Slot, RefusalReason.BelowFloor, Certificate: log.TryReadTip(out VerifiedCertificate? tip) ? tip.Certificate : null, Text: RefusalSentence.Of(RefusalReason.BelowFloor));
             return ValidatedFrame.Answer(RefusalFrame.From(gone), FrameBytes.Of(gone));
         }
 
@@ -49,7 +49,8 @@ internal sealed class StoredAnswers(BatchStore store, BatchVerifier verifier)
         CoreInput? conflict = verifier.TryVerifyStatement(stored.Bytes.Span, stored.Signature, out VerifiedStatement? original, out _)
             ? new StoredConflictInput(original, offered)
             : null;
-        Refusal refusal = new(offered.Reference.Slot, RefusalReason.Conflict, stored, Text: "another batch is certified in this slot");
+        Refusal refusal = new(offered.Reference.Slot, RefusalReason.Conflict, stored,
+            Text: "a different batch is already certified with this sequence number");
         RefusalFrame frame = RefusalFrame.From(refusal) with { Certificate = covering.Certificate };
         return ValidatedFrame.Answer(frame, FrameBytes.Of(refusal) + covering.Certificate.Length, conflict);
     }

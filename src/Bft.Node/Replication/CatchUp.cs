@@ -35,7 +35,7 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
     {
         foreach (WitnessIndex peer in _channels.Keys)
         {
-            HangUp(peer);
+            Disconnect(peer);
         }
     }
 
@@ -47,7 +47,7 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
     }
 
     /// <summary>The next fetch dials: the connection may be what failed, or the peer have another certificate by now. What else runs on it would fail too, or comes from a liar.</summary>
-    private void HangUp(WitnessIndex peer)
+    private void Disconnect(WitnessIndex peer)
     {
         if (_channels.TryRemove(peer, out PeerChannel? channel))
         {
@@ -65,8 +65,9 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
         {
             if (!token.IsCancellationRequested)
             {
-                log.Write($"fetching {order.Stream.ToString()[..8]}/{order.From} from peer {order.Peer} failed: {CallFailures.Describe(e)}");
-                HangUp(order.Peer);
+                log.Write($"Failed to fetch stream {order.Stream.ToString()[..8]} from peer {order.Peer}, starting at "
+                    + $"batch {order.From}: {CallFailures.Describe(e)}");
+                Disconnect(order.Peer);
             }
         }
         finally

@@ -8,7 +8,10 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>What a peer answers to one fetch: certificates with statements, then their bodies (W5, W8, S1), or the one batch asked for (W6).</summary>
+/// <summary>
+/// Validates a peer's replies to one catch-up fetch: certificates with their statements and bodies (W5, W8, S1), or the
+/// single batch that was requested (W6).
+/// </summary>
 /// <param name="cluster">Whose.</param>
 /// <param name="scheme">Checks signatures.</param>
 /// <param name="batches">Of this cluster.</param>

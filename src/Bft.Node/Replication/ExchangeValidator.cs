@@ -8,7 +8,10 @@ using Bft.Wire.Services;
 
 namespace Bft.Node;
 
-/// <summary>What a peer tells: acks (W7), tips (W8), evidence (W10), what it holds of mine (W9). One per call: it remembers the roots that it verified.</summary>
+/// <summary>
+/// Validates what a peer sends on the exchange call: acks (W7), tips (W8), evidence (W10) and the start-up rollback
+/// check (W9). Each call has its own validator, which caches the roots that it has verified.
+/// </summary>
 /// <param name="committee">Of this cluster.</param>
 /// <param name="self">This witness.</param>
 /// <param name="peer">The one that tells.</param>
@@ -45,7 +48,8 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         // A quorum's signatures over what is not stored here: nobody can make up many of these, and whoever catches up wants them all.
         long verified = signatures.Take();
         Cost = Allowance.CostOf(frame) + (input is CertificateInput ? 0 : verified * Allowance.Signature);
-        return reason != RejectReason.None ? ValidatedFrame.Faulty($"A message does not hold: {reason}.")
+        return reason != RejectReason.None
+            ? ValidatedFrame.Faulty($"A message fails verification: {RejectSentence.Of(reason)}.")
             : input is not null ? ValidatedFrame.Of(input)
             : default;
     }

@@ -2,7 +2,7 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>What a peer answers to one fetch, verified as it comes.</summary>
+/// <summary>Validates a peer's replies to one fetch as they arrive.</summary>
 internal interface IFetchValidator
 {
     /// <summary>What to ask the peer for.</summary>

@@ -35,7 +35,8 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         // Witnesses that start together find one another's addresses sooner or later than their sockets.
         if (!channel.IsLocal && SocketOf(identity.Cluster.Witnesses[channel.Peer.Value]) is { Path: var path })
         {
-            throw new RpcException(new Status(StatusCode.Unavailable, $"Its socket {path} is there by now, and is dialled instead."));
+            throw new RpcException(new Status(StatusCode.Unavailable,
+                $"The peer's socket {path} is now available; reconnecting through it."));
         }
     }
 
@@ -46,7 +47,8 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         ref LocalSocket? socket = ref _sockets[peer.Index.Value];
         if (socket?.Path != peer.Socket)
         {
-            socket = peer.Socket is { } path ? new LocalSocket(path, why => log.Write($"speaks to peer {peer.Index} at its address, and not on its socket {path}: {why}")) : null;
+            socket = peer.Socket is { } path ? new LocalSocket(path, why => log.Write(
+                $"Connecting to peer {peer.Index} over TLS, because its socket {path} cannot be used: {why}")) : null;
         }
 
         return socket?.IsThere() == true ? socket : null;
@@ -59,6 +61,7 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         bool any = await replies.MoveNext(CancellationToken.None).WaitAsync(limits.HelloTimeout);
         return any && replies.Current is IFrame and TFrame frame
             ? frame
-            : throw new RpcException(new Status(StatusCode.Internal, $"The peer did not answer with a {typeof(TFrame).Name}."));
+            : throw new RpcException(new Status(StatusCode.Internal,
+                $"The peer did not send the expected {typeof(TFrame).Name} while opening the session."));
     }
 }

@@ -4,7 +4,10 @@ using Grpc.Core;
 
 namespace Bft.Node;
 
-/// <summary>Calls to a peer's Fetch: what an intake asks for, and what it verified on its way to the core, bounded for each call.</summary>
+/// <summary>
+/// Fetches from a peer what a validator asks for, and passes the verified frames to the core. The bytes in progress are
+/// bounded for each call.
+/// </summary>
 internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudget input, EdgeLimits limits)
 {
     /// <param name="channel">To the peer.</param>

@@ -85,7 +85,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
                 // Ended after it had been open: dial again at once, with a fresh back-off. One that we end ourselves is no loss.
                 if (!cancellationToken.IsCancellationRequested)
                 {
-                    log.Write($"lost peer {Peer}: {Reason(e)}");
+                    log.Write($"Lost the connection to peer {Peer}: {Reason(e)}");
                 }
             }
 
@@ -119,7 +119,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         {
             Heard();
             _openedAt = Environment.TickCount64;
-            log.Write($"connected to peer {Peer}{(channel.IsLocal ? " on its socket" : "")}");
+            log.Write($"Connected to peer {Peer}{(channel.IsLocal ? " through its Unix socket" : "")}.");
             core.Post(new PeerConnectedInput(Peer));
             Task ended = ReadToEndAsync(call.ResponseStream, outbox);
             await outbox.WriteAllAsync(call.RequestStream, new HeartbeatFrame(), limits.HeartbeatInterval);
@@ -142,7 +142,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         {
             if (await replies.MoveNext(CancellationToken.None))
             {
-                throw new InvalidOperationException("It spoke where it only listens.");
+                throw new InvalidOperationException("The peer sent a message on a call on which it should only receive.");
             }
         }
         finally

@@ -18,7 +18,8 @@ internal sealed class PeerService(
         IAsyncStreamReader<IExchangeRequest> requests, IServerStreamWriter<IExchangeReply> replies, ServerCallContext context, CancellationToken over)
     {
         Session session = await sessions.OpenAsync(requests, replies, isForPeers: true, context, over);
-        PeerLink link = peers.Of(session.Peer!.Value) ?? throw new RpcException(new Status(StatusCode.PermissionDenied, "This witness is yourself."));
+        PeerLink link = peers.Of(session.Peer!.Value) ?? throw new RpcException(new Status(StatusCode.PermissionDenied,
+            "The caller uses this witness's own key. Check the witnesses' addresses in cluster.yaml."));
         ByteBudget budget = new(limits.InputBytesPerCallMax, input);
         ExchangeValidator validator = new(identity.Committee, identity.Index, link.Peer, store, new CountedSignatures(RememberedSignatures.Instance));
         await new ExchangeCall(validator, core, budget, link.Allowance, Heard).ReadAllAsync(requests, over);

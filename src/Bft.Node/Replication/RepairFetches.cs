@@ -44,7 +44,8 @@ internal sealed class RepairFetches(NodeIdentity identity, BatchStore store, Pee
         {
             if (!stopping.IsCancellationRequested)
             {
-                log.Write($"a repair of {order.Stream.ToString()[..8]}/{order.From} by peer {order.Peer} failed: {CallFailures.Describe(e)}");
+                log.Write($"Failed to repair stream {order.Stream.ToString()[..8]} from peer {order.Peer}, starting at "
+                    + $"batch {order.From}: {CallFailures.Describe(e)}");
             }
         }
         finally

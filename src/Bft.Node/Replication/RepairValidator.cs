@@ -7,7 +7,10 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>What a peer answers to a <see cref="RepairOrder"/>: believed when its certificate holds and names what is known here of the slots all the same.</summary>
+/// <summary>
+/// Validates a peer's replies to a <see cref="RepairOrder"/>. The certificate must verify, and the batches must match
+/// the digests that this witness still knows for those slots.
+/// </summary>
 internal sealed class RepairValidator(ClusterFile cluster, ISignatureScheme scheme, BatchVerifier batches, BatchStore store, RepairOrder order) : IFetchValidator
 {
     private readonly RangeVerifier _verifier = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsMax), batches);

@@ -45,8 +45,11 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
     /// <summary>A segment reads back wrong.</summary>
     public void OnScrubbed(Scrubbed found)
     {
-        outputs.Log($"damage in {found.Segment:D16}.journal: {found.Fault} {store.Damages.Count} stored records cannot be read; they are fetched from peers"
-            + (journal.OnDamaged(found.Segment) ? ". A start would read this file: a checkpoint follows, after which none does" : ""));
+        outputs.Log($"Found damage in {found.Segment:D16}.journal: {found.Fault} Unreadable records to fetch from peers: "
+            + $"{store.Damages.Count}. Check the disk."
+            + (journal.OnDamaged(found.Segment)
+                ? " Writing a checkpoint, so that the next start does not need this file."
+                : ""));
         _failures = 0;
         _wait = 0;
     }
@@ -118,7 +121,8 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
 
         if (_mended > 0)
         {
-            outputs.Log($"repaired {(order.IsCertificate ? "a certificate" : $"{_mended} slots")} of stream {order.Stream.ToString()[..8]} from slot {order.From} on, by peer {order.Peer}");
+            outputs.Log($"Repaired {(order.IsCertificate ? "a certificate" : $"{_mended} batches")} of stream "
+                + $"{order.Stream.ToString()[..8]} from peer {order.Peer}, starting at batch {order.From}.");
         }
 
         _running = null;

@@ -33,7 +33,8 @@ internal sealed class BoundedWriter<T>(IServerStreamWriter<T> writer, SlowReader
         if (await Task.WhenAny(written, wait.Ended) != written)
         {
             abort();
-            throw new RpcException(new Status(StatusCode.ResourceExhausted, "SLOW_CONSUMER: too much waits for this key to read it."));
+            throw new RpcException(new Status(StatusCode.ResourceExhausted,
+                "SLOW_CONSUMER: too much data is waiting for this key to read it."));
         }
 
         await written;

@@ -4,7 +4,10 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace Bft.Node;
 
-/// <summary>Every request passes here, before anybody reads of it, and once more when it has ended.</summary>
+/// <summary>
+/// Middleware that checks each call against the connection limiter before its request is read. When the call ends, it
+/// counts any offence and releases what the call held.
+/// </summary>
 /// <param name="limiter">Counts calls and offences.</param>
 /// <param name="lastReadingTime">How long a caller may take to read the rest of a response. Default 10 s.</param>
 internal sealed class CallAdmission(ConnectionLimiter limiter, TimeSpan? lastReadingTime = null)
@@ -63,10 +66,10 @@ internal sealed class CallAdmission(ConnectionLimiter limiter, TimeSpan? lastRea
         switch (status)
         {
             case "3": // INVALID_ARGUMENT
-                limiter.Offend(call, Offence.Hostile, "messages that no client sends");
+                limiter.Offend(call, Offence.Hostile, "sent invalid messages");
                 break;
             case "8" or "13" when !call.IsAskingForPlace: // RESOURCE_EXHAUSTED, INTERNAL: too large, too many, cut off, compressed
-                limiter.Offend(call, Offence.Unfinished, "calls that break a limit");
+                limiter.Offend(call, Offence.Unfinished, "made calls that exceed a limit");
                 break;
             default:
                 break;

@@ -4,11 +4,14 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Bft.Node;
 
-/// <summary>Who may be connected: counts connections and calls by address and identity, and shows strangers out, so that they cannot take the clients' places.</summary>
+/// <summary>
+/// Limits connections and calls per address and per key, and closes unauthenticated connections before they can crowd
+/// out clients.
+/// </summary>
 /// <remarks>
-/// A stranger is a connection on which nobody has proven a key. What strangers do wrong is held against their address, and what a client does wrong
-/// against its key alone. An address that is banned keeps its open sessions, and a few of its new connections a second are let in all the same: a
-/// client may sit behind the same one.
+/// An offence counts against the key if the caller has proven one, and otherwise against its address. A banned address
+/// keeps its open sessions and may still open a few connections per second, because a correct client may share that
+/// address.
 /// </remarks>
 internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
 {
@@ -21,7 +24,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
     private readonly Lock _lock = new();
     private readonly LinkedList<ConnectionState> _waiting = []; // bound: StrangersMax
     private readonly HashSet<ConnectionState> _connections = []; // bound: ConnectionsMax and StrangersMax
-    private readonly Dictionary<NetworkPart, AddressCounters> _addresses = []; // bound: one per visitor
+    private readonly Dictionary<NetworkPart, AddressCounters> _addresses = []; // bound: one per connection
     private readonly Dictionary<PublicKey, int> _owned = []; // connections; bound: keys that cluster.yaml names
     private int _calls;
     private int _pending;
@@ -57,7 +60,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
         ConnectionState state = new(this, connection, limits);
         if (!TryEnter(state))
         {
-            state.Abort("There is no place for it.");
+            state.Abort("The address is banned or has too many connections.");
             return;
         }
 
@@ -85,14 +88,14 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
 
         foreach (BodyReader body in overdue)
         {
-            const string Why = "a message that does not come to its end";
+            const string Why = "took too long to send a message";
             if (Dismiss(body.ConnectionState, Why))
             {
                 Offend(body, Offence.Overdue, Why);
             }
         }
 
-        lingering.ForEach(state => Dismiss(state, "It has had time enough to say who it is."));
+        lingering.ForEach(state => Dismiss(state, "The connection did not authenticate in time."));
     }
 
     /// <summary>Counts an offence: against the key, if one was proven on the connection, or else against the address.</summary>
@@ -106,7 +109,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
     {
         if (Identities.Offend(owner, weight, Environment.TickCount64) is { } length)
         {
-            Log($"key {owner} may open no session for {length.TotalSeconds:0} s: {why}");
+            Log($"Banned key {owner} from opening sessions for {length.TotalSeconds:0} s, because it {why}.");
         }
     }
 
@@ -140,10 +143,11 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
         lock (_lock)
         {
             AddressCounters address = _addresses.GetValueOrDefault(state.Address) ?? new AddressCounters();
-            refusal = _calls >= limits.CallsMax ? "The witness has as many calls open as it may."
-                : _pending >= limits.PendingCallsMax ? "Too many calls wait here for a hello."
-                : address.Pending >= limits.PendingCallsPerAddressMax ? "Too many calls from this address wait for a hello."
-                : state.Pending >= limits.PendingCallsPerConnectionMax ? "Too many calls on this connection wait for a hello."
+            refusal = _calls >= limits.CallsMax ? "The witness has reached its limit on open calls."
+                : _pending >= limits.PendingCallsMax ? "The witness has too many unauthenticated calls."
+                : address.Pending >= limits.PendingCallsPerAddressMax ? "This address has too many unauthenticated calls."
+                : state.Pending >= limits.PendingCallsPerConnectionMax
+                    ? "This connection has too many unauthenticated calls."
                 : null;
             if (refusal is not null)
             {
@@ -242,9 +246,10 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
                 .MaxBy(state => state.UnreadBytes);
         }
 
-        if (heaviest is not null && Dismiss(heaviest, "Too much of what it sent lies unread."))
+        if (heaviest is not null && Dismiss(heaviest, "The connection has too much unread request data."))
         {
-            Log($"{limits.UnreadBytesMax >> 20} MiB of requests lie unread: a connection of {heaviest.Owner?.ToString() ?? heaviest.Address.ToString()} ends, which has the most of it");
+            Log($"Unread requests exceed {limits.UnreadBytesMax >> 20} MiB; closed a connection of "
+                + $"{heaviest.Owner?.ToString() ?? heaviest.Address.ToString()}, which has the most.");
         }
     }
 
@@ -256,7 +261,8 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
         }
         else if (Addresses.Offend(address, weight, Environment.TickCount64) is { } length)
         {
-            Log($"address {address} gets {limits.BannedEntriesPerSecond} new connections a second for {length.TotalSeconds:0} s: {why}");
+            Log($"Limited address {address} to {limits.BannedEntriesPerSecond} new connections per second for "
+                + $"{length.TotalSeconds:0} s, because it {why}.");
         }
     }
 
@@ -299,7 +305,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
     {
         if (state is not null)
         {
-            Dismiss(state, "Others need its place.");
+            Dismiss(state, "The connection was closed to make room for another one.");
         }
     }
 
@@ -324,7 +330,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
         state.Forget();
         if (wasUnfinished)
         {
-            Offend(state, Offence.Unfinished, "connections that never came to TLS");
+            Offend(state, Offence.Unfinished, "opened connections without completing the TLS handshake");
         }
     }
 
@@ -368,8 +374,9 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
     }
 
     /// <summary>
-    /// When clients have all their places, the key that has most gives one up for a key that will have fewer, so that no few keys keep others out, and nobody is displaced in turn. Of a peer some
-    /// connections have their place always.
+    /// At the connection limit, closes one connection of the key that has the most, so that a few keys cannot take them
+    /// all. The new connection's key must end up with fewer, or two keys would keep displacing each other. A peer
+    /// always gets a few connections.
     /// </summary>
     private bool TryMakeRoom(ConnectionState state, int owned, bool isPeer, out ConnectionState? leaving)
     {
@@ -431,7 +438,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
             _unlogged = 0;
         }
 
-        log.Write(unlogged == 0 ? line : $"{line} ({unlogged} lines like this were left out)");
+        log.Write(unlogged == 0 ? line : $"{line} ({unlogged} similar lines were suppressed.)");
     }
 
     private sealed class AddressCounters

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Connections.Features;
 
 namespace Bft.Node;
 
-/// <summary>One connection. It waits in the lobby whenever it carries no session.</summary>
+/// <summary>What the connection limiter knows about one connection: its address, key, calls and unread bytes.</summary>
 internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionContext connection, EdgeLimits limits)
 {
     private readonly UnreadRequests _unread = new(4 * limits.CallsPerConnectionMax); // those that are being dropped stay for a moment
@@ -18,7 +18,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
         ? NetworkPart.OfUser(SocketPlace.UserBehind(socket))
         : NetworkPart.Of(connection.RemoteEndPoint);
 
-    /// <summary>Who proved last to be at the other end. The lobby's lock guards what it writes.</summary>
+    /// <summary>The key that authenticated last on this connection. Written under the limiter's lock.</summary>
     public PublicKey? Owner
     {
         get => _isKnown ? _owner : null;
@@ -32,27 +32,27 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     /// <summary>A session was open on it at some time: if it misbehaves, it is an identity that does, not an address.</summary>
     public bool IsKnown => _isKnown;
 
-    /// <summary>Its owner is a witness. Guarded by the lobby's lock.</summary>
+    /// <summary>Its owner is a witness. Guarded by the limiter's lock.</summary>
     public bool IsPeer { get; set; }
 
     /// <summary>Body bytes that arrived and that no call has taken. Unit: bytes.</summary>
     public long UnreadBytes => _unread.Bytes;
 
-    /// <summary>Sessions open on it. Guarded by the lobby's lock.</summary>
+    /// <summary>Sessions open on it. Guarded by the limiter's lock.</summary>
     public int Sessions { get; set; }
 
-    /// <summary>Calls on it that have no session, yet or ever. Guarded by the lobby's lock.</summary>
+    /// <summary>Calls on it that have no session, yet or ever. Guarded by the limiter's lock.</summary>
     public int Pending { get; set; }
 
-    /// <summary>Its place in the lobby, and since when. Guarded by the lobby's lock.</summary>
+    /// <summary>Its entry in the list of connections without a session. Guarded by the limiter's lock.</summary>
     public LinkedListNode<ConnectionState>? Place { get; set; }
 
     public long WaitingSinceMs { get; set; }
 
-    /// <summary>Bodies being read. Guarded by the lobby's lock.</summary>
+    /// <summary>Bodies being read. Guarded by the limiter's lock.</summary>
     public HashSet<BodyReader> Bodies { get; } = []; // bound: calls on a connection
 
-    /// <summary>Identities that have calls on it. Guarded by the lobby's lock.</summary>
+    /// <summary>Identities that have calls on it. Guarded by the limiter's lock.</summary>
     public int Callers => Bodies.Select(call => call.Caller).OfType<PublicKey>().Distinct().Count();
 
     /// <summary>Of the TLS key that was shown on it; zeros on the Unix socket, where there is no TLS.</summary>
@@ -70,7 +70,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     {
         if (_unread.Add(stream, bytes) is not { } added)
         {
-            Expel("more requests at a time than it may have");
+            Expel("opened too many calls at once");
             return;
         }
 
@@ -78,7 +78,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
         _strangerBytes += bytes;
         if (!IsKnown && _strangerBytes > limits.StrangerBytesMax)
         {
-            Expel("more bytes than it takes to say who one is");
+            Expel("sent too much data before authenticating");
         }
     }
 

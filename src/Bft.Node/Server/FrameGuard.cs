@@ -78,7 +78,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
 
         if ((type != Data || length < TinyData) && !_budget.TryTake(state.IsKnown, Environment.TickCount64))
         {
-            state.Expel("more frames without content than any client sends");
+            state.Expel("sent too many HTTP/2 frames without content");
         }
     }
 }

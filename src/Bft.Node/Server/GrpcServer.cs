@@ -15,7 +15,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
-/// <summary>The server's edge: HTTP/2 over TLS 1.3, or over the Unix socket, and nothing else, with every default of Kestrel that is open closed.</summary>
+/// <summary>
+/// Builds the gRPC server. It accepts only HTTP/2, over TLS 1.3 or the Unix socket, and sets explicit limits in place
+/// of Kestrel's defaults.
+/// </summary>
 internal static class GrpcServer
 {
     private const int HeaderBytesMax = 16 * 1024;
@@ -61,7 +64,9 @@ internal static class GrpcServer
     private static void Configure(KestrelServerOptions kestrel, NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
     {
         kestrel.AddServerHeader = false;
-        kestrel.Limits.MaxConcurrentConnections = limits.ConnectionsMax + limits.StrangersMax + Math.Max(1, limits.ConnectionsMax / 8); // the lobby decides who goes, and they take a moment
+
+        // The connection limiter chooses which connections to close. The extra eighth covers those that are closing.
+        kestrel.Limits.MaxConcurrentConnections = limits.ConnectionsMax + limits.StrangersMax + Math.Max(1, limits.ConnectionsMax / 8);
         kestrel.Limits.MaxConcurrentUpgradedConnections = 0;
         kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytesMax;
         kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;
@@ -98,7 +103,7 @@ internal static class GrpcServer
         {
             listen.Protocols = HttpProtocols.Http2;
 
-            // Before TLS: a handshake that never ends waits in the lobby like others.
+            // The limiter runs before TLS, so that an unfinished handshake counts as an unauthenticated connection.
             listen.Use(next => connection => limiter.ServeAsync(connection, next));
             listen.UseHttps(https =>
             {

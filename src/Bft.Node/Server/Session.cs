@@ -36,7 +36,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     /// <param name="requests">Of a call that has just begun.</param>
     /// <param name="replies">Of the same call.</param>
     /// <param name="isForPeers">Only witnesses may call.</param>
-    /// <param name="context">Of the same call: says which connection leaves the lobby for as long as the session lasts.</param>
+    /// <param name="context">Identifies the connection, which counts as authenticated while the session lasts.</param>
     /// <param name="cancellationToken">The call is over.</param>
     /// <exception cref="RpcException">The caller did not prove who it is, or is nobody.</exception>
     public async Task<Session> OpenAsync<TRequest, TReply>(
@@ -52,10 +52,10 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         WitnessIndex? peer = identity.Committee.IndexOf(hello.Client);
         if (peer is null && (isForPeers || identity.Cluster.ClientOf(hello.Client) is null))
         {
-            limiter.Offend(call, Offence.UnknownKey, "hellos of unknown keys");
+            limiter.Offend(call, Offence.UnknownKey, "tried to authenticate with unknown keys");
             throw Refused(StatusCode.PermissionDenied, isForPeers
-                ? "Only witnesses of this cluster may call here."
-                : $"The key {hello.Client} is no client's in this witness's cluster.yaml.");
+                ? "Only witnesses of this cluster may use this method."
+                : $"The key {hello.Client} is not listed under clients in this witness's cluster.yaml.");
         }
 
         call.IsAskingForPlace = true;
@@ -65,8 +65,10 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         if (!statement.IsSigned(hello.Signature, Ed25519.Instance))
         {
             // Not against the key that it names: anybody can name one.
-            limiter.Offend(call, Offence.Hostile, "hellos that are not signed by their key");
-            throw Refused(StatusCode.Unauthenticated, "The hello does not sign this cluster, this witness, its TLS key and the challenge of this call.");
+            limiter.Offend(call, Offence.Hostile, "tried to authenticate with invalid signatures");
+            throw Refused(StatusCode.Unauthenticated,
+                "The hello's signature is invalid. It must cover this cluster, this witness, its TLS key and this call's "
+                + "challenge.");
         }
 
         call.Caller = hello.Client;
@@ -81,7 +83,9 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             Close(hello.Client);
             throw isKeyFull
                 ? TooMany(limits.ConnectionsPerIdentityMax, "connections")
-                : Refused(StatusCode.ResourceExhausted, $"The witness has {limits.ConnectionsMax} connections of clients, which is the most: raise connectionsMax under edge in its cluster.yaml.");
+                : Refused(StatusCode.ResourceExhausted,
+                    $"The witness has reached its limit of {limits.ConnectionsMax} client connections. Raise "
+                    + "connectionsMax under edge in its cluster.yaml.");
         }
 
         call.IsAskingForPlace = false;
@@ -100,7 +104,9 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         if (limiter.Identities.Remaining(client, Environment.TickCount64) is { Ticks: > 0 } wait)
         {
             throw new RpcException(
-                new Status(StatusCode.ResourceExhausted, $"This key misbehaved here and may open no session for {Math.Ceiling(wait.TotalSeconds):0} s."),
+                new Status(StatusCode.ResourceExhausted,
+                    $"This key is banned for another {Math.Ceiling(wait.TotalSeconds):0} s because of protocol "
+                    + "violations."),
                 new Metadata { { StatusTrailers.RetryAfter, ((long)wait.TotalMilliseconds).ToString(CultureInfo.InvariantCulture) } });
         }
     }
@@ -110,7 +116,8 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     private static RpcException TooMany(int most, string what) => new(
         new Status(
             StatusCode.ResourceExhausted,
-            $"This key has {most} {what} open, which is the most. Close publishers or subscriptions, use another key, or raise perKeyMax under edge in each witness's cluster.yaml."),
+            $"This key has reached its limit of {most} open {what}. Close publishers or subscriptions, use another key, "
+            + "or raise perKeyMax under edge in each witness's cluster.yaml."),
         new Metadata { { StatusTrailers.OpenMax, most.ToString(CultureInfo.InvariantCulture) } });
 
     private void Close(PublicKey client) => _open.AddOrUpdate(client, 0, static (_, count) => count - 1);
@@ -128,13 +135,15 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
                 return hello;
             }
 
-            limiter.Offend(call, Offence.Unfinished, "calls without a hello");
-            throw Refused(StatusCode.Unauthenticated, (first as MalformedFrame)?.Sentence ?? "The first message of a call is a hello.");
+            limiter.Offend(call, Offence.Unfinished, "opened calls without authenticating");
+            throw Refused(StatusCode.Unauthenticated, (first as MalformedFrame)?.Sentence
+                ?? "The first message of a call must be a hello.");
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            limiter.Offend(call, Offence.Unfinished, "calls without a hello");
-            throw Refused(StatusCode.Unauthenticated, $"No hello came within {limits.HelloTimeout.TotalSeconds:0} s.");
+            limiter.Offend(call, Offence.Unfinished, "opened calls without authenticating");
+            throw Refused(StatusCode.Unauthenticated,
+                $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello.");
         }
     }
 }

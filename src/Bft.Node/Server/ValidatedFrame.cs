@@ -3,7 +3,10 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>What one frame comes to: an input for the core, an answer at once, a fault that ends the call, or nothing.</summary>
+/// <summary>
+/// The result of validating one frame: an input for the core, an immediate reply, a fault that ends the call, or
+/// nothing.
+/// </summary>
 internal readonly record struct ValidatedFrame
 {
     private ValidatedFrame(CoreInput? input, IPublishReply? reply, int replyBytes, string? fault, string? offence = null)
@@ -37,5 +40,7 @@ internal readonly record struct ValidatedFrame
     public static ValidatedFrame Faulty(string why) => new(null, null, 0, why);
 
     /// <summary>A peer sent what it cannot have verified.</summary>
-    public static ValidatedFrame Lied(RejectReason reason) => Faulty($"what the peer sent does not hold: {reason}");
+    public static ValidatedFrame Lied(RejectReason reason) => Faulty(reason is RejectReason.OtherParty or RejectReason.OtherSlot
+        ? "The peer sent something other than what was requested."
+        : $"The peer's reply fails verification: {RejectSentence.Of(reason)}.");
 }

@@ -78,7 +78,8 @@ internal sealed class WitnessService(
         }
         catch (OperationCanceledException) when (outbox.Over.IsCancellationRequested)
         {
-            throw new RpcException(new Status(StatusCode.ResourceExhausted, "Too many answers wait for this client to read them; call again."));
+            throw new RpcException(new Status(StatusCode.ResourceExhausted,
+                "Too many replies are waiting for this client to read them. Open the call again."));
         }
         finally
         {
@@ -109,7 +110,8 @@ internal sealed class WitnessService(
         ISubscribeRequest? first = await requests.MoveNext(cancellationToken) ? requests.Current : null;
         if (first is not StartFrame start)
         {
-            await writer.WriteAsync(new EndFrame(EndReason.Malformed, (first as MalformedFrame)?.Sentence ?? "after the welcome comes a start"));
+            await writer.WriteAsync(new EndFrame(EndReason.Malformed, (first as MalformedFrame)?.Sentence
+                ?? "the first message after the welcome must be a start"));
             return;
         }
 
@@ -126,7 +128,8 @@ internal sealed class WitnessService(
         }
         catch (StoreDamageException)
         {
-            await writer.WriteAsync(new EndFrame(EndReason.Faulted, "a stored record is damaged; resume at another witness"));
+            await writer.WriteAsync(new EndFrame(EndReason.Faulted,
+                "a stored record is damaged on this witness; resume at another witness"));
             throw;
         }
     }

@@ -27,7 +27,8 @@ internal static class WitnessSocket
 
         if (!SocketPlace.IsOwn(owner))
         {
-            throw Unusable(path, $"its folder belongs to user {owner}, and parties take the folder's owner for the witness. Fix: let the witness run as that user, or chown the folder.");
+            throw Unusable(path, $"the socket's folder belongs to user {owner}, but clients trust the socket only if the "
+                + "witness runs as the folder's owner. Run the witness as that user, or chown the folder.");
         }
 
         Clear(path, local);
@@ -56,12 +57,16 @@ internal static class WitnessSocket
         catch (SocketException taken) when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
             throw new NodeFailure(
-                NodeExitCode.PortTaken, $"Another process listens on {endPoint}. Stop it, or name another address of this machine with --listen IP:PORT; others dial the one in cluster.yaml.", taken);
+                NodeExitCode.PortTaken, $"Another process is listening on {endPoint}. Stop it, or choose another address "
+                    + "of this machine with --listen IP:PORT. Clients and peers still connect to the address in "
+                    + "cluster.yaml.", taken);
         }
         catch (SocketException refused)
         {
             throw new NodeFailure(
-                NodeExitCode.Settings, $"It cannot listen on {endPoint}: {refused.Message}. Name an address of this machine with --listen IP:PORT; cluster.yaml keeps the one that others dial.", refused);
+                NodeExitCode.Settings, $"Cannot listen on {endPoint}: {refused.Message}. Choose an address of this "
+                    + "machine with --listen IP:PORT. Clients and peers still connect to the address in "
+                    + "cluster.yaml.", refused);
         }
     }
 
@@ -75,7 +80,8 @@ internal static class WitnessSocket
 
         if (!SocketPlace.IsSocket(path))
         {
-            throw Unusable(path, "there is something that is no socket, and it is left alone. Move it away, or name another path.");
+            throw Unusable(path,
+                "the path exists and is not a socket. Move it away, or choose another path in cluster.yaml.");
         }
 
         using Socket probe = NewSocket();
@@ -93,7 +99,8 @@ internal static class WitnessSocket
         {
         }
 
-        throw new NodeFailure(NodeExitCode.PortTaken, $"Another process listens on unix:{path}. Stop it, or change the path in cluster.yaml.");
+        throw new NodeFailure(NodeExitCode.PortTaken,
+            $"Another process is listening on unix:{path}. Stop it, or change the path in cluster.yaml.");
     }
 
     private static Socket NewSocket() => new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);

@@ -17,7 +17,8 @@ internal sealed class FetchCall(FetchAnswers answers, RangeWriter<IFetchReply> w
                     await writer.WriteAsync(frames, cancellationToken);
                     break;
                 case FetchFrame:
-                    throw new RpcException(new Status(StatusCode.PermissionDenied, "The policy of the stream's topic does not let this client read."));
+                    throw new RpcException(new Status(StatusCode.PermissionDenied,
+                        "The policy of the stream's topic does not allow this client to read."));
                 case MalformedFrame malformed:
                     throw new RpcException(new Status(StatusCode.InvalidArgument, malformed.Sentence));
                 default:

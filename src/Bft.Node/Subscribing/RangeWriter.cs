@@ -49,7 +49,7 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
         }
         catch (TimeoutException)
         {
-            string why = $"nothing was read for {timeout.TotalSeconds:0.#} s; resume from the cursor";
+            string why = $"the client read nothing for {timeout.TotalSeconds:0.#} s; resume from the cursor";
             await EndAsync(written, why);
             throw new RpcException(new Status(StatusCode.ResourceExhausted, $"SLOW_CONSUMER: {why}."));
         }

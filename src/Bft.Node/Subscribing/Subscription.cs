@@ -27,6 +27,7 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
             }
         }
 
-        await writer.WriteAsync(new EndFrame(EndReason.ShuttingDown, "the witness is going down; resume at another"));
+        await writer.WriteAsync(new EndFrame(EndReason.ShuttingDown,
+            "the witness is shutting down; resume at another witness"));
     }
 }

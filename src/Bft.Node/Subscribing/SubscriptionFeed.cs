@@ -60,7 +60,7 @@ internal sealed class SubscriptionFeed
     public static EndFrame? WhyRefused(ClusterFile cluster, StartFrame start, PublicKey client, WitnessIndex? peer) =>
         peer is not null || cluster.MayRead(start.Topic, client) ? null
         : new EndFrame(EndReason.NotAllowed, cluster.HasPolicyFor(start.Topic)
-            ? $"the policy of the topic '{start.Topic}' does not let this client read"
+            ? $"the policy of the topic '{start.Topic}' does not allow this client to read"
             : $"no policy in cluster.yaml covers the topic '{start.Topic}'");
 
     /// <summary>

@@ -90,16 +90,17 @@ public sealed record MalformedFrame(RejectReason Reason)
       IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply
 {
     /// <summary>What is wrong and where to read how it should be, for whoever wrote the sender.</summary>
-    public string Sentence => Reason == RejectReason.OverLimit ? "The message is longer than any may be."
-        : Of == FrameKind.None ? "The message is no protobuf, or holds two frames."
-        : $"The message's {Of.ToString().ToLowerInvariant()} has a field whose length, form or range is not that of docs/wire.md.";
+    public string Sentence => Reason == RejectReason.OverLimit ? "The message exceeds the size limit."
+        : Of == FrameKind.None ? "The message is not valid protobuf, or contains more than one frame."
+        : $"The {Of.ToString().ToLowerInvariant()} frame has a field with an invalid length, format or value. See "
+            + "docs/wire.md.";
 
     /// <summary>The frame that could not be read; none when the message could not.</summary>
     internal FrameKind Of { get; init; }
 
-    FrameKind IFrame.Kind => throw new InvalidOperationException("A malformed frame is only ever received.");
+    FrameKind IFrame.Kind => throw new InvalidOperationException("A malformed frame cannot be sent.");
 
-    void IFrame.Write(ref FieldWriter writer) => throw new InvalidOperationException("A malformed frame is only ever received.");
+    void IFrame.Write(ref FieldWriter writer) => throw new InvalidOperationException("A malformed frame cannot be sent.");
 }
 
 /// <summary>The number of a kind's field in each message that can hold it.</summary>

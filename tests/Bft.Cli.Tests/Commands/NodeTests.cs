@@ -18,14 +18,14 @@ public sealed class NodeTests : IDisposable
     public async Task It_says_that_it_is_ready_and_ends_cleanly_on_SIGTERM()
     {
         await _cluster.StartAsync(0, 1);
-        await _cluster.Witness(1).SeenAsync("connected to peer 0");
+        await _cluster.Witness(1).SeenAsync("Connected to peer 0");
 
         _cluster.Witness(1).Terminate();
         BftResult result = await _cluster.Witness(1).EndAsync();
 
         Assert.True(result.ExitCode == 0, result.ToString());
-        Assert.Contains("stopped at mark", result.Output, StringComparison.Ordinal);
-        Assert.DoesNotContain("lost peer", result.Output, StringComparison.Ordinal);
+        Assert.Contains("Stopped at commit", result.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("Lost the connection to peer", result.Output, StringComparison.Ordinal);
         Assert.All(
             result.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries),
             line => Assert.Matches(Environment.GetEnvironmentVariable("JOURNAL_STREAM") is null ? @"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z witness 1 " : "^witness 1 ", line));

@@ -43,8 +43,8 @@ public sealed class FullWitnessesTests
 
         Task publishing = second.PublishAsync(new Message("there"u8.ToArray()), Clients.Deadline).AsTask();
         Task reading = third.GetAsyncEnumerator(Clients.Deadline).MoveNextAsync().AsTask();
-        Assert.Matches("let this publisher open no call: .*perKeyMax", (await Assert.ThrowsAsync<PublishRefusedException>(() => publishing)).Message);
-        Assert.Matches("let this subscription open no call: .*perKeyMax", (await Assert.ThrowsAsync<SubscriptionRefusedException>(() => reading)).Message);
+        Assert.Matches("refuse further calls from this publisher: .*perKeyMax", (await Assert.ThrowsAsync<PublishRefusedException>(() => publishing)).Message);
+        Assert.Matches("refuse further calls from this subscription: .*perKeyMax", (await Assert.ThrowsAsync<SubscriptionRefusedException>(() => reading)).Message);
         await first.PublishAsync(new Message("still here"u8.ToArray()), Clients.Deadline);
     }
 

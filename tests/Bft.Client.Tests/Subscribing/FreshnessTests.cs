@@ -217,8 +217,8 @@ public sealed class FreshnessTests : DriverFixture
 
         Run(25_000);
 
-        Assert.Contains(Outputs.Notices, notice => notice is WitnessLost { Reason: "Its tips lack what other witnesses prove." } lost && lost.Witness == hiding);
-        Assert.DoesNotContain(Outputs.Notices, notice => notice is WitnessLost { Reason: "Its tips lack what other witnesses prove." } lost && lost.Witness != hiding);
+        Assert.Contains(Outputs.Notices, notice => notice is WitnessLost { Reason: "The witness is behind: other witnesses have certified batches that it does not list." } lost && lost.Witness == hiding);
+        Assert.DoesNotContain(Outputs.Notices, notice => notice is WitnessLost { Reason: "The witness is behind: other witnesses have certified batches that it does not list." } lost && lost.Witness != hiding);
     }
 
     [Fact]

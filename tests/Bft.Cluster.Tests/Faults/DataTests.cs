@@ -40,7 +40,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
     {
         await using WitnessProcess second = new(_cluster.ClusterPath, Broken, ["--data", Data, "--listen", $"127.0.0.1:{Cli.Processes.FreePorts.Take(1)[0]}"]);
         Assert.Equal(NodeExitCode.DataInUse, await second.EndedAsync());
-        Assert.Contains("used by another process", second.Log, StringComparison.Ordinal);
+        Assert.Contains("in use by another process", second.Log, StringComparison.Ordinal);
         await _cluster.AssertServesAsync(Broken);
     }
 
@@ -85,7 +85,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
         await BrokenAsync(async () =>
         {
             await damage();
-            await _cluster.Launch(Broken).SaysAsync("MEMORY LOST");
+            await _cluster.Launch(Broken).SaysAsync("DATA LOSS");
             await using BftClient client = _cluster.Connect("reader");
             WitnessHealth[] health = await client.GetStatusAsync(ProcessCluster.Deadline);
             Assert.Equal(WitnessState.NotAcking, health[Broken].Status?.State);
@@ -116,7 +116,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
         }
 
         await _cluster.StartAsync();
-        await _cluster[Broken].SaysAsync($"witness {Broken} acks:");
+        await _cluster[Broken].SaysAsync($"witness {Broken} Start-up check passed");
     }
 }
 
@@ -135,7 +135,7 @@ public sealed class DataCluster : IAsyncLifetime
         await Cluster.KillAsync(3);
         DataFolder.Copy(Cluster.DataOf(3), Older);
         await Cluster.StartAsync();
-        await Cluster[3].SaysAsync("witness 3 acks:");
+        await Cluster[3].SaysAsync("witness 3 Start-up check passed");
 
         // Without one of the others no certificate is without witness 3: all have its signature, however late its acks come.
         await Cluster.KillAsync(0);

@@ -63,7 +63,7 @@ public sealed class FlushTests : IAsyncLifetime
         }
 
         Assert.Contains(operation, _cluster[Failing].Log, StringComparison.Ordinal);
-        Assert.Contains("signs nothing more", _cluster[Failing].Log, StringComparison.Ordinal);
+        Assert.Contains("The witness has stopped", _cluster[Failing].Log, StringComparison.Ordinal);
         Assert.Null(_book.AckedBy(Failing, doubtful));
         await _cluster.AssertServesAsync(0);
 
@@ -81,8 +81,8 @@ public sealed class FlushTests : IAsyncLifetime
         }
 
         await _cluster.StartAsync();
-        await _cluster[Failing].SaysAsync($"witness {Failing} acks:"); // W9: no peer was shown a root of it that it does not know of
-        Assert.DoesNotContain("MEMORY LOST", _cluster[Failing].Log, StringComparison.Ordinal);
+        await _cluster[Failing].SaysAsync($"witness {Failing} Start-up check passed"); // W9: no peer was shown a root of it that it does not know of
+        Assert.DoesNotContain("DATA LOSS", _cluster[Failing].Log, StringComparison.Ordinal);
         await _tap.OpenAsync(Failing);
         await OfferAsync(during.Batch(0, "another"u8.ToArray()), Failing);
         await Wait.UntilAsync(() => _book.AckedBy(Failing, doubtful) is not null, "a batch in the doubtful slot is acked");

@@ -53,7 +53,7 @@ public sealed class FullDiskTests : IAsyncLifetime
 
         Resize("400m");
         await _cluster.StartAsync();
-        await _cluster[Full].SaysAsync($"witness {Full} acks:");
+        await _cluster[Full].SaysAsync($"witness {Full} Start-up check passed");
         await forged.OpenAsync(Full);
         await twin.OfferOtherAsync();
         await Levels.ReachedAsync(_cluster);
@@ -69,7 +69,7 @@ public sealed class FullDiskTests : IAsyncLifetime
         WitnessProcess witness = _cluster.Launch(Full);
         Assert.Equal(NodeExitCode.Disk, await witness.EndedAsync());
         Assert.Contains("No space left on device", witness.Log, StringComparison.Ordinal);
-        Assert.Contains("Free or repair the disk", witness.Log, StringComparison.Ordinal);
+        Assert.Contains("Free space or repair the disk", witness.Log, StringComparison.Ordinal);
         await _cluster.KillAsync(Full);
     }
 }

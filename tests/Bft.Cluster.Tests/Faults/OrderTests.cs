@@ -31,7 +31,7 @@ public sealed class OrderTests : IAsyncLifetime
     {
         _cluster.Launch(0, Strace.Before(_trace, "openat,pwrite64,pwritev,fdatasync,fsync,sendto,sendmsg,recvfrom,recvmsg"));
         await _cluster.StartAsync();
-        await _cluster[0].SaysAsync("witness 0 acks:");
+        await _cluster[0].SaysAsync("witness 0 Start-up check passed");
         await Task.WhenAll(_cluster[1].FreezeAsync(), _cluster[2].FreezeAsync(), _cluster[3].FreezeAsync());
         await PublishOneByOneAsync();
         await _cluster.KillAsync();

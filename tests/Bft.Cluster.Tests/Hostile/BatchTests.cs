@@ -43,7 +43,7 @@ public sealed class BatchTests(SharedCluster shared)
 
     [Fact]
     public Task A_batch_of_another_publisher_is_refused() => RefusedAsync(
-        RefusalReason.NotAllowed, "key that opened it", chain =>
+        RefusalReason.NotAllowed, "key that authenticated this call", chain =>
         {
             using Ed25519Signer other = Cluster.SignerOf("reader");
             return (chain with { Signer = other }).Batch(0, "x"u8.ToArray());

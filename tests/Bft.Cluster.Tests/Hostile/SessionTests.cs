@@ -14,15 +14,15 @@ public sealed class SessionTests(SharedCluster shared)
 
     [Fact]
     public Task Without_a_hello_the_call_ends_in_ten_seconds() =>
-        AttackAsync(StatusCode.Unauthenticated, "No hello came within 10 s.", (_, _, _) => Task.CompletedTask);
+        AttackAsync(StatusCode.Unauthenticated, "Timed out after 10 s waiting for the hello.", (_, _, _) => Task.CompletedTask);
 
     [Fact]
     public Task A_frame_before_the_hello_ends_the_call() =>
-        AttackAsync(StatusCode.Unauthenticated, "The first message of a call is a hello.", (call, _, _) => call.WriteAsync(new InquiryFrame(ProcessCluster.NewTopic())));
+        AttackAsync(StatusCode.Unauthenticated, "The first message of a call must be a hello.", (call, _, _) => call.WriteAsync(new InquiryFrame(ProcessCluster.NewTopic())));
 
     [Fact]
     public Task A_wrong_signature_is_unauthenticated() =>
-        AttackAsync(StatusCode.Unauthenticated, "does not sign", async (call, _, _) =>
+        AttackAsync(StatusCode.Unauthenticated, "signature is invalid", async (call, _, _) =>
         {
             using Ed25519Signer signer = Cluster.SignerOf("publisher");
             await call.WriteAsync(new HelloFrame(signer.PublicKey, new Signature(RandomNumberGenerator.GetBytes(Signature.Length))));
@@ -30,7 +30,7 @@ public sealed class SessionTests(SharedCluster shared)
 
     [Fact]
     public Task A_key_that_cluster_yaml_does_not_name_is_denied() =>
-        AttackAsync(StatusCode.PermissionDenied, "is no client's", async (call, client, nonce) =>
+        AttackAsync(StatusCode.PermissionDenied, "is not listed under clients", async (call, client, nonce) =>
         {
             using Ed25519Signer stranger = new(RandomNumberGenerator.GetBytes(Ed25519Signer.SeedLength));
             await call.WriteAsync(new HelloFrame(stranger.PublicKey, client.Hello(stranger.PublicKey, nonce).Sign(stranger)));
@@ -38,7 +38,7 @@ public sealed class SessionTests(SharedCluster shared)
 
     [Fact]
     public Task A_hello_of_another_connection_is_worth_nothing() =>
-        AttackAsync(StatusCode.Unauthenticated, "does not sign", async (call, _, _) =>
+        AttackAsync(StatusCode.Unauthenticated, "signature is invalid", async (call, _, _) =>
         {
             using Ed25519Signer signer = Cluster.SignerOf("publisher");
             using RawClient victim = new(Cluster, 0);
@@ -52,7 +52,7 @@ public sealed class SessionTests(SharedCluster shared)
 
     [Fact]
     public Task A_hello_for_another_witness_is_worth_nothing() =>
-        AttackAsync(StatusCode.Unauthenticated, "does not sign", async (call, _, nonce) =>
+        AttackAsync(StatusCode.Unauthenticated, "signature is invalid", async (call, _, nonce) =>
         {
             // What a lying witness could pass on, had its client signed for it.
             using Ed25519Signer signer = Cluster.SignerOf("publisher");

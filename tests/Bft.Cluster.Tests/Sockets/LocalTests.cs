@@ -23,7 +23,7 @@ public sealed class LocalTests : IAsyncLifetime
         await _cluster.StartAsync();
         foreach (int peer in Enumerable.Range(1, 3))
         {
-            await _cluster[0].SaysAsync($"connected to peer {peer} on its socket");
+            await _cluster[0].SaysAsync($"Connected to peer {peer} through its Unix socket");
         }
 
         ClusterFile nearOnly = WithWrongPorts(0, 1, 2, 3);
@@ -46,7 +46,7 @@ public sealed class LocalTests : IAsyncLifetime
     {
         await GiveSocketsAsync(0);
         await _cluster.StartAsync();
-        await _cluster[1].SaysAsync("connected to peer 0 on its socket");
+        await _cluster[1].SaysAsync("Connected to peer 0 through its Unix socket");
         Topic topic = ProcessCluster.NewTopic();
         ClusterFile mixed = WithWrongPorts(0);
         await using BftClient client = _cluster.Connect("publisher", mixed);
@@ -100,7 +100,7 @@ public sealed class LocalTests : IAsyncLifetime
         await _cluster.StartAsync();
         await using BftClient stranger = _cluster.Connect("twin", nearOnly);
 
-        Assert.All(await stranger.GetStatusAsync(ProcessCluster.Deadline), answer => Assert.Contains("is no client's in this witness's cluster.yaml", answer.Problem, StringComparison.Ordinal));
+        Assert.All(await stranger.GetStatusAsync(ProcessCluster.Deadline), answer => Assert.Contains("is not listed under clients in this witness's cluster.yaml", answer.Problem, StringComparison.Ordinal));
     }
 
     private static string OtherKey()

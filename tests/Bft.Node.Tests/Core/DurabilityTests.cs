@@ -62,7 +62,7 @@ public sealed class DurabilityTests
 
         NodeFailure failure = await Assert.ThrowsAsync<NodeFailure>(() => witness.Ended.WaitAsync(LocalCluster.Patience));
         Assert.Equal(NodeExitCode.Disk, failure.ExitCode);
-        Assert.Contains("signs nothing more", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("The witness has stopped", failure.Message, StringComparison.Ordinal);
         disk.IsBroken = false;
         await Assert.ThrowsAnyAsync<Exception>(() => publisher.AcksAsync(publisher.Calls[0]));
     }
@@ -161,11 +161,11 @@ public sealed class DurabilityTests
         Directory.Delete(cluster.DataDirectory(3), recursive: true);
         RunningWitness wiped = await cluster.StartAsync(3);
 
-        await wiped.WhenLogged("MEMORY LOST");
+        await wiped.WhenLogged("DATA LOSS");
         using TestConnection connection = new(cluster, 3);
         Assert.Equal(WitnessState.NotAcking, (await connection.StatusAsync(cluster.Reader)).State);
         await cluster.StopAsync(3);
-        await (await cluster.StartAsync(3)).WhenLogged("MEMORY LOST");
+        await (await cluster.StartAsync(3)).WhenLogged("DATA LOSS");
         using TestConnection again = new(cluster, 3);
         Assert.Equal(WitnessState.NotAcking, (await again.StatusAsync(cluster.Reader)).State);
     }
@@ -185,7 +185,7 @@ public sealed class DurabilityTests
         await cluster.StopAsync(3);
 
         Directory.Delete(cluster.DataDirectory(3), recursive: true);
-        await (await cluster.StartAsync(3, Lost)).WhenLogged("MEMORY LOST");
+        await (await cluster.StartAsync(3, Lost)).WhenLogged("DATA LOSS");
         using TestConnection empty = new(cluster, 3);
         Assert.Equal(WitnessState.NotAcking, (await empty.StatusAsync(cluster.Reader)).State);
 

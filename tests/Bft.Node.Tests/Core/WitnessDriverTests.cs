@@ -211,7 +211,7 @@ public sealed class WitnessDriverTests : IDisposable
 
         Assert.Equal(WitnessState.NotAcking, _driver.State);
         Assert.DoesNotContain(_sent.Peers, frame => frame is AcksFrame);
-        Assert.Contains(_sent.Lines, line => line.Contains("MEMORY LOST", StringComparison.Ordinal));
+        Assert.Contains(_sent.Lines, line => line.Contains("DATA LOSS", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -223,7 +223,7 @@ public sealed class WitnessDriverTests : IDisposable
 
         _driver.Tick(_now + 172_800_001);
         Assert.Equal(WitnessState.Serving, _driver.State);
-        Assert.Contains(_sent.Lines, line => line.StartsWith("acks again", StringComparison.Ordinal));
+        Assert.Contains(_sent.Lines, line => line.StartsWith("The waiting period after the data loss is over", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -235,7 +235,7 @@ public sealed class WitnessDriverTests : IDisposable
             _driver.Apply(new RecallInput(new WitnessIndex(1), _cluster.Verify(_cluster.Bundle(Self.Value, new Run(run), new Mark(9), leaf)), null, null));
         }
 
-        Assert.Equal(2, _sent.Lines.Count(line => line.StartsWith("MEMORY LOST", StringComparison.Ordinal)));
+        Assert.Equal(2, _sent.Lines.Count(line => line.StartsWith("DATA LOSS", StringComparison.Ordinal)));
     }
 
     [Fact]

@@ -63,7 +63,7 @@ public sealed class HealthTests
 
         await cluster.StartAsync(2);
         await cluster.StartAsync(3);
-        await cluster[1].WhenLogged("acks:");
+        await cluster[1].WhenLogged("Start-up check passed");
         await WaitForAsync(ServingStatus.Serving, () => StatusOfAsync(client, WitnessServiceBase.Name));
     }
 

@@ -32,12 +32,12 @@ public sealed class NodeLifetimeTests : IDisposable
     {
         Task<Status> before = EndOf(over => Task.Delay(Timeout.Infinite, over));
         _lifetime.EndCalls();
-        Assert.Equal((StatusCode.Unavailable, "The witness has a new cluster.yaml; call again."), Parts(await before));
+        Assert.Equal((StatusCode.Unavailable, "The witness reloaded cluster.yaml. Open the call again."), Parts(await before));
 
         Task<Status> after = EndOf(over => Task.Delay(Timeout.Infinite, over));
         Assert.False(after.IsCompleted);
         await _lifetime.StopAsync();
-        Assert.Equal((StatusCode.Unavailable, "The witness is going down; go on at another."), Parts(await after));
+        Assert.Equal((StatusCode.Unavailable, "The witness is shutting down. Use another witness."), Parts(await after));
     }
 
     [Fact]

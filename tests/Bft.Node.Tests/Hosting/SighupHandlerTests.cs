@@ -37,7 +37,7 @@ public sealed class SighupHandlerTests
         await File.WriteAllTextAsync(cluster.ClusterPath, yaml.Replace(address, "https://127.0.0.1:1\n    unix: /run/elsewhere.sock", StringComparison.Ordinal) + "edge:\n  connectionsMax: 100\n");
         await SignalAsync();
 
-        await witness.WhenLogged("; from the next start on: what edge says, its own address, its own socket");
+        await witness.WhenLogged("Restart the witness to apply the changes to: the edge section, this witness's address, this witness's socket");
     }
 
     private static async Task SignalAsync()

@@ -49,7 +49,7 @@ public sealed class StartUpTests : IAsyncLifetime, IAsyncDisposable
     {
         string path = _cluster.OptionsOf(0).KeyFile + "2";
         KeyFile.Create(path, new byte[KeyFile.SeedBytes]);
-        await FailsAsync(NodeExitCode.Key, "no witness", _cluster.OptionsOf(0) with { KeyFile = path });
+        await FailsAsync(NodeExitCode.Key, "does not belong to any witness", _cluster.OptionsOf(0) with { KeyFile = path });
     }
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class StartUpTests : IAsyncLifetime, IAsyncDisposable
     {
         using TcpListener taken = new(IPAddress.Loopback, 0);
         taken.Start();
-        await FailsAsync(NodeExitCode.PortTaken, $"listens on {taken.LocalEndpoint}. Stop it, or name another address of this machine with --listen", _cluster.OptionsOf(0) with { Listen = (IPEndPoint)taken.LocalEndpoint });
+        await FailsAsync(NodeExitCode.PortTaken, $"is listening on {taken.LocalEndpoint}. Stop it, or choose another address of this machine with --listen", _cluster.OptionsOf(0) with { Listen = (IPEndPoint)taken.LocalEndpoint });
     }
 
     [Fact]

@@ -306,9 +306,9 @@ public sealed class ConnectionLimiterTests
     }
 
     [Theory]
-    [InlineData(2, 9, 9, "as many calls open")]
-    [InlineData(9, 2, 9, "wait here for a hello")]
-    [InlineData(9, 9, 2, "on this connection")]
+    [InlineData(2, 9, 9, "limit on open calls")]
+    [InlineData(9, 2, 9, "The witness has too many unauthenticated calls")]
+    [InlineData(9, 9, 2, "This connection")]
     public void Calls_are_bounded_in_all_and_those_that_wait_for_a_hello_here_and_on_a_connection(int all, int waiting, int onConnection, string why)
     {
         EdgeLimits limits = EdgeLimits.Default with { CallsMax = all, PendingCallsMax = waiting, PendingCallsPerConnectionMax = onConnection };

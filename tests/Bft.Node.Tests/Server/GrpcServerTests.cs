@@ -87,7 +87,7 @@ public sealed class GrpcServerTests : IAsyncLifetime
     [InlineData("Info", new byte[] { 2, 0, 0, 0, 0 }, StatusCode.Internal)]
     public async Task An_impossible_message_prefix_counts_as_an_offence(string method, byte[] prefix, StatusCode expected)
     {
-        Task banned = _cluster[0].WhenLogged("calls that break a limit");
+        Task banned = _cluster[0].WhenLogged("calls that exceed a limit");
         for (int i = 0; i < 1000 && !banned.IsCompleted; i++)
         {
             try

@@ -141,7 +141,7 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
         for (int i = 0; i < 5; i++)
         {
             RpcException refused = await Assert.ThrowsAsync<RpcException>(() => connection.PublishAsync(_cluster.Publisher));
-            Assert.Contains("calls open", refused.Status.Detail, StringComparison.Ordinal);
+            Assert.Contains("open calls", refused.Status.Detail, StringComparison.Ordinal);
             Assert.Equal("1", refused.Trailers.Get("bft-open-max")?.Value);
         }
     }
@@ -174,7 +174,7 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
         RpcException refused = await Assert.ThrowsAsync<RpcException>(() => connection.StatusAsync(_cluster.Publisher));
 
         Assert.Equal(StatusCode.ResourceExhausted, refused.StatusCode);
-        Assert.Matches(@"may open no session for (600|5\d\d) s", refused.Status.Detail);
+        Assert.Matches(@"is banned for another (600|5\d\d) s", refused.Status.Detail);
         await connection.StatusAsync(_cluster.Reader);
     }
 
@@ -189,7 +189,7 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
             await Assert.ThrowsAsync<RpcException>(() => liar.OpenAsync(liar.Witness.Status(new CallOptions()), _cluster.Publisher, statement => statement with { Nonce = default }));
         }
 
-        Assert.Contains("hellos that are not signed by their key", _cluster[0].Log, StringComparison.Ordinal);
+        Assert.Contains("tried to authenticate with invalid signatures", _cluster[0].Log, StringComparison.Ordinal);
         await own.StatusAsync(_cluster.Publisher);
     }
 
@@ -287,7 +287,7 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
         RpcException refused = await Assert.ThrowsAsync<RpcException>(() => second.PublishAsync(_cluster.Reader));
 
         Assert.Equal(StatusCode.ResourceExhausted, refused.StatusCode);
-        Assert.Contains("raise connectionsMax", refused.Status.Detail, StringComparison.Ordinal);
+        Assert.Contains("Raise connectionsMax", refused.Status.Detail, StringComparison.Ordinal);
     }
 
     [Fact]

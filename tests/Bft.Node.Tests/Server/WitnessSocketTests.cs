@@ -25,7 +25,7 @@ public sealed class WitnessSocketTests : IAsyncLifetime, IAsyncDisposable
         RunningWitness witness = await _cluster.StartAsync(0);
 
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite, File.GetUnixFileMode(Place));
-        Assert.Contains($"in plain text for those that its folder and group let in, on unix:{Place}", witness.Log, StringComparison.Ordinal);
+        Assert.Contains($"without TLS, on unix:{Place}", witness.Log, StringComparison.Ordinal);
         using (TestConnection connection = new(_cluster, 0, isLocal: true))
         {
             Assert.Equal(_cluster.Committee.Size.Count - 1, (await connection.StatusAsync(_cluster.Reader)).Peers.Count);
@@ -74,7 +74,7 @@ public sealed class WitnessSocketTests : IAsyncLifetime, IAsyncDisposable
 
         await flooding.SendAsync((byte[])[.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. settings, .. Enumerable.Repeat(ping, 100).SelectMany(bytes => bytes)]);
 
-        await witness.WhenLogged("more frames without content");
+        await witness.WhenLogged("too many HTTP/2 frames without content");
     }
 
     [Fact]
@@ -82,15 +82,15 @@ public sealed class WitnessSocketTests : IAsyncLifetime, IAsyncDisposable
     {
         await _cluster.StartAsync(0);
         RunningWitness second = await _cluster.StartAsync(1);
-        await second.WhenLogged("connected to peer 0 on its socket");
-        await _cluster[0].WhenLogged("connected to peer 1 on its socket");
+        await second.WhenLogged("Connected to peer 0 through its Unix socket");
+        await _cluster[0].WhenLogged("Connected to peer 1 through its Unix socket");
 
         await _cluster.StopAsync(0);
         await WithoutSocketAsync(0);
         await _cluster.StartAsync(0);
         using CancellationTokenSource patience = new(LocalCluster.Patience);
         using PeriodicTimer look = new(TimeSpan.FromMilliseconds(20));
-        while (!second.Log.Contains("connected to peer 0\n", StringComparison.Ordinal))
+        while (!second.Log.Contains("Connected to peer 0.\n", StringComparison.Ordinal))
         {
             await look.WaitForNextTickAsync(patience.Token);
         }
@@ -115,7 +115,7 @@ public sealed class WitnessSocketTests : IAsyncLifetime, IAsyncDisposable
     public async Task What_another_process_listens_on_is_left_alone()
     {
         using Socket other = Listen(Place);
-        await FailsAsync(NodeExitCode.PortTaken, $"listens on unix:{Place}");
+        await FailsAsync(NodeExitCode.PortTaken, $"is listening on unix:{Place}");
         using Socket client = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         await client.ConnectAsync(new UnixDomainSocketEndPoint(Place)); // still
     }
@@ -124,7 +124,7 @@ public sealed class WitnessSocketTests : IAsyncLifetime, IAsyncDisposable
     public async Task What_is_no_socket_is_left_alone()
     {
         await File.WriteAllTextAsync(Place, "precious");
-        await FailsAsync(NodeExitCode.Settings, "no socket");
+        await FailsAsync(NodeExitCode.Settings, "is not a socket");
         Assert.Equal("precious", await File.ReadAllTextAsync(Place));
     }
 

@@ -86,7 +86,7 @@ public sealed class LocalCluster : IAsyncDisposable
     }
 
     /// <summary>W9: all witnesses that run have asked their peers, and ack.</summary>
-    public Task AllAckAsync() => Task.WhenAll(_running.OfType<RunningWitness>().Select(witness => witness.WhenLogged("acks:")));
+    public Task AllAckAsync() => Task.WhenAll(_running.OfType<RunningWitness>().Select(witness => witness.WhenLogged("Start-up check passed")));
 
     public RunningWitness this[int index] => _running[index]!;
 

@@ -113,7 +113,7 @@ public class HostileBytesTests
     public void Whoever_wrote_the_sender_is_told_which_frame_is_wrong()
     {
         Assert.StartsWith("The message's fetch has a field", Assert.IsType<MalformedFrame>(Decode<IFetchRequest>(12, Proto.Field(1, [1, 2, 3]))).Sentence, StringComparison.Ordinal);
-        Assert.StartsWith("The message is no protobuf", Assert.IsType<MalformedFrame>(FrameCodec.Decode<IFetchRequest>(new ReadOnlySequence<byte>([0xff]))).Sentence, StringComparison.Ordinal);
+        Assert.StartsWith("The message is not valid protobuf", Assert.IsType<MalformedFrame>(FrameCodec.Decode<IFetchRequest>(new ReadOnlySequence<byte>([0xff]))).Sentence, StringComparison.Ordinal);
     }
 
     [Fact]

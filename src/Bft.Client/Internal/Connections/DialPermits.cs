@@ -2,7 +2,10 @@ using System.Collections.Concurrent;
 
 namespace Bft.Client;
 
-/// <summary>Turns at opening sessions with one witness, for all clients of the process: a thousand handshakes at once would each take longer than one may, and all begin again.</summary>
+/// <summary>
+/// Limits how many sessions the whole process opens with one witness at a time. A thousand simultaneous handshakes
+/// would all time out and start again.
+/// </summary>
 internal static class DialPermits
 {
     /// <summary>At once. Where the way is long, 32 dials that take half a second each are 64 sessions a second.</summary>
@@ -10,7 +13,10 @@ internal static class DialPermits
 
     private static readonly ConcurrentDictionary<Uri, SemaphoreSlim> Free = new(); // bound: witnesses of the cluster files that the process has read
 
-    /// <summary>Waits for a turn. It ends with the attempt, which has a time-out, so that those at a dead witness take nobody's for long, and none at another.</summary>
+    /// <summary>
+    /// Waits for a permit, which is held for one connection attempt. Attempts time out and each witness has its own
+    /// permits, so a dead witness does not block anybody for long.
+    /// </summary>
     public static async Task<Permit> TakeAsync(Uri witness, CancellationToken cancellationToken)
     {
         SemaphoreSlim free = Free.GetOrAdd(witness, static _ => new SemaphoreSlim(AtOnceMax));

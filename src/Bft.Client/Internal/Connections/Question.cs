@@ -26,7 +26,7 @@ internal static class Question
         catch (Exception error) when (!cancellationToken.IsCancellationRequested && error is RpcException or SessionEndedException or OperationCanceledException)
         {
             return limit.IsCancellationRequested
-                ? ($"No answer within {connection.ConnectTimeout.TotalSeconds} s.", false)
+                ? ($"The witness did not answer within {connection.ConnectTimeout.TotalSeconds} s.", false)
                 : (CallFailures.Describe(error), error is RpcException { StatusCode: StatusCode.Unauthenticated or StatusCode.PermissionDenied });
         }
     }

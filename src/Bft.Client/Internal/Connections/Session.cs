@@ -21,7 +21,7 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
     /// <summary>The witness lets this key open no more calls, until others end.</summary>
     public static bool IsFull(Exception error) => error is RpcException refused && refused.Trailers.Get(StatusTrailers.OpenMax) is not null;
 
-    /// <summary>Makes a call that lasts and opens the session on it, when it is this call's turn (see <see cref="DialPermits"/>).</summary>
+    /// <summary>Waits for one of the <see cref="DialPermits"/>, then starts a long-lived call and opens its session.</summary>
     /// <inheritdoc cref="OpenAsync{TRequest, TReply}(AsyncDuplexStreamingCall{TRequest, TReply}, Route, CancellationToken)"/>
     public async Task<AsyncDuplexStreamingCall<TRequest, TReply>> OpenAsync<TRequest, TReply>(
         Func<CallOptions, AsyncDuplexStreamingCall<TRequest, TReply>> start, Route route, CancellationToken cancellationToken)
@@ -59,7 +59,8 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         }
         catch (Exception error) when (limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
-            throw new SessionEndedException($"No session within {route.ConnectTimeout.TotalSeconds} s: {CallFailures.Describe(error)}");
+            throw new SessionEndedException($"Timed out after {route.ConnectTimeout.TotalSeconds} s while connecting to "
+                + $"the witness: {CallFailures.Describe(error)}");
         }
     }
 
@@ -73,6 +74,7 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         }
 
         return replies.Current as TFrame
-            ?? throw new SessionEndedException($"Where {typeof(TFrame).Name} stands, the witness sent {replies.Current.GetType().Name}.");
+            ?? throw new SessionEndedException(
+                $"The witness sent {replies.Current.GetType().Name} instead of {typeof(TFrame).Name}.");
     }
 }

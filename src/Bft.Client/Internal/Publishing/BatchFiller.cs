@@ -57,8 +57,8 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
     /// <summary>Batches in flight below which a batch is taken that is not full: one for each 256 KiB of the share.</summary>
     public int PipelineDepth => (int)Math.Clamp(memory.BytesMax / Math.Min(_fullBytes, 256 * 1024), 1, options.PipelineDepth);
 
-    /// <summary>Others wait in line to send: a batch that is not full had better grow for a moment.</summary>
-    public bool IsBetterFull => memory.Line.HasWaiting && !memory.IsWaiting;
+    /// <summary>Other publishers wait in the scheduler: a batch that is not full had better grow for a moment.</summary>
+    public bool IsBetterFull => memory.Scheduler.HasWaiting && !memory.IsWaiting;
 
     /// <summary>Completes when something was taken or certified after this was asked, or the filler closed.</summary>
     public Task RoomFreed
@@ -146,7 +146,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
     {
         lock (_gate)
         {
-            // Nobody tells of memory that others gave back: without this look a batch would wait in line and not grow.
+            // Nobody tells of memory that others gave back: without this look a batch would wait in the scheduler and not grow.
             if (HasRoom)
             {
                 OnRoomFreed();
@@ -157,7 +157,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             if (next is null || !fits((next == _pending ? _builder : full.Builder).BodyLength))
             {
                 // It may not send whoever else does: perhaps its witnesses are down. Others do not wait behind it.
-                memory.Line.Leave(memory);
+                memory.Scheduler.Leave(memory);
                 return false;
             }
 
@@ -203,15 +203,15 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             _full.Clear();
             _pending?.Fail(reason);
             _pending = null;
-            memory.Line.Leave(memory);
+            memory.Scheduler.Leave(memory);
             OnRoomFreed();
         }
     }
 
     private bool HasRoom => _full.Count < options.WaitingBatchesMax && !memory.IsFull;
 
-    /// <summary>At least two fill a share: one is in flight while the next is filled. Where others wait in line, one: they are in flight meanwhile.</summary>
-    private int FullBytes => Math.Min(_fullBytes, (int)BitOperations.RoundUpToPowerOf2((uint)Math.Min(int.MaxValue / 2, memory.BytesMax / (memory.Line.HasWaiting ? 1 : 2)) + 1) / 2);
+    /// <summary>At least two fill a share: one is in flight while the next is filled. Where others wait in the scheduler, one: they are in flight meanwhile.</summary>
+    private int FullBytes => Math.Min(_fullBytes, (int)BitOperations.RoundUpToPowerOf2((uint)Math.Min(int.MaxValue / 2, memory.BytesMax / (memory.Scheduler.HasWaiting ? 1 : 2)) + 1) / 2);
 
     private static BodyBuilder NewBuilder(ClusterLimits limits, PublisherOptions options) => new(limits, (BodyEncoding)options.Compression);
 
@@ -224,7 +224,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
 
     private bool MayLeave(PendingBatch batch)
     {
-        bool mayLeave = memory.Line.TryLeave(memory, batch.HeldBytes, out SendScheduler.SendPermit? permit);
+        bool mayLeave = memory.Scheduler.TryLeave(memory, batch.HeldBytes, out SendScheduler.SendPermit? permit);
         batch.SendPermit = permit;
         return mayLeave;
     }

@@ -12,12 +12,12 @@ internal sealed class MemoryShare(PublishMemory memory, int weight)
     public long BytesMax => memory.ShareBytes;
 
     /// <summary>Where it waits when others have much under way.</summary>
-    public SendScheduler Line => memory.Line;
+    public SendScheduler Scheduler => memory.Line;
 
     /// <summary>At least 1.</summary>
     public int Weight => weight;
 
-    /// <summary>It has a place in the line. Written by the line, like the next two.</summary>
+    /// <summary>Whether it is queued in the scheduler. The scheduler writes this property and the next two.</summary>
     public bool IsWaiting { get; set; }
 
     /// <summary>Where its next batch begins, in what each had by its weight, and when it came. Does not change while it waits.</summary>

@@ -80,7 +80,7 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
             case BodyFrame body:
                 return new BodyReply(body);
             case AcksFrame or CertifiedFrame or TipFrame or RefusalFrame or StandingFrame or MalformedFrame:
-                return new BadReply("It sent bytes that are no frame.");
+                return new BadReply("The witness sent a malformed message.");
             default:
                 // Heartbeats, frames of a later version, and requests for what other witnesses hold too (W8).
                 return null;
@@ -134,5 +134,6 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
         }
     }
 
-    private static BadReply Unverified(RejectReason reason) => new($"It sent what does not verify: {reason}.");
+    private static BadReply Unverified(RejectReason reason) => new(
+        $"The witness's reply fails verification: {RejectSentence.Of(reason)}.");
 }

@@ -28,7 +28,7 @@ internal sealed class PublisherDriver
     private readonly IPublisherOutputs _outputs;
     private readonly PublishReplies[] _replies;
     private readonly AckVerifier _tipVerifier;
-    private readonly PublisherRecovery _earlier;
+    private readonly PublisherRecovery _recovery;
     private readonly PublisherEffects _effects = new();
     private readonly FullWitnesses _full;
     private readonly Queue<(VerifiedBatch Batch, object? Ticket)> _inFlight = new();
@@ -69,7 +69,7 @@ internal sealed class PublisherDriver
         _full = new FullWitnesses(committee.Size.OneCorrect, patience.RetiredTicks);
         _tipVerifier = new AckVerifier(committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax);
         _replies = [.. committee.Members.Select(_ => new PublishReplies(committee, signer.PublicKey, topic, new CountedSignatures(scheme), IsCovered))];
-        _earlier = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _tipVerifier, outputs);
+        _recovery = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _tipVerifier, outputs);
     }
 
     /// <summary>The stream that submissions go to now; null while the witnesses are asked (P7). On any thread.</summary>
@@ -79,7 +79,7 @@ internal sealed class PublisherDriver
     public Action<PublisherEffects>? Decided { get; set; }
 
     /// <summary>The batches that are not covered yet, in the order of submission.</summary>
-    public IEnumerable<VerifiedBatch> Uncovered => _role is null ? _earlier.Held : _inFlight.Select(entry => entry.Batch);
+    public IEnumerable<VerifiedBatch> Uncovered => _role is null ? _recovery.Held : _inFlight.Select(entry => entry.Batch);
 
     /// <summary>Batches that are not covered yet.</summary>
     public int InFlight => _inFlight.Count;
@@ -102,7 +102,7 @@ internal sealed class PublisherDriver
         _connected = _connected.With(witness);
         _notAdmitting = _notAdmitting.Without(witness);
         _full.OnOpened(witness);
-        _earlier.OnConnected(witness);
+        _recovery.OnConnected(witness);
         _role?.OnConnected(witness, _effects);
         Perform();
     }
@@ -110,7 +110,7 @@ internal sealed class PublisherDriver
     public void OnDisconnected(WitnessIndex witness)
     {
         _connected = _connected.Without(witness);
-        _earlier.OnDisconnected(witness);
+        _recovery.OnDisconnected(witness);
         _role?.OnDisconnected(witness);
     }
 
@@ -143,26 +143,26 @@ internal sealed class PublisherDriver
         {
             case AcksReply acks:
                 _role?.OnAcks(acks.Acks, _effects);
-                _earlier.OnAcks(acks.Acks);
+                _recovery.OnAcks(acks.Acks);
                 break;
             case CertificateReply { Certificate: { } certificate }:
                 On(certificate.Batch.Stream, (role, effects) => role.OnCertificate(certificate, effects));
                 break;
             case RefusalReply { Refusal: { } refusal }:
-                _earlier.OnShown(witness, refusal.Live, _role?.Header.Id);
+                _recovery.OnShown(witness, refusal.Live, _role?.Header.Id);
                 On(refusal.Refusal.Slot.Stream, (role, effects) => role.OnRefusal(witness, refusal, effects));
                 break;
             case StandingReply standing:
                 OnStanding(witness, standing.Standing);
                 break;
             case BodyReply body:
-                _earlier.OnBody(body.Body);
+                _recovery.OnBody(body.Body);
                 break;
             case BadReply bad:
                 _outputs.Misbehaved(witness, bad.What);
                 break;
             default:
-                throw new InvalidOperationException($"No such reply: {reply}.");
+                throw new InvalidOperationException($"Unknown reply: {reply}.");
         }
 
         Perform();
@@ -175,7 +175,8 @@ internal sealed class PublisherDriver
         _ticks++;
         if (_full.WhyOver(_ticks) is { } why)
         {
-            EndWith(new PublishRefusedException(RefusalReason.OverLimit, _topic, $"the witnesses let this publisher open no call: {why}"));
+            EndWith(new PublishRefusedException(RefusalReason.OverLimit, _topic,
+                $"the witnesses refuse further calls from this publisher: {why}"));
         }
 
         foreach (WitnessIndex witness in _committee.Members)
@@ -189,10 +190,10 @@ internal sealed class PublisherDriver
         if (_role is null && _ticks == _sayAt)
         {
             _sayAt *= 2;
-            _outputs.Asking(_earlier.Answers, _committee.Size.Responsive);
+            _outputs.Asking(_recovery.Answers, _committee.Size.Responsive);
         }
 
-        _earlier.OnTick();
+        _recovery.OnTick();
         _role?.OnTick(_effects);
 
         // What is covered by now is not published again.
@@ -243,14 +244,15 @@ internal sealed class PublisherDriver
         }
 
         _inFlight.Clear();
-        _earlier.End();
+        _recovery.End();
         return left;
     }
 
     /// <summary>After <see cref="End"/>, when no commit is under way: all that the journal was given becomes durable, and is proven so.</summary>
     public void CloseJournal() => _journal?.Flush();
 
-    private PublisherRole Role => _role ?? throw new InvalidOperationException("The witnesses are still being asked (P7).");
+    private PublisherRole Role => _role ?? throw new InvalidOperationException(
+        "The publisher is still waiting for the witnesses to report its earlier batches.");
 
     private void On(StreamId stream, Action<PublisherRole, PublisherEffects> input)
     {
@@ -260,22 +262,22 @@ internal sealed class PublisherDriver
         }
         else
         {
-            _earlier.On(stream, input);
+            _recovery.On(stream, input);
         }
     }
 
     /// <summary>P7: a witness says what it holds of us.</summary>
     private void OnStanding(WitnessIndex witness, CheckedStanding standing)
     {
-        if (!_earlier.TryStanding(witness, standing))
+        if (!_recovery.TryStanding(witness, standing))
         {
             return;
         }
 
-        if (_role is null && _earlier.IsAnswered)
+        if (_role is null && _recovery.IsAnswered)
         {
-            IReadOnlyList<VerifiedBatch> heldBack = _earlier.TakeHeldBack(_nowMs);
-            if (_earlier.WhyNotContinued() is { } why)
+            IReadOnlyList<VerifiedBatch> heldBack = _recovery.TakeHeldBack(_nowMs);
+            if (_recovery.WhyNotContinued() is { } why)
             {
                 Begin(why);
                 foreach (VerifiedBatch batch in heldBack)
@@ -291,13 +293,13 @@ internal sealed class PublisherDriver
 
         if (_role is not null)
         {
-            _earlier.FinishShown(_role.Header.Id);
+            _recovery.FinishShown(_role.Header.Id);
         }
     }
 
     private void Continue()
     {
-        (StreamHeader header, RestoredStream found) = _earlier.Continue();
+        (StreamHeader header, RestoredStream found) = _recovery.Continue();
 #if PLANTED
         found = Planted.Is("sequence-reused") ? found with { Uncovered = [] } : found;
 #endif
@@ -311,16 +313,16 @@ internal sealed class PublisherDriver
             _inFlight.Enqueue((batch, null));
         }
 
-        OnOpened($"The journal goes on at batch {_role.Next}.");
+        OnOpened($"Resuming from the journal at batch {_role.Next}.");
     }
 
     /// <summary>P7: a new incarnation, above every one that is known, and linked to the highest certified batch.</summary>
     private void Begin(string why)
     {
-        (Incarnation above, Ancestor link) = _earlier.Succeed();
+        (Incarnation above, Ancestor link) = _recovery.Succeed();
         Incarnation incarnation = new(Math.Max((ulong)_nowMs, above.Counter + 1), _random());
         _journal?.Append(incarnation);
-        _role = new PublisherRole(_committee, _earlier.HeaderOf(incarnation), _signer, _patience, link);
+        _role = new PublisherRole(_committee, _recovery.HeaderOf(incarnation), _signer, _patience, link);
         _role.Continue();
         _covered = null;
         _durableEnd = 0;
@@ -461,8 +463,8 @@ internal sealed class PublisherDriver
             ((SharedBody)batch.BodyOwner!).Share();
         }
 
-        _earlier.Leave(old, _covered);
-        Begin($"The witnesses say that the last one is {reason}.");
+        _recovery.Leave(old, _covered);
+        Begin($"The witnesses refused the previous session ({reason}).");
         foreach ((VerifiedBatch batch, object? ticket) in again)
         {
             // Each is in flight until it is signed anew: a key that fails meanwhile leaves nobody waiting.

@@ -40,7 +40,7 @@ internal sealed class PublisherFolder : IDisposable
             {
                 string aside = Path.Combine(folder, $"damaged-{DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()}");
                 Directory.Move(run, aside);
-                onDamaged($"{damage.Message} It was moved to {aside}; a new incarnation begins.");
+                onDamaged($"{damage.Message} The journal was moved to {aside}, and the publisher starts a new session.");
                 return new PublisherFolder(taken, PublisherJournal.Open(FileDisk.At(run), newId));
             }
         }

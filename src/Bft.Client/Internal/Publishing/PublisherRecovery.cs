@@ -8,7 +8,11 @@ using Bft.Wire.Frames;
 
 namespace Bft.Client;
 
-/// <summary>P7: what witnesses and journal know of this publisher's earlier runs in the topic: whether the last one goes on, what a new one links to, and what is finished beside it.</summary>
+/// <summary>
+/// Recovers a publisher at start (P7). Compares the journal with what the witnesses report about the publisher's
+/// earlier incarnations in the topic. Then decides whether the last incarnation continues, which batch a new one links
+/// to, and which uncertified batches must still be finished.
+/// </summary>
 internal sealed class PublisherRecovery
 {
     private readonly Committee _committee;
@@ -137,11 +141,12 @@ internal sealed class PublisherRecovery
 #if PLANTED
         Planted.Is("sequence-reused") && _restored is not null ? null :
 #endif
-        _journal is null ? "No journal is kept, or it is of a clock far ahead."
-        : _journal.Incarnation is not { } incarnation || _restored is not { } restored ? "The journal holds nothing to go on with."
-        : _journal.IsAbandoned ? "The journal's last incarnation was given up, or the journal's end was torn."
+        _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
+        : _journal.Incarnation is not { } incarnation || _restored is not { } restored
+            ? "The journal has no session to resume."
+        : _journal.IsAbandoned ? "The journal's last session was abandoned, or its last write was incomplete."
         : _inquiry.Highest > incarnation || _inquiry.StreamOf(HeaderOf(incarnation)).IsAheadOf(restored.Covered?.Batch, [.. restored.Uncovered.Select(batch => batch.Statement)])
-            ? "The witnesses show batches of ours that the journal does not hold."
+            ? "The witnesses have batches from this publisher that are missing from its journal."
         : null;
 
     /// <summary>The journal's stream, whose bodies are the caller's now.</summary>

@@ -2,11 +2,17 @@ using Bft.Configuration;
 
 namespace Bft.Client;
 
-/// <summary>Who sends next, where the publishers of a process want to send more than is certified at once. Thread-safe.</summary>
+/// <summary>
+/// Decides which publisher of the process sends its next batch when too many bytes are in flight. Thread-safe.
+/// </summary>
 /// <remarks>
-/// What a batch costs hardly depends on what is in it. A thousand publishers that have all they hold under way send small batches, and wait for all of them; in line each one's batch grows until it is its turn, and is certified soon after.
-/// Whoever sends little does not wait. What is under way for so long that nobody seems to answer counts no more, so that no publisher waits for another's witnesses.
-/// Next is whose last batch ends earliest by its weight (Start-time Fair Queuing: Goyal, Vin, Cheng, SIGCOMM 1996): in turn they would all get the same, and the witnesses' gates had nothing left to share out.
+/// A batch costs about the same whatever its size. If a thousand publishers all sent at once, they would send small
+/// batches and wait for all of them. Here a publisher's batch grows while it waits, and is certified soon after it is
+/// sent.
+/// Small batches never wait. A batch that stays unanswered stops counting, so that no publisher waits for another one's
+/// witnesses.
+/// Publishers are ordered by weight (Start-time Fair Queuing: Goyal, Vin, Cheng, SIGCOMM 1996). Round robin would give
+/// them equal shares before the witnesses' admission queues could apply the weights.
 /// </remarks>
 /// <param name="bytesMax">That are under way before others wait.</param>
 /// <param name="nowMs">A clock that only rises.</param>
@@ -17,7 +23,10 @@ internal sealed class SendScheduler(long bytesMax, Func<long> nowMs)
 
     private const long UnansweredMs = 5000;
 
-    /// <summary>How far behind the present a batch may begin, in bytes at a weight of 1: its publisher was still filling it when its turn came, and another took that.</summary>
+    /// <summary>
+    /// How far behind the present a batch may start, in bytes at a weight of 1. This compensates a publisher that was
+    /// still filling its batch when it was next.
+    /// </summary>
     private const long LateMax = 2L * 1024 * 1024 * ClientEntry.WeightMax;
 
     private readonly Lock _gate = new();
@@ -26,13 +35,15 @@ internal sealed class SendScheduler(long bytesMax, Func<long> nowMs)
     private long _underWay;
     private long _present; // where the last batch that left began
     private long _number;
-    private MemoryShare? _next; // told that it is its turn, and
+    private MemoryShare? _next; // the publisher that was told that it is next, and
     private long _toldMs; // when
 
     /// <summary>Somebody waits.</summary>
     public bool HasWaiting => _waiting.Count > 0;
 
-    /// <summary>Sends a batch on its way; or else its publisher has a place in the line now, and is told when it is next.</summary>
+    /// <summary>
+    /// Returns true if the batch may be sent now. Otherwise queues the publisher, which is told when it is next.
+    /// </summary>
     /// <param name="who">The publisher.</param>
     /// <param name="bytes">Of the batch.</param>
     /// <param name="permit">To be ended with the batch; null for one that is too small to count.</param>
@@ -160,23 +171,23 @@ internal sealed class SendScheduler(long bytesMax, Func<long> nowMs)
         }
     }
 
-    /// <summary>A batch that is under way.</summary>
-    internal sealed class SendPermit(SendScheduler line, int bytes, long beganMs)
+    /// <summary>Counts one batch as in flight until <see cref="End"/> is called.</summary>
+    internal sealed class SendPermit(SendScheduler scheduler, int bytes, long beganMs)
     {
         public int Bytes => bytes;
 
         public long BeganMs => beganMs;
 
-        /// <summary>Guarded by the line's lock.</summary>
+        /// <summary>Guarded by the scheduler's lock.</summary>
         public bool IsOver { get; set; }
 
         public void End()
         {
             MemoryShare? next;
-            lock (line._gate)
+            lock (scheduler._gate)
             {
-                line.End(this);
-                next = line.Next();
+                scheduler.End(this);
+                next = scheduler.Next();
             }
 
             next?.OnTurn();

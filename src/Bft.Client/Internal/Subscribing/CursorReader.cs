@@ -23,7 +23,7 @@ internal sealed class CursorReader(CursorStore? store, Cursor start)
     {
         if (!IsLeased(stream, sequence))
         {
-            throw new InvalidOperationException($"Slot {sequence} is delivered without a lease.");
+            throw new InvalidOperationException($"Batch {sequence} was delivered without a lease on its buffer.");
         }
 
         _delivered[stream] = sequence.Following;

@@ -114,7 +114,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         int length = kind switch { LeaseKind => LeaseLength, PositionKind => PositionLength, _ => -1 };
         if (head.Length != length || !Sequence.TryCreate(BinaryPrimitives.ReadUInt64LittleEndian(head[Digest.Length..]), out Sequence sequence))
         {
-            throw new JournalDamageException(body, $"in commit {mark} a record of kind {kind} is no position of a cursor; a newer version may have written it.");
+            throw new JournalDamageException(body,
+                $"commit {mark} has a record of kind {kind} that is not a cursor position; a newer version may have "
+                + "written it.");
         }
 
         StreamId stream = new(new Digest(head[..Digest.Length]));

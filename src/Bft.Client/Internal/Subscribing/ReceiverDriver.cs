@@ -131,7 +131,7 @@ internal sealed class ReceiverDriver
     /// <summary>A frame as it came, after the session's own.</summary>
     public void OnFrame(WitnessIndex from, SubscriptionChannel channel, ISubscribeReply frame) => OnReceived(_validator.Read(from, channel, frame));
 
-    /// <summary>A frame that an intake of <see cref="NewValidator"/> has looked at.</summary>
+    /// <summary>Handles a frame that a validator from <see cref="NewValidator"/> has checked.</summary>
     public void OnReceived(in ReceivedFrame received)
     {
         (WitnessIndex from, SubscriptionChannel channel) = (received.From, received.Channel);
@@ -184,19 +184,19 @@ internal sealed class ReceiverDriver
         _nowMs = nowMs;
         if (_full.WhyOver(nowMs) is { } why)
         {
-            _outputs.Refused($"the witnesses let this subscription open no call: {why}");
+            _outputs.Refused($"the witnesses refuse further calls from this subscription: {why}");
         }
 
         foreach (WitnessIndex silent in _watched.OnTick(nowMs))
         {
-            Close(_watched.LinkOf(silent)!, $"It was silent for {_options.SilenceMax.TotalSeconds} s.");
+            Close(_watched.LinkOf(silent)!, $"The witness sent nothing for {_options.SilenceMax.TotalSeconds} s.");
         }
 
         if (_role is null)
         {
             foreach (WitnessIndex slow in _committee.Members.Where(witness => !_latest!.HasAllOf(witness) && _watched.LinkOf(witness)?.AgeAt(nowMs) > _options.SilenceMax.TotalMilliseconds + (TipMs * _latest!.CountOf(witness))).ToArray())
             {
-                Close(_watched.LinkOf(slow)!, "It does not come to the end of its tips.");
+                Close(_watched.LinkOf(slow)!, "Timed out waiting for the witness to list its streams.");
             }
 
             return;
@@ -211,7 +211,7 @@ internal sealed class ReceiverDriver
         }
         else if (_serving.IsOpen && nowMs - _serving.LastHeard > _options.SilenceMax.TotalMilliseconds)
         {
-            Close(_serving, $"It was silent for {_options.SilenceMax.TotalSeconds} s.");
+            Close(_serving, $"The witness sent nothing for {_options.SilenceMax.TotalSeconds} s.");
         }
         else if (_cutBy is { } cut && nowMs - cut.Since >= CutPatienceMs)
         {
@@ -261,7 +261,7 @@ internal sealed class ReceiverDriver
                 OnHeartbeat(received.From, heartbeat.TipsDigest);
                 break;
             case { Frame: EndFrame end }:
-                Close(link, $"It ended the subscription ({end.Reason}): {end.Text}");
+                Close(link, $"The witness ended the subscription ({end.Reason}): {end.Text}");
                 if (end.Reason == EndReason.NotAllowed)
                 {
                     OnNotAdmitted(received.From, end.Text);
@@ -308,7 +308,7 @@ internal sealed class ReceiverDriver
         {
             if (!_latest!.OnTip(from, tip) && LinkOf(from, channel) is { } link)
             {
-                Close(link, "Its tip does not verify.");
+                Close(link, "The witness's latest certificate for a stream fails verification.");
             }
 
             return;
@@ -339,7 +339,8 @@ internal sealed class ReceiverDriver
         _notAdmitting = _notAdmitting.With(witness);
         if (_notAdmitting.Count >= _committee.Size.OneCorrect)
         {
-            _outputs.Refused($"the witnesses do not let this key read: {why} Add it under clients and topics in every witness's cluster.yaml.");
+            _outputs.Refused($"the witnesses do not allow this key to read: {why.TrimEnd('.')}. Add the key under "
+                + "clients and topics in every witness's cluster.yaml.");
         }
     }
 
@@ -377,7 +378,7 @@ internal sealed class ReceiverDriver
         }
         else if (wanted.Reason != WantedReason.Lost)
         {
-            Close(_serving, "It does not serve what other witnesses have.");
+            Close(_serving, "The witness is not sending batches that other witnesses have.");
         }
     }
 
@@ -482,7 +483,9 @@ internal sealed class ReceiverDriver
 
         if (_effects.Ignored.Contains(ReceiverIgnored.TooManyStreams))
         {
-            _outputs.Refused($"the topic has more than {ReceiverOptions.Default.StreamsMax} streams, and no more are followed. Most are of publishers without a journal, or one misbehaves: read from another topic.");
+            _outputs.Refused($"the topic has more than {ReceiverOptions.Default.StreamsMax} streams, which is the limit "
+                + "for a subscription. The usual cause is publishers that restart without a journal, or a faulty "
+                + "publisher. Use another topic.");
         }
 
         // What follows ends links, which comes back here: the effects are done by then.
@@ -492,14 +495,14 @@ internal sealed class ReceiverDriver
         _effects.Clear();
         foreach (Misbehaved one in misbehaved)
         {
-            OnMisbehaved(one.Witness, $"It sent what does not verify: {one.Reason}.");
+            OnMisbehaved(one.Witness, $"The witness's reply fails verification ({one.Reason}).");
         }
 
         foreach (WitnessIndex one in behind)
         {
             if (_watched.LinkOf(one) is { } link)
             {
-                Close(link, "Its tips lack what other witnesses prove.");
+                Close(link, "The witness is behind: other witnesses have certified batches that it does not list.");
             }
         }
 

@@ -19,11 +19,14 @@ namespace Bft.Client;
 internal readonly record struct ReceivedFrame(
     WitnessIndex From, SubscriptionChannel Channel, ISubscribeReply Frame, CertifiedRange? Range = null, QuorumCertificate? Tip = null, VerifiedCertificate? Proof = null, string? Fault = null, long Cost = 0);
 
-/// <summary>Looks at frames before the driver does: parsing and signatures. Each subscription has its own, for the task that reads it; total functions.</summary>
+/// <summary>
+/// Parses the frames of one subscription call and verifies their signatures before the driver sees them. It runs on the
+/// task that reads the call, and reports bad input as a fault instead of throwing.
+/// </summary>
 internal sealed class ReceiverValidator(Committee committee, ISignatureScheme scheme, ByteCredit credit)
 {
     /// <summary>Nobody counts or charges what comes where only tips are told.</summary>
-    private const string Unasked = "The witness served what it was not asked for.";
+    private const string Unasked = "The witness sent batches that were not requested.";
 
     private readonly AckVerifier _acks = new(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsPerCallMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
@@ -37,7 +40,9 @@ internal sealed class ReceiverValidator(Committee committee, ISignatureScheme sc
         switch (frame)
         {
             case CertifiedFrame certified when channel == SubscriptionChannel.Bodies:
-                return TryRange(certified, out CertifiedRange? range, out RejectReason why) ? received with { Range = range, Cost = CostOf(new Slot(range!.Header.Id, range.Last), _served) } : received with { Fault = $"The witness sent what does not verify: {why}." };
+                return TryRange(certified, out CertifiedRange? range, out RejectReason why)
+                    ? received with { Range = range, Cost = CostOf(new Slot(range!.Header.Id, range.Last), _served) }
+                    : received with { Fault = $"The witness's reply fails verification: {RejectSentence.Of(why)}." };
             case BodyFrame body:
                 credit.Add(body.Body.Length);
                 return channel == SubscriptionChannel.Bodies ? received : received with { Fault = Unasked };
@@ -48,9 +53,9 @@ internal sealed class ReceiverValidator(Committee committee, ISignatureScheme sc
             case FloorFrame floor:
                 return _acks.TryVerifyCertificate(floor.Certificate.Span, out VerifiedCertificate? proof, out RejectReason reason)
                     ? received with { Proof = proof, Cost = received.Cost + CostOf(proof.Batch.Slot, _proven) }
-                    : received with { Fault = $"The witness named a floor without its proof: {reason}." };
+                    : received with { Fault = $"The proof that old batches were deleted is invalid: {RejectSentence.Of(reason)}." };
             case TipFrame or MalformedFrame:
-                return received with { Fault = "The witness sent bytes that are no frame." };
+                return received with { Fault = "The witness sent a malformed message." };
             default:
                 return received;
         }

@@ -8,7 +8,7 @@ namespace Bft.Client;
 /// <summary>One call to one witness: dials, reads, verifies what is read, and tells the loop.</summary>
 internal sealed class SubscribeSession(WitnessConnection connection, Session session, SubscriberLoop loop, StartFrame start, SubscriptionChannel channel, CancellationToken ending)
 {
-    /// <summary>Turn, connection, session and start each have a <see cref="WitnessConnection.ConnectTimeout"/> at most, or all of them these together: nobody else serves meanwhile.</summary>
+    /// <summary>Dial permit, connection, session and start each have a <see cref="WitnessConnection.ConnectTimeout"/> at most, or all of them these together: nobody else serves meanwhile.</summary>
     private const int OpeningTimeouts = 3;
 
     private readonly Lock _gate = new();

@@ -27,7 +27,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly Allowance[] _allowances;
     private readonly Session _session;
     private readonly Topic _topic;
-    private readonly WriteBackSender _handOvers;
+    private readonly WriteBackSender _writeBacks;
     private readonly Action<ClientNotice> _notify;
     private readonly Channel<ReceiverInput> _inputs = Channel.CreateBounded<ReceiverInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateUnbounded<DeliveryInOrder>(new UnboundedChannelOptions { SingleReader = true, SingleWriter = true });
@@ -45,7 +45,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _session = session;
         _topic = topic;
         _notify = notify;
-        _handOvers = new WriteBackSender(connections, session, PostAsync, AllowanceOf);
+        _writeBacks = new WriteBackSender(connections, session, PostAsync, AllowanceOf);
         ulong chance = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, chance, this);
     }
@@ -149,7 +149,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     void IReceiverOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
     {
         _running.RemoveAll(task => task.IsCompleted);
-        _running.Add(_handOvers.Send(witness, frames, _ending));
+        _running.Add(_writeBacks.Send(witness, frames, _ending));
     }
 
     void IReceiverOutputs.Started(Cursor start) => _started.TrySetResult(start);

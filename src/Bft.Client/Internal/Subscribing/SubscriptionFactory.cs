@@ -4,7 +4,9 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
 
-/// <summary>Puts a subscription together.</summary>
+/// <summary>
+/// Creates a subscription: starts its loop, determines its start position, and initialises a new cursor file.
+/// </summary>
 internal static class SubscriptionFactory
 {
     public static async Task<Subscription> SubscribeAsync(

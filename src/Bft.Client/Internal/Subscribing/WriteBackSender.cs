@@ -6,8 +6,11 @@ using Grpc.Core;
 
 namespace Bft.Client;
 
-/// <summary>R5: hands certificates to witnesses that seem to lack them, and what they ask for then. Rare, so each witness gets a call while there is something to say.</summary>
-/// <remarks><see cref="Send"/> is for the loop; replies are posted to it.</remarks>
+/// <summary>
+/// Writes certificates back to witnesses that seem to lack them, and sends the batches that they then request (R5).
+/// This is rare, so a call to a witness stays open only while there is something to send.
+/// </summary>
+/// <remarks>The subscriber loop calls <see cref="Send"/>, and replies are posted to that loop.</remarks>
 internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connections, Session session, Func<ReceiverInput, CancellationToken, ValueTask> post, Func<WitnessIndex, Allowance> allowanceOf)
 {
     private readonly Channel<IPublishRequest>?[] _open = new Channel<IPublishRequest>?[connections.Count];
