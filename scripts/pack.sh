@@ -45,7 +45,7 @@ runtime=$(property NETCoreSdkPortableRuntimeIdentifier)
 [[ $runtime == linux-* ]] || runtime=linux-x64
 name=bft-$(property Version)-$runtime
 publish src/Bft.Cli "$runtime" "$stage/$name"
-tar -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
+tar --owner=0 --group=0 -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
 
 mkdir -p artifacts
 for file in "$stage"/artifacts/*; do

@@ -18,7 +18,9 @@ internal static class Program
             [] => ("bft-bench", ["--help"]),
             _ => ("bft-bench", args),
         };
-        ParseResult parse = Create(interruption).Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
+        RootCommand root = Create(interruption);
+        root.HelpName = program;
+        ParseResult parse = root.Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
         int code = await Cli.Program.RunAsync(parse, interruption, program);
         return args.Length == 0 ? (int)ExitCode.Usage : code;
     }

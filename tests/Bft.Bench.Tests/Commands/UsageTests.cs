@@ -46,6 +46,7 @@ public sealed class UsageTests
         BftResult result = await BftProcess.RunAsync(command, "--help");
 
         Assert.Equal(0, result.ExitCode);
+        Assert.Contains($"  bft {command} ", result.Output[..result.Output.IndexOf("Options:", StringComparison.Ordinal)], StringComparison.Ordinal);
         string examples = result.Output[result.Output.IndexOf("Examples:", StringComparison.Ordinal)..];
         Assert.Contains($"bft {command}", examples, StringComparison.Ordinal);
         Assert.Contains("--json", result.Output, StringComparison.Ordinal);
