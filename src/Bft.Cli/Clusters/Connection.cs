@@ -11,9 +11,11 @@ namespace Bft.Cli.Clusters;
 internal sealed class Connection : IAsyncDisposable
 {
     /// <summary>Of the commands that ask every witness once; see <see cref="OpenToAsk"/>.</summary>
-    public static readonly Option<TimeSpan?> AnswerTime = Options.Timeout("How long a witness may take to answer. Default: 3s.");
+    public static readonly Option<TimeSpan?> AnswerTime = Options.Timeout("How long a witness may take to answer. Default: 10s.");
 
-    private static readonly TimeSpan AnswerTimeDefault = TimeSpan.FromSeconds(3);
+    // This time includes loading TLS and gRPC in a new process, which takes seconds on a slow or busy machine.
+    // Only a silent witness uses all of it: a stopped witness refuses the connection at once.
+    private static readonly TimeSpan AnswerTimeDefault = TimeSpan.FromSeconds(10);
 
     private Connection(ClusterFile cluster, BftClient client, WitnessWatch watch, EvidenceFolder evidence)
     {
