@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 
@@ -7,26 +8,30 @@ namespace Bft.Cli.Processes;
 /// <remarks>Below those that the system gives to outgoing connections: one of these could hold a witness's port while the witness is down.</remarks>
 public static class FreePorts
 {
-    /// <summary>All are held until all are known, so that no two are the same.</summary>
-    public static int[] Take(int count)
+    // A TCP port looks free before its server starts and while the server is down. Holding the UDP port of the same
+    // number until this process ends keeps every other caller, in any process, from taking it too.
+    private static readonly ConcurrentBag<Socket> Reservations = [];
+
+    public static int[] Take(int count) => [.. Enumerable.Range(0, count).Select(_ => TakeOne())];
+
+    private static int TakeOne()
     {
-        List<TcpListener> listeners = [];
-        while (listeners.Count < count)
+        while (true)
         {
-            TcpListener listener = new(IPAddress.Loopback, Random.Shared.Next(10_000, 32_000));
+            IPEndPoint address = new(IPAddress.Loopback, Random.Shared.Next(10_000, 32_000));
+            Socket reservation = new(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             try
             {
-                listener.Start();
-                listeners.Add(listener);
+                reservation.Bind(address);
+                using TcpListener probe = new(address);
+                probe.Start();
+                Reservations.Add(reservation);
+                return address.Port;
             }
             catch (SocketException)
             {
-                listener.Dispose();
+                reservation.Dispose();
             }
         }
-
-        int[] ports = [.. listeners.Select(listener => ((IPEndPoint)listener.LocalEndpoint).Port)];
-        listeners.ForEach(listener => listener.Dispose());
-        return ports;
     }
 }
