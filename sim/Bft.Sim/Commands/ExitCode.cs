@@ -1,6 +1,6 @@
 namespace Bft.Sim;
 
-/// <summary>How `bft sim` ended, but for findings: those have a code per checker. The one table: docs/simulation.md repeats it and --help prints it.</summary>
+/// <summary>How `bft sim` ended, but for findings: those have a code per checker. The one table: docs/testing.md repeats it and --help prints it.</summary>
 internal enum ExitCode
 {
     /// <summary>Every property held, or, beyond f, only what may break there broke.</summary>
@@ -36,19 +36,19 @@ internal static class ExitCodes
     private static readonly SortedDictionary<string, string> Meanings = new(StringComparer.Ordinal)
     {
         [Divergence.Checker] = "two runs of one seed differ",
-        ["consistency"] = "two batches certified or delivered in one slot",
-        ["integrity"] = "delivered what its publisher never broadcast",
+        ["consistency"] = "two different batches were certified or delivered in one slot",
+        ["integrity"] = "a receiver delivered a batch that its publisher never broadcast",
         ["validity"] = "a correct publisher's batch was not certified or delivered in time",
-        ["totality"] = "one correct receiver delivered what another did not in time, or before f + 1 witnesses held it",
-        ["order"] = "delivered out of order or with a gap",
+        ["totality"] = "a delivered batch did not reach all correct receivers in time, or was held by at most f witnesses",
+        ["order"] = "batches were delivered out of order or with a gap",
         ["no-duplication"] = "a slot was delivered again after it was committed",
-        ["durability"] = "something was revealed that was not durable, or what was durable is gone",
+        ["durability"] = "a party revealed data that was not yet durable, or lost durable data",
         ["honest-equivocation"] = "a correct party signed two values for one slot",
-        ["certificate-validity"] = "a correct party took or made an invalid certificate",
+        ["certificate-validity"] = "a correct party accepted or made an invalid certificate",
         ["bounded"] = "a queue or table grew above its bound",
         ["accountability"] = "a correct party was accused, or a fork names fewer than f + 1",
         ["no-crash"] = "a correct party threw an exception",
-        ["fresh-acks"] = "a witness acked afresh where it may not: memory lost, publisher proven, incarnation retired, link not stored",
+        ["fresh-acks"] = "a witness acked a new batch after data loss, for a faulty publisher or retired incarnation, or before it stored the linked batch",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>
@@ -63,12 +63,12 @@ internal static class ExitCodes
     [
         (ExitCode.Ok, "every property held (beyond f: those that must hold there)"),
         (ExitCode.Usage, "the command line or a file is wrong; nothing was run"),
-        (ExitCode.Machine, "this machine refused: disk, permission"),
-        (ExitCode.NothingSeen, "a positive control ran, and no checker saw it"),
+        (ExitCode.Machine, "a disk or permission error occurred"),
+        (ExitCode.NothingSeen, "a scenario that must cause a violation ran, and no checker reported one"),
         (ExitCode.NotProven, "a planted bug was not found"),
-        (ExitCode.Bug, "a bug of this program; please report it"),
-        (ExitCode.Interrupted, "interrupted (Ctrl-C); what was found so far was said"),
-        (ExitCode.Terminated, "terminated (SIGTERM); what was found so far was said"),
+        (ExitCode.Bug, "the simulator has a bug; please report it"),
+        (ExitCode.Interrupted, "interrupted (Ctrl-C); the results so far were printed"),
+        (ExitCode.Terminated, "terminated (SIGTERM); the results so far were printed"),
     ];
 
     public static int Of(string checker) => checker == Divergence.Checker ? Nondeterminism : Checkers.ExitCodeOf(checker);
