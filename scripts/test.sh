@@ -1,56 +1,137 @@
 #!/usr/bin/env bash
-# ./bft test
+# ./bft test: builds the solution and runs the test projects. docs/testing.md describes them.
 set -euo pipefail
+# shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+cd "$root"
 
-export DOTNET_CLI_UI_LANGUAGE=en # what `dotnet test` says is read below
+usage() {
+  cat <<'EOF'
+Usage: ./bft test [--long] [--filter EXPRESSION] [OPTIONS OF dotnet test]
 
-# Tests of whole processes against the clock: on a crowded machine one of them may find a deadline too short. They alone get a second run, and it is said.
-# What is deterministic (protocol, storage, simulator, codecs …) gets none.
-timed_tests='^Bft\.(Grpc|Node|Client|Cli|Cluster|Bench)\.Tests$'
+Builds everything and runs the tests. The last line counts the tests that passed, failed and were skipped.
 
-# Some tests send signals. Those that nohup, or a shell's &, ignores are ignored by all that is started from there, unless env (coreutils 8.31) resets them.
-dotnet_test() {
-  local signals=(env --default-signal=HUP,INT,QUIT)
-  "${signals[@]}" true 2>/dev/null || signals=()
-  "${signals[@]}" dotnet test "$@"
+  --long               Also run the long tests, and run every campaign at its full size.
+  --filter EXPRESSION  Run only the tests that match: a part of a name, or a filter of dotnet test.
+  -h, --help           Show this help.
+
+Examples:
+  ./bft test --filter W3_                    the tests of one protocol rule
+  ./bft test --filter Bft.Storage.Tests      one project
+  ./bft test --long --filter FreezeTests     one class, including its long tests
+
+The exit code is 0 only if at least one test ran and none failed. The logs are kept in TestResults/.
+EOF
 }
 
-run_tests() { # [-p:UpstreamPackages=true] [--filter EXPRESSION]: passed on to dotnet test
-  local log again status=0
-  log=$(mktemp) again=$(mktemp)
-  trap 'rm -f "$log" "$again"' RETURN
-  cd "$root"
-  build src/Bft.Cli/Bft.Cli.csproj # the tests that run whole processes use it
-  build sim/Bft.Sim/Bft.Sim.csproj Planted # the gate of planted bugs starts it
-  dotnet_test Bft.sln -c Release -m:1 --nologo "$@" 2>&1 | tee "$log" || status=$?
-  if [ "$status" != 0 ] && ! grep -q -i 'test run.* aborted\|: error ' "$log"; then
-    run_again "$log" "$again" && status=0
-  fi
-  # One line per project: "Passed!  - Failed: 0, Passed: 12, Skipped: 1, Total: 13, …"; of the second run one per project: "Bft.Cli.Tests 1".
-  awk 'FILENAME == ARGV[1] { again += $2; next }
-       /^(Passed|Failed|Skipped)! +- Failed:/ {
-         gsub(/,/, ""); for (i = 1; i < NF; i++) { if ($i == "Failed:") f += $(i + 1); if ($i == "Passed:") p += $(i + 1); if ($i == "Skipped:") s += $(i + 1) } }
-       END { if (s) printf "%d skipped; the lines above say why\n", s
-             if (again) printf "%d of these passed only when run again\n", again
-             printf "%d passed, %d failed\n", p + again, f - again; exit (p == 0) }' "$again" "$log" || status=1
-  return "$status"
+long=0 filter='' options=()
+while [ $# -gt 0 ]; do
+  case $1 in
+    -h | --help) usage; exit 0 ;;
+    --long) long=1 ;;
+    --filter=*) filter=${1#*=} ;;
+    --filter)
+      [ $# -gt 1 ] || fail "--filter needs an expression. See ./bft test --help."
+      filter=$2
+      shift ;;
+    *) options+=("$1") ;;
+  esac
+  shift
+done
+[ "$long" = 1 ] || filter="${filter:+($filter)&}Category!=Long"
+[ -z "$filter" ] || options+=(--filter "$filter")
+
+# Many tests mostly wait, so three projects at a time keep two cores busy. Full campaigns and measurements get the
+# machine to themselves.
+side_by_side=3
+if [ "$long" = 1 ] || [ -n "${BFT_MEASURE:-}" ]; then side_by_side=1; fi
+
+results=$root/TestResults
+
+list_projects() { # The slowest come first, so that the short ones fill the end of the run.
+  { printf 'Bft.%s.Tests\n' Cluster Cli Client Bench Sim Node Compatibility; basename -s .csproj tests/*/*.Tests.csproj; } |
+    awk '!seen[$0]++'
 }
 
-run_again() { # LOG PASSED: runs the timed tests that failed once more; writes the projects that then pass, with how many had failed; is all well now?
-  local project names all=0
-  while read -r project; do
-    names=$(sed -n "s/^  Failed \($project\.[A-Za-z0-9_.+]*\).*/FullyQualifiedName=\1/p" "$1" | sort -u)
-    if [[ $project =~ $timed_tests ]] && [ "$(wc -l <<<"$names")" -le 3 ]; then
-      say "bft: running again: $names"
-      if dotnet_test "tests/$project" -c Release --no-build --nologo --filter "$(paste -sd '|' <<<"$names")" >&2; then
-        echo "$project $(grep -c "^  Failed $project\." "$1")" >>"$2"
-        continue
-      fi
+run_project() { # NAME: prints the project's output in one piece when it ends.
+  # Some tests send signals that nohup makes all its children ignore. env resets them from coreutils 8.31 on.
+  local reset_signals=(env '--default-signal=HUP,INT,QUIT')
+  "${reset_signals[@]}" true 2>/dev/null || reset_signals=(env)
+  "${reset_signals[@]}" dotnet test "tests/$1/bin/Release/net10.0/$1.dll" --nologo \
+    --logger "trx;LogFileName=$results/$1.trx" "${options[@]}" >"$results/$1.log" 2>&1 || touch "$results/$1.failed"
+  grep -vE '^(Test run for|Starting test execution|A total of|Results File:|No test matches|$)' "$results/$1.log" || true
+}
+
+run_projects() {
+  local project
+  for project in $(list_projects); do
+    while [ "$(jobs -rp | wc -l)" -ge "$side_by_side" ]; do wait -n || true; done
+    run_project "$project" &
+  done
+  wait
+}
+
+count() { # NAME COUNTER: reads one of the totals in the project's result file.
+  local number
+  number=$(sed -n "s/.*<Counters.* $2=\"\([0-9]*\)\".*/\1/p" "$results/$1.trx" 2>/dev/null) || true
+  echo "${number:-0}"
+}
+
+summarize() { # Prints the last line. Succeeds if tests ran and none failed.
+  local project passed=0 failed=0 skipped=0 failures
+  for project in $(list_projects); do
+    failures=$(count "$project" failed)
+    if [ -e "$results/$project.failed" ] && [ "$failures" = 0 ]; then
+      echo "$project did not run to its end, which counts as one failure. See TestResults/$project.log."
+      failures=1
     fi
-    all=1
-  done < <(sed -n 's/^  Failed \(Bft\.[A-Za-z]*\.Tests\)\..*/\1/p' "$1" | sort -u)
-  return "$all"
+    passed=$((passed + $(count "$project" passed)))
+    failed=$((failed + failures))
+    skipped=$((skipped + $(count "$project" total) - $(count "$project" executed)))
+  done
+  if [ "$skipped" = 0 ]; then
+    echo "$passed passed, $failed failed"
+  else
+    echo "Skipped tests, by reason:"
+    sed -n '/outcome="NotExecuted"/,/<\/UnitTestResult>/s/.*<Message>\([^<]*\).*/\1/p' "$results"/*.trx | sort | uniq -c
+    echo "$passed passed, $failed failed, $skipped skipped"
+  fi
+  [ "$passed" -gt 0 ] && [ "$failed" = 0 ]
 }
 
-run_tests "$@"
+stop() { # EXIT_CODE: SIGKILL also ends the witnesses that a test has frozen.
+  trap '' INT TERM HUP
+  if [ -n "$group" ]; then
+    { kill -KILL -- "-$group" && wait "$group"; } 2>/dev/null || true
+  fi
+  say "bft: the test run was interrupted."
+  summarize || true
+  exit "$1"
+}
+
+rm -rf "$results"
+mkdir "$results"
+group=''
+# The tests get a temporary folder of their own, so that an interrupted run leaves no files behind. Its name is
+# short because it becomes part of Unix socket paths, and some tests enter it as another user.
+temporary=$(mktemp -d "${TMPDIR:-/tmp}/bft.XXXX")
+chmod 755 "$temporary"
+trap 'rm -rf "$temporary"' EXIT
+trap 'stop 129' HUP
+trap 'stop 130' INT
+trap 'stop 143' TERM
+
+say "bft: building …"
+# The second build has the planted bugs that the simulator must find. The first has just analyzed the same sources.
+(build Bft.sln && RunAnalyzers=false build sim/Bft.Sim/Bft.Sim.csproj Planted) || { summarize; exit 1; }
+
+say "bft: running the tests …"
+set -m # The tests and all that they start form one process group, which stop ends.
+TMPDIR=$temporary BFT_TEST_LONG=$long DOTNET_CLI_UI_LANGUAGE=en run_projects </dev/null &
+group=$!
+set +m
+wait "$group"
+if ! grep -qs '<UnitTestResult ' "$results"/*.trx; then
+  say "bft: no test ran. Check the filter; long tests run only with --long."
+fi
+summarize

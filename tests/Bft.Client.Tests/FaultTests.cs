@@ -203,7 +203,9 @@ public sealed class FaultTests
 
         List<byte[]> read = await subscription.ReadAsync(40);
         Assert.Equal(sent.Select(payload => BitConverter.ToInt32(payload)), read.Select(payload => BitConverter.ToInt32(payload)).Order());
-        Assert.InRange(await noticed.Task.WaitAsync(LocalCluster.Patience) - reached!.Value, 1, 2000);
+
+        // Only the long run has the machine to itself. FreshnessTests checks the rule with a simulated clock.
+        Assert.InRange(await noticed.Task.WaitAsync(LocalCluster.Patience) - reached!.Value, 1, TestRun.Size(20_000, 2000));
     }
 
     [Fact]

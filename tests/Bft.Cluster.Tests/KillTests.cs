@@ -12,11 +12,11 @@ using Xunit.Abstractions;
 namespace Bft.Cluster.Tests;
 
 /// <summary>kill -9 of some witnesses, or of all at once, under load, again and again.</summary>
-/// <remarks>BFT_KILL_ROUNDS says how often (default 4), BFT_KILL_SEED which (default: chance).</remarks>
+/// <remarks>BFT_KILL_ROUNDS says how often (default 2, or 4 in the long run), BFT_KILL_SEED which (default: chance).</remarks>
 public sealed class KillTests(ITestOutputHelper output)
 {
     private const int TwinsPerRound = 6;
-    private readonly int _rounds = Setting("BFT_KILL_ROUNDS") ?? 4;
+    private readonly int _rounds = Setting("BFT_KILL_ROUNDS") ?? TestRun.Size(2, 4);
     private readonly int _seed = Setting("BFT_KILL_SEED") ?? Random.Shared.Next();
 
     [Fact]

@@ -68,7 +68,7 @@ public sealed class CorpusTests
             Campaign campaign = new(target, seed: 1, last);
 
             Assert.Null(campaign.Begin(target.Seeds().Select(seed => seed.Bytes)));
-            Assert.Null(campaign.Run(TimeSpan.FromMilliseconds(200), CancellationToken.None));
+            Assert.Null(campaign.Run(TimeSpan.FromMilliseconds(TestRun.Size(200, 3000)), CancellationToken.None));
             Assert.True(campaign.Shapes > 1, "All inputs look the same to the target.");
         }
 

@@ -17,6 +17,7 @@ public sealed class ContenderTests
     public async Task Nats_acks_and_delivers_every_message() => await CheckAsync(await NatsContender.StartAsync(isFlushed: false, _payloads, _deadline.Token));
 
     [PeerFact("rabbitmq-server")]
+    [Trait("Category", "Long")]
     public async Task Rabbitmq_acks_and_delivers_every_message() => await CheckAsync(await RabbitContender.StartAsync(_payloads, _deadline.Token));
 
     [SmartFact]

@@ -71,7 +71,7 @@ public sealed class EventTests(RunningCluster running)
         Assert.Contains("skipped" + ShapeOf(read.Events[0]), Page);
         Assert.Equal((read.Events[1].GetProperty("stream").GetString(), 0, 2), (read.Events[0].GetProperty("stream").GetString(), Number(read.Events[0], "first"), Number(read.Events[0], "floor")));
         Assert.EndsWith($"Skipped batches 0 to 1 of stream {read.Events[0].GetProperty("stream")}: the witnesses no longer retain them.\n", read.Error, StringComparison.Ordinal);
-        Assert.Equal((int)ExitCode.Timeout, (await cluster.RunAsync("subscribe", "cut", "--timeout", "3s")).ExitCode); // nobody is lost by that
+        Assert.Equal((int)ExitCode.Timeout, (await cluster.RunAsync("subscribe", "cut", "--timeout", "10s")).ExitCode); // nobody is lost by that
     }
 
     [Fact]

@@ -120,7 +120,7 @@ public sealed class PublishTests(RunningCluster running)
         string file = _cluster.Write("long", [.. "one\ntwo\n"u8, .. tooLong, .. "\nfour\n"u8]);
 
         BftResult result = await _cluster.RunAsync("publish", "long", "--lines", file);
-        BftResult received = await _cluster.RunAsync("subscribe", "long", "--raw", "--timeout", "2s");
+        BftResult received = await _cluster.RunAsync("subscribe", "long", "--raw", "--timeout", "10s");
 
         Assert.Equal((int)ExitCode.Invalid, result.ExitCode);
         Assert.Contains("line 3 ", result.Error, StringComparison.Ordinal);

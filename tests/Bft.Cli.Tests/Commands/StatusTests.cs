@@ -14,7 +14,7 @@ public sealed class StatusTests
 
         await cluster.StartAsync(0, 1);
         BftResult two = await cluster.RunAsync("status", "--json");
-        BftResult underQuorum = await cluster.RunAsync("publish", "news", "--message", "x", "--timeout", "2s");
+        BftResult underQuorum = await cluster.RunAsync("publish", "news", "--message", "x", "--timeout", "10s");
 
         await cluster.StartAsync(2);
         BftResult published = await cluster.RunAsync("publish", "news", "--message", "y");

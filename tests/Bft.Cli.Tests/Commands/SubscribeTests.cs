@@ -45,7 +45,7 @@ public sealed class SubscribeTests(RunningCluster running)
         await _cluster.RunAsync(Encoding.UTF8.GetBytes(lines), "publish", "inside", "--lines", "-");
 
         BftResult first = await _cluster.RunAsync("subscribe", "inside", "--cursor", "ledger", "--count", "499", "--raw");
-        BftResult rest = await _cluster.RunAsync("subscribe", "inside", "--cursor", "ledger", "--raw", "--timeout", "3s");
+        BftResult rest = await _cluster.RunAsync("subscribe", "inside", "--cursor", "ledger", "--raw", "--timeout", "10s");
 
         Assert.True(first.ExitCode == 0, first.ToString());
         Assert.Equal((int)ExitCode.Timeout, rest.ExitCode);
@@ -114,7 +114,7 @@ public sealed class SubscribeTests(RunningCluster running)
 
         // The second one waits for longer than the first one may, before anybody reads.
         BftResult result = await BftProcess.ShellAsync(
-            $"$BFT subscribe slow --raw --count 40000 --timeout 3s --cluster {_cluster.Yaml} | {{ $BFT subscribe silence --timeout 5s --quiet --cluster {_cluster.Yaml} 2> /dev/null; wc -c; }}; echo ${{PIPESTATUS[0]}}");
+            $"$BFT subscribe slow --raw --count 40000 --timeout 10s --cluster {_cluster.Yaml} | {{ $BFT subscribe silence --timeout 12s --quiet --cluster {_cluster.Yaml} 2> /dev/null; wc -c; }}; echo ${{PIPESTATUS[0]}}");
 
         Assert.True(result.Output == $"{2 * lines.Length}\n0\n", result.ToString());
     }
@@ -122,9 +122,9 @@ public sealed class SubscribeTests(RunningCluster running)
     [Fact]
     public async Task Nothing_to_read_ends_with_the_time()
     {
-        BftResult result = await _cluster.RunAsync("subscribe", "silence", "--timeout", "1500ms");
+        BftResult result = await _cluster.RunAsync("subscribe", "silence", "--timeout", "9500ms");
 
         Assert.Equal((int)ExitCode.Timeout, result.ExitCode);
-        Assert.Contains("no message arrived for 1.5 s", result.Error, StringComparison.Ordinal);
+        Assert.Contains("no message arrived for 9.5 s", result.Error, StringComparison.Ordinal);
     }
 }

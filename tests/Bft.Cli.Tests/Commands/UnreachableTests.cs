@@ -23,6 +23,7 @@ public sealed class UnreachableTests
     {
         using TestCluster cluster = new();
         await cluster.StartAsync(0, 1, 2);
+        await cluster.RunAsync("publish", "other", "--message", "x"); // The start-up check must not use up the timeout below.
         using BftProcess publishing = BftProcess.Start("publish", "news", "--lines", "-", "--cluster", cluster.Yaml, "--timeout", "12s");
         await publishing.Input.WriteAsync("one\n");
         await publishing.Input.FlushAsync();

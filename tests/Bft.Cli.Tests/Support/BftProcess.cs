@@ -21,7 +21,7 @@ public sealed partial class BftProcess : IDisposable
 {
     private const int SignalInterrupt = 2;
     private const int SignalTerminate = 15;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
     private readonly Process _process;
     private readonly MemoryStream _output = new();

@@ -27,7 +27,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
 
     public SubscriberLoopTests()
     {
-        _connections = [.. _cluster.File.Witnesses.Select(witness => new WitnessConnection(witness, _cluster.File.Limits, TimeSpan.FromMilliseconds(500), _ => { }))];
+        _connections = [.. _cluster.File.Witnesses.Select(witness => new WitnessConnection(witness, _cluster.File.Limits, TimeSpan.FromSeconds(5), _ => { }))];
         _loop = NewLoop("orders");
     }
 
@@ -61,6 +61,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
         witness.Serves = new TaskCompletionSource().Task;
         Run();
         await ReachedAsync();
+        await witness.Asked;
         (witness.Serves, witness.IsBrief) = (Task.CompletedTask, true);
         StartFrame start = new(new Topic("orders"), StartPosition.Earliest, [], WithBodies: true);
         SubscribeSession left = new(_connections[Server.Value], new Session(_cluster.Committee.Cluster, _cluster.Reader), _loop, start, SubscriptionChannel.Bodies, _ending.Token);

@@ -151,13 +151,14 @@ internal sealed class ByzantineWitness : IAsyncDisposable
 
         private async Task MakeUpAsync(StartFrame start, IServerStreamWriter<ISubscribeReply> replies, CancellationToken cancellationToken)
         {
+            Task serves = Serves; // A test may change it as soon as Asked completes.
             if (start.WithBodies)
             {
                 Asked.TrySetResult();
                 cancellationToken.Register(() => Left.TrySetResult());
             }
 
-            await Serves;
+            await serves;
             foreach (ISubscribeReply frame in frames.Where(frame => start.WithBodies || frame is TipFrame))
             {
                 await replies.WriteAsync(frame, cancellationToken);

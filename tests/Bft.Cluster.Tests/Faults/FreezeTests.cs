@@ -33,6 +33,7 @@ public sealed class FreezeTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task R4_the_witness_that_serves_all_readers_freezes_for_longer_than_every_timeout_and_nothing_stops()
     {
         await _cluster[Frozen].FreezeAsync();

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
 using Bft.Crypto;
@@ -19,14 +18,14 @@ public sealed class FullDiskTests : IAsyncLifetime
     public async Task DisposeAsync()
     {
         await _cluster.DisposeAsync();
-        MountFactAttribute.Run("umount", "-l", _mount);
+        OutsideProgram.ErrorOf("umount", "-l", _mount);
         Directory.Delete(_mount, recursive: true);
     }
 
     [MountFact]
     public async Task A_full_disk_ends_one_witness_with_35_and_with_room_it_starts_again_and_catches_up()
     {
-        Assert.Null(MountFactAttribute.Run("mount", "-t", "tmpfs", "-o", "size=1m,mode=0700", "tmpfs", _mount));
+        Assert.Null(OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", "size=1m,mode=0700", "tmpfs", _mount));
         _cluster.PutData(Full, Path.Combine(_mount, "data"));
         await FullAsync(); // too small from the start
 
@@ -61,7 +60,7 @@ public sealed class FullDiskTests : IAsyncLifetime
         book.AssertNoDoubles();
     }
 
-    private void Resize(string size) => Assert.Null(MountFactAttribute.Run("mount", "-o", $"remount,size={size}", _mount));
+    private void Resize(string size) => Assert.Null(OutsideProgram.ErrorOf("mount", "-o", $"remount,size={size}", _mount));
 
     /// <summary>It ends, and says why.</summary>
     private async Task FullAsync()
@@ -80,24 +79,15 @@ public sealed class MountFactAttribute : FactAttribute
 {
     public MountFactAttribute() => Skip = Why;
 
-    private static string? Why { get; } = Probe();
-
-    /// <returns>What it complained about; null when it worked.</returns>
-    internal static string? Run(string program, params string[] arguments)
-    {
-        using Process process = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardError = true })!;
-        string error = process.StandardError.ReadToEnd();
-        process.WaitForExit();
-        return process.ExitCode == 0 ? null : error.Trim();
-    }
+    private static string? Why { get; } = OutsideProgram.IsOnPath("mount") ? Probe() : OutsideProgram.SkipReason("mount");
 
     private static string? Probe()
     {
         string folder = Directory.CreateTempSubdirectory("bft-mount-").FullName;
-        string? problem = Run("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder);
+        string? problem = OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder);
         if (problem is null)
         {
-            Run("umount", folder);
+            OutsideProgram.ErrorOf("umount", folder);
         }
 
         Directory.Delete(folder);

@@ -111,7 +111,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
     public async Task Links_that_come_and_go_lose_nothing()
     {
         Random random = new();
-        for (int change = 0; change < 40; change++)
+        for (int change = 0; change < TestRun.Size(10, 40); change++)
         {
             // One witness at a time; the weather at its links differs.
             int witness = change / 10;

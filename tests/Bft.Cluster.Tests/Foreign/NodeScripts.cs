@@ -8,9 +8,7 @@ public sealed class NodeScripts : IAsyncLifetime
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Foreign");
 
-    public static string? WhyMissing { get; } = new[] { "node", "npm" }.FirstOrDefault(tool => !IsOnPath(tool)) is { } missing
-        ? $"'{missing}' is not installed: calls from and to grpc-js are not tested."
-        : null;
+    public static string? WhyMissing { get; } = OutsideProgram.SkipReason("node", "npm");
 
     /// <summary>Installs what the lock file names, unless it is there.</summary>
     public async Task InitializeAsync()
@@ -59,7 +57,4 @@ public sealed class NodeScripts : IAsyncLifetime
         RedirectStandardOutput = true,
         RedirectStandardError = true,
     })!;
-
-    private static bool IsOnPath(string tool) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator).Any(folder => folder.Length > 0 && File.Exists(Path.Combine(folder, tool)));
 }

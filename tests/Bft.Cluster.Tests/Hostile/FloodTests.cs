@@ -16,9 +16,9 @@ public sealed class FloodTests(SharedCluster shared, ITestOutputHelper output) :
 
     private ProcessCluster Cluster => shared.Cluster;
 
-    public static TheoryData<string> Frames => [.. Floods.Frames];
+    public static TheoryData<string> Frames => [.. TestRun.Size(Floods.Frames.Take(1), Floods.Frames)];
 
-    public static TheoryData<string> Bodies => [.. Floods.Bodies];
+    public static TheoryData<string> Bodies => [.. TestRun.Size(Floods.Bodies.Take(1), Floods.Bodies)];
 
     public static TheoryData<string> Connections => [.. Floods.Connections];
 
@@ -35,9 +35,11 @@ public sealed class FloodTests(SharedCluster shared, ITestOutputHelper output) :
 
     [Theory]
     [MemberData(nameof(Connections))]
+    [Trait("Category", "Long")]
     public Task Ten_thousand_connections_take_nobodys_place(string kind) => AttackAsync(kind);
 
     [Fact]
+    [Trait("Category", "Long")]
     public Task A_byte_now_and_then_keeps_no_connection() => AttackAsync("a byte a second");
 
     [Fact]

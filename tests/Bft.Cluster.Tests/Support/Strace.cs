@@ -20,9 +20,6 @@ internal sealed partial class Strace : IAsyncDisposable
 
     private Strace(Process process) => _process = process;
 
-    /// <summary>Why it cannot be used here; null when it can.</summary>
-    public static string? WhyMissing { get; } = Probe();
-
     /// <summary>What stands before a command that is traced from its first call on. The process keeps its number: the tracer is its grandchild.</summary>
     public static string[] Before(string output, string calls) => ["strace", "-D", "-f", "-yy", "-s", "8", "-o", output, "-e", $"trace={calls}"];
 
@@ -91,21 +88,6 @@ internal sealed partial class Strace : IAsyncDisposable
         return new SystemCall(call.Groups["name"].Value, Descriptor().Match(arguments) is { Success: true } first ? first.Groups["target"].Value : "", arguments, began, ended, long.Parse(result, CultureInfo.InvariantCulture));
     }
 
-    private static string? Probe()
-    {
-        try
-        {
-            using Process probe = Process.Start(new ProcessStartInfo("strace", ["-f", "-o", "/dev/null", "true"]) { RedirectStandardError = true })!;
-            string error = probe.StandardError.ReadToEnd();
-            probe.WaitForExit();
-            return probe.ExitCode == 0 ? null : $"strace may not trace here: {error.Trim()}";
-        }
-        catch (System.ComponentModel.Win32Exception missing)
-        {
-            return $"Needs strace: {missing.Message}";
-        }
-    }
-
     [GeneratedRegex(@"^(?<thread>\d+) +(?<name>\w+)\((?<arguments>.*)\) += (?<result>-?\d+)", RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex Whole();
 
@@ -120,18 +102,4 @@ internal sealed partial class Strace : IAsyncDisposable
 
     [GeneratedRegex(@"^\d+<(?<target>(TCP[^[]*:\[.*?\](?=>))|[^>]*)>", RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 1000)]
     private static partial Regex Descriptor();
-}
-
-/// <summary>Needs strace, and the right to trace.</summary>
-[AttributeUsage(AttributeTargets.Method)]
-public sealed class StraceFactAttribute : FactAttribute
-{
-    public StraceFactAttribute() => Skip = Strace.WhyMissing;
-}
-
-/// <inheritdoc cref="StraceFactAttribute"/>
-[AttributeUsage(AttributeTargets.Method)]
-public sealed class StraceTheoryAttribute : TheoryAttribute
-{
-    public StraceTheoryAttribute() => Skip = Strace.WhyMissing;
 }

@@ -95,7 +95,7 @@ public sealed class FairOrderTests
     {
         // 99 that always have four turns of 200 waiting, which makes their turns begin and end alike; one that has a turn of 20 once in a while.
         Crowd crowd = new([.. Enumerable.Repeat(1, 100)], [199]);
-        for (int round = 0; round < 200; round++)
+        for (int round = 0; round < TestRun.Size(20, 200); round++)
         {
             for (int step = 0; step < 500 + round; step++)
             {

@@ -8,8 +8,9 @@ public sealed class RandomRunTests
     [InlineData(5, 200)]
     [InlineData(6, 200)]
     [InlineData(7, 100)]
-    public void Consistency_holds_against_a_faulty_publisher_and_f_faulty_witnesses(int witnesses, int runs)
+    public void Consistency_holds_against_a_faulty_publisher_and_f_faulty_witnesses(int witnesses, int fullRuns)
     {
+        int runs = TestRun.Size(fullRuns / 5, fullRuns);
         (int tips, int proven) = RunAll(witnesses, runs, isPublisherCorrect: false);
 
         // The runs are worth something: many certify, many see the fork.
@@ -22,8 +23,9 @@ public sealed class RandomRunTests
     [InlineData(5, 100)]
     [InlineData(6, 100)]
     [InlineData(7, 50)]
-    public void Validity_a_correct_publisher_s_stream_never_dies(int witnesses, int runs)
+    public void Validity_a_correct_publisher_s_stream_never_dies(int witnesses, int fullRuns)
     {
+        int runs = TestRun.Size(fullRuns / 5, fullRuns);
         (int tips, int proven) = RunAll(witnesses, runs, isPublisherCorrect: true);
         Assert.True(tips > runs);
         Assert.Equal(0, proven);

@@ -27,6 +27,7 @@ public sealed class ExhaustiveTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_reduction_leaves_out_no_state_of_any_witness()
     {
         ExhaustiveOptions options = OneBroadcast with { Crashes = 0, IsHealed = false };
@@ -41,9 +42,11 @@ public sealed class ExhaustiveTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_forking_publisher_and_a_byzantine_witness_break_nothing() => AssertComplete(Search(Fork));
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Two_byzantine_witnesses_of_four_are_seen_to_break_consistency()
     {
         ExhaustiveReport report = Search(Fork with { Byzantine = 2 });

@@ -12,7 +12,9 @@ public sealed class ScenarioTests
     {
         Scenario scenario = Sim.Scenarios.Find(name)!;
         int reached = 0;
-        for (ulong seed = 1; seed <= Seeds; seed++)
+
+        // The default run stops at the first seed that shows the danger.
+        for (ulong seed = 1; seed <= Seeds && (TestRun.IsLong || reached == 0); seed++)
         {
             RunResult result = Run.Perform(scenario.RequestOf(seed));
 

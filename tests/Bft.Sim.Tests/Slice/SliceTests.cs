@@ -4,15 +4,15 @@ using Xunit.Abstractions;
 
 namespace Bft.Sim.Tests.Slice;
 
-/// <summary>What is run on each change: many seeds, all scenarios, and the gate of planted bugs. Together below ten minutes on two quiet cores.</summary>
+/// <summary>The simulator's campaigns: many seeds, all scenarios, and the search for the planted bugs.</summary>
 public sealed class SliceTests(ITestOutputHelper output)
 {
     private const ulong FirstSeed = 1;
-    private const ulong LastSeed = 2_000;
-    private static readonly TimeSpan GateLimit = TimeSpan.FromMinutes(15);
+    private static readonly ulong LastSeed = TestRun.Size(200UL, 2_000UL);
+    private static readonly TimeSpan GateLimit = TimeSpan.FromHours(1);
 
     [Fact]
-    public async Task Two_thousand_swarm_seeds_hold()
+    public async Task Swarm_seeds_hold()
     {
         Campaign campaign = new((request, withTrace) => Run.Perform(request, withTrace), seed => new RunRequest(seed, Sim.Profiles.Draw("swarm", seed)) { Profile = "swarm" });
 
@@ -50,7 +50,7 @@ public sealed class SliceTests(ITestOutputHelper output)
         {
             Campaign campaign = new((request, withTrace) => Run.Perform(request, withTrace), RunSource.Of(scenario).Request);
 
-            await campaign.RunAsync(1, 2, CancellationToken.None);
+            await campaign.RunAsync(1, TestRun.Size(1UL, 2UL), CancellationToken.None);
 
             Assert.True(campaign.Tally.FailureCount == 0, string.Join('\n', campaign.Tally.Failures.Select(SummaryText.OfFinding)));
             Assert.Equal(scenario.MustBeSeen, campaign.Tally.Findings.Count > 0);
@@ -69,12 +69,21 @@ public sealed class SliceTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Every_planted_bug_is_found()
+    [Trait("Category", "Long")]
+    public Task Every_planted_bug_is_found() => ProveAsync();
+
+    [Theory]
+    [InlineData("quorum-2f")]
+    [InlineData("ack-before-flush")]
+    [InlineData("canary-consistency")]
+    public Task A_planted_bug_is_found(string bug) => ProveAsync("--plant", bug);
+
+    private async Task ProveAsync(params string[] options)
     {
         string program = Path.Combine(Repository.Root, "sim/Bft.Sim/bin/Planted/net10.0/Bft.Sim");
         Assert.True(File.Exists(program), $"{program} is not there. Run: dotnet build sim/Bft.Sim -c Planted (./bft test does).");
 
-        (int code, string text, string error) = await SimProcess.RunAsync(program, Repository.Root, GateLimit, "--prove", "--no-shrink");
+        (int code, string text, string error) = await SimProcess.RunAsync(program, Repository.Root, GateLimit, ["--prove", "--no-shrink", .. options]);
 
         output.WriteLine(text);
         Assert.True(code == 0, text + error);

@@ -9,9 +9,9 @@ namespace Bft.Storage.Tests;
 /// <remarks>A sample by default. All of it, some minutes: <c>BFT_DAMAGE=100000 dotnet test --filter ClosedFileDamage</c>, the number being that of the flips.</remarks>
 public sealed class ClosedFileDamageTests(ITestOutputHelper output) : IDisposable
 {
-    private const int SampledFlips = 1000;
     private const int SampledCuts = 250;
 
+    private static readonly int SampledFlips = TestRun.Size(300, 1000);
     private static readonly int Flips = int.Parse(Environment.GetEnvironmentVariable("BFT_DAMAGE") ?? "0", CultureInfo.InvariantCulture);
 
     private readonly TestCluster _cluster = new();
