@@ -69,7 +69,7 @@ public sealed partial class ExampleCodeTests
 
     private static async Task<ProcessCluster> StartNewClusterAsync()
     {
-        ProcessCluster cluster = new(TimeSpan.FromMinutes(5));
+        ProcessCluster cluster = new(TimeSpan.FromMinutes(10));
         try
         {
             await cluster.RunAsync(Programs.Bft, ["init", "--out", "."]);

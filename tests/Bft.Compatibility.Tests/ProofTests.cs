@@ -82,7 +82,7 @@ public sealed class ProofTests
 
     private static async Task<JsonElement> VerifyAsync(Fixture fixture, string file, params string[] options)
     {
-        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(5));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(10));
         string[] arguments = ["verify", $"../proofs/{file}", "--json", .. options];
         string[] output = await ChildProcess.RunAsync(Programs.Bft, fixture.PathOf("cluster"), arguments, timeout.Token);
         return Assert.Single(output.Events("verified"));

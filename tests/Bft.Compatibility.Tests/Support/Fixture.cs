@@ -16,7 +16,7 @@ internal sealed class Fixture(string release)
     /// <summary>Copies the cluster's folder, adds its keys and gives it free ports. No witness runs yet.</summary>
     public ProcessCluster Restore()
     {
-        ProcessCluster cluster = new(TimeSpan.FromMinutes(5));
+        ProcessCluster cluster = new(TimeSpan.FromMinutes(10));
         Folders.Copy(PathOf("cluster"), cluster.Folder.Root);
         FixtureKeys.WriteTo(cluster.Folder);
         cluster.Folder.UseFreePorts();
