@@ -22,7 +22,7 @@ public sealed class PublishMemory
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(bytesMax, BytesMin);
         BytesMax = bytesMax;
-        Line = new SendScheduler(bytesMax / 4, static () => Environment.TickCount64);
+        Scheduler = new SendScheduler(bytesMax / 4, static () => Environment.TickCount64);
     }
 
     /// <summary>The default limit, 128 MiB, which all clients of the process share.</summary>
@@ -34,11 +34,11 @@ public sealed class PublishMemory
     /// <summary>The bytes held now. Up to 4 KiB of each batch that is being filled are not counted yet.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    internal SendScheduler Line { get; }
+    internal SendScheduler Scheduler { get; }
 
     internal long ShareBytes => Math.Max(LeastBytes, BytesMax / Math.Max(1, Volatile.Read(ref _holders)));
 
-    /// <param name="weight">As cluster.yaml says (<see cref="Configuration.ClientEntry.Weight"/>): it counts in the line, not for what may be held.</param>
+    /// <param name="weight">The <see cref="Configuration.ClientEntry.Weight"/> in cluster.yaml. It affects the order of sending, not the share of memory.</param>
     internal MemoryShare Join(int weight = 1) => new(this, weight);
 
     internal void Add(long bytes, int holders)

@@ -4,26 +4,26 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Configuration;
 
-/// <summary>A witness as cluster.yaml names it.</summary>
-/// <param name="Index">Its place in the list; part of what it signs.</param>
-/// <param name="Address">Where it listens: https://host:port.</param>
-/// <param name="Key">The Ed25519 key of its acks.</param>
-/// <param name="Pin">SHA-256 of the public key info of its TLS certificate. Names in certificates count for nothing.</param>
+/// <summary>One entry under <c>witnesses</c> in cluster.yaml.</summary>
+/// <param name="Index">The witness's position in the list, which is part of what it signs.</param>
+/// <param name="Address">The address that it listens on, as https://host:port.</param>
+/// <param name="Key">The Ed25519 key that it signs with.</param>
+/// <param name="Pin">The SHA-256 of its TLS certificate's public key. The names in the certificate are ignored.</param>
 public sealed record WitnessEntry(WitnessIndex Index, Uri Address, PublicKey Key, Digest Pin)
 {
-    /// <summary>Longest path of a Unix socket: Linux keeps 108 bytes for it, one of them for its end. Unit: bytes.</summary>
+    /// <summary>The longest path of a Unix socket that Linux accepts, in bytes.</summary>
     public const int SocketBytesMax = 107;
 
-    /// <summary>Path of its Unix socket, for the parties on its host; those on others, and those that may not open it, use <see cref="Address"/>. <value>Default: null, it has none.</value></summary>
+    /// <summary>The path of its Unix socket, or null. Parties that cannot open it use <see cref="Address"/>.</summary>
     public string? Socket { get; init; }
 
-    /// <summary>A second pin, while the TLS key is being replaced: either key is the witness's. <value>Default: null.</value></summary>
+    /// <summary>A second accepted pin while the TLS key is being replaced, or null.</summary>
     public Digest? NextPin { get; init; }
 
     /// <summary>Whether a TLS key with this pin is the witness's.</summary>
     public bool Accepts(Digest pin) => pin == Pin || pin == NextPin;
 
-    /// <summary>What is wrong with the path of a Unix socket, as a sentence; null when it can be one.</summary>
+    /// <summary>Returns a sentence that says why the path cannot be a Unix socket, or null if it can.</summary>
     public static string? WhyNoSocket(string path)
     {
         ArgumentNullException.ThrowIfNull(path);

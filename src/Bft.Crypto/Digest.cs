@@ -47,7 +47,7 @@ public readonly record struct Digest : IComparable<Digest>
 
     public int CompareTo(Digest other) => Bytes32.Compare(_bytes, other._bytes);
 
-    /// <summary>The same in every process.</summary>
+    /// <summary>Returns a hash code that is the same in every process.</summary>
     public override int GetHashCode() => _bytes.GetHashCode();
 
     /// <summary>64 lower-case hexadecimal digits.</summary>

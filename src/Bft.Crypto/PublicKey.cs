@@ -1,6 +1,6 @@
 namespace Bft.Crypto;
 
-/// <summary>A public key as bytes: 32, as RFC 8032 encodes it, ordered as a big-endian number. It names a publisher, witness or client.</summary>
+/// <summary>The Ed25519 public key of a witness or client: 32 bytes, encoded as in RFC 8032. Keys compare as big-endian numbers.</summary>
 /// <remarks>
 /// Any 32 bytes can be held; whether a scheme takes them as a key is for <see cref="ISignatureScheme.IsAcceptableKey"/> to say.
 /// <c>default</c> is legal: 32 zero bytes, a key that every scheme refuses (in Ed25519 it is a point of order 4).
@@ -47,7 +47,7 @@ public readonly record struct PublicKey : IComparable<PublicKey>
 
     public int CompareTo(PublicKey other) => Bytes32.Compare(_bytes, other._bytes);
 
-    /// <summary>The same in every process.</summary>
+    /// <summary>Returns a hash code that is the same in every process.</summary>
     public override int GetHashCode() => _bytes.GetHashCode();
 
     /// <summary>64 lower-case hexadecimal digits.</summary>

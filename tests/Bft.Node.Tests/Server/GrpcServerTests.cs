@@ -15,7 +15,7 @@ public sealed class GrpcServerTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = new();
 
-    public Task InitializeAsync() => _cluster.StartAsync(0);
+    public Task InitializeAsync() => _cluster.StartAsync(0, options => options with { Edge = options.Edge with { OffencesMax = 2 } });
 
     public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
 

@@ -12,7 +12,7 @@ internal sealed class MemoryShare(PublishMemory memory, int weight)
     public long BytesMax => memory.ShareBytes;
 
     /// <summary>Where it waits when others have much under way.</summary>
-    public SendScheduler Scheduler => memory.Line;
+    public SendScheduler Scheduler => memory.Scheduler;
 
     /// <summary>At least 1.</summary>
     public int Weight => weight;
