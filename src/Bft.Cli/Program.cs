@@ -13,7 +13,7 @@ internal static class Program
         ParseResult parse = BftCommand.Parse(args.Length == 0 ? ["--help"] : args, interruption);
         if (parse.CommandResult.Command is BenchLauncher)
         {
-            return await BenchLauncher.RunAsync(args, parse, interruption);
+            return BenchLauncher.Run(args, parse, interruption);
         }
 
         int code = await RunAsync(parse, interruption, "bft");

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 
 namespace Bft.Cli.Commands;
@@ -22,28 +20,20 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         + "Install it with `dotnet tool install --global Bft.Bench --source DIR`, where DIR holds the packages "
         + "that `./bft pack` wrote. In a source checkout, `./bft bench` and `./bft plan` build it.";
 
-    public static async Task<int> RunAsync(string[] args, ParseResult parse, Interruption interruption)
+    public static int Run(string[] args, ParseResult parse, Interruption interruption)
     {
         if (LinuxOnlyCommands.WhyUnavailable(parse.CommandResult.Command.Name, OperatingSystem.IsLinux()) is { } reason)
         {
             return Fail(reason);
         }
 
-        string file = OperatingSystem.IsWindows() ? "bft-bench.exe" : "bft-bench";
-        string? program = Folders().Select(folder => Path.Combine(folder, file)).FirstOrDefault(File.Exists);
+        string? program = Folders().Select(folder => Path.Combine(folder, "bft-bench")).FirstOrDefault(File.Exists);
         if (program is null)
         {
             return Fail(NotInstalled);
         }
 
-        try
-        {
-            return interruption.Code ?? await StartAsync(program, [StartedByBft, .. args]);
-        }
-        catch (Win32Exception error)
-        {
-            return Fail($"Could not start {program}: {error.Message}.");
-        }
+        return interruption.Code ?? Fail($"Could not start {program}: {ReplaceProcess(program, [StartedByBft, .. args])}.");
 
         int Fail(string message)
         {
@@ -85,21 +75,16 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         }
     }
 
-    private static async Task<int> StartAsync(string program, string[] arguments)
+    /// <summary>Replaces this process with the program. It returns only if that fails, with the reason.</summary>
+    /// <remarks>
+    /// A child process would get a terminal's Ctrl-C directly and once more from us, and the second signal would end it
+    /// without cleaning up.
+    /// </remarks>
+    private static string ReplaceProcess(string program, string[] arguments)
     {
-        if (!OperatingSystem.IsWindows())
-        {
-            // The program replaces this process, so it receives each signal exactly once. A child process would get a
-            // terminal's Ctrl-C directly and once more from us, and the second signal ends it without cleaning up.
-            RemoveDiagnosticsSocket();
-            _ = Exec(program, [.. arguments.Prepend(program).Select(Marshal.StringToCoTaskMemUTF8), 0]);
-            throw new Win32Exception(Marshal.GetLastPInvokeError());
-        }
-
-        // Windows has no exec. Its console sends Ctrl-C to both processes, so this one only has to wait.
-        using Process child = Process.Start(program, arguments);
-        await child.WaitForExitAsync(CancellationToken.None);
-        return child.ExitCode;
+        RemoveDiagnosticsSocket();
+        _ = Exec(program, [.. arguments.Prepend(program).Select(Marshal.StringToCoTaskMemUTF8), 0]);
+        return Marshal.GetLastPInvokeErrorMessage();
     }
 
     /// <summary>The runtime removes this socket when it exits, which it does not do before exec.</summary>
