@@ -10,15 +10,30 @@ internal static class StatusCommand
 {
     public static Command Create(Interruption interruption)
     {
-        Command command = new("status", "Ask every witness how it is: reachable, state, stored tips, durable mark.") { Options.Cluster, Options.Identity, Connection.AnswerTime };
+        Command command = new("status", "Show the state of each witness and whether the cluster has a quorum.")
+        {
+            Options.Cluster, Options.Identity, Connection.AnswerTime,
+        };
         HelpWithExamples.Add(command, """
             Examples:
               bft status --cluster cluster/cluster.yaml
               bft status --json
 
-            Exit codes: 0 when a quorum acknowledges what is published, 12 when fewer do, 2 when none answers,
-            10 when they refuse this key. What a witness says of itself is a claim: receipts and deliveries are
-            verified, this is not.
+            The figures are each witness's own report and are not verified.
+
+            Columns:
+              State     serving, recovering (starting up), or not acking (after data loss)
+              Commits   the number of the witness's last journal commit
+              Journal   the size of its journal
+              Evidence  how many proofs of faults it has (see bft evidence)
+              Peers     how many other witnesses it is connected to
+              Tip N     the stream's last certified batch that witness N stores without a gap
+
+            Exit codes:
+               0  a quorum of witnesses is serving
+               2  no witness answered
+              10  the witnesses refused this identity
+              12  fewer than a quorum are serving
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
