@@ -17,7 +17,7 @@ public sealed class BatchTests(SharedCluster shared)
 
     [Fact]
     public Task Bytes_that_are_no_statement_end_the_call() => FailsAsync(
-        "its bytes do not have the layout", chain => chain.Batch(0, "x"u8.ToArray()) with { Statement = RandomNumberGenerator.GetBytes(300) });
+        "the data is damaged or in the wrong format", chain => chain.Batch(0, "x"u8.ToArray()) with { Statement = RandomNumberGenerator.GetBytes(300) });
 
     [Fact]
     public Task A_statement_of_another_cluster_ends_the_call() => FailsAsync(
