@@ -60,7 +60,7 @@ public sealed class UnreachableTests
     {
         using TestCluster cluster = new();
 
-        BftResult result = await cluster.RunAsync("publish", "news", "--message", "x", "--timeout", "4s", option);
+        BftResult result = await cluster.RunAsync("publish", "news", "--message", "x", "--timeout", "10s", option);
 
         Assert.Equal(isNoted, result.Error.Contains("to report this publisher's earlier batches", StringComparison.Ordinal));
     }

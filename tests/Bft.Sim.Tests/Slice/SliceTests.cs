@@ -75,7 +75,7 @@ public sealed class SliceTests(ITestOutputHelper output)
     [Theory]
     [InlineData("quorum-2f")]
     [InlineData("ack-before-flush")]
-    [InlineData("canary-consistency")]
+    [InlineData("last-ack-wins")]
     public Task A_planted_bug_is_found(string bug) => ProveAsync("--plant", bug);
 
     private async Task ProveAsync(params string[] options)
