@@ -41,33 +41,29 @@ done
 [ "$long" = 1 ] || filter="${filter:+($filter)&}Category!=Long"
 [ -z "$filter" ] || options+=(--filter "$filter")
 
-# Many tests mostly wait, so three projects at a time keep two cores busy. Full campaigns and measurements get the
-# machine to themselves.
-side_by_side=3
-if [ "$long" = 1 ] || [ -n "${BFT_MEASURE:-}" ]; then side_by_side=1; fi
-
 results=$root/TestResults
 
-list_projects() { # The slowest come first, so that the short ones fill the end of the run.
-  { printf 'Bft.%s.Tests\n' Cluster Cli Client Bench Sim Node Compatibility; basename -s .csproj tests/*/*.Tests.csproj; } |
-    awk '!seen[$0]++'
-}
+list_projects() { basename -s .csproj tests/*/*.Tests.csproj; }
 
-run_project() { # NAME: prints the project's output in one piece when it ends.
+# These projects do not depend on the clock.
+deterministic='^Bft\.(Configuration|Crypto|Protocol|Sim|Storage|Style)\.Tests$'
+
+run_project() { # NAME [NICENESS]: prints the project's output in one piece when it ends.
   # Some tests send signals that nohup makes all its children ignore. env resets them from coreutils 8.31 on.
   local reset_signals=(env '--default-signal=HUP,INT,QUIT')
   "${reset_signals[@]}" true 2>/dev/null || reset_signals=(env)
-  "${reset_signals[@]}" dotnet test "tests/$1/bin/Release/net10.0/$1.dll" --nologo \
+  nice -n "${2:-0}" "${reset_signals[@]}" dotnet test "tests/$1/bin/Release/net10.0/$1.dll" --nologo \
     --logger "trx;LogFileName=$results/$1.trx" "${options[@]}" >"$results/$1.log" 2>&1 || touch "$results/$1.failed"
   grep -vE '^(Test run for|Starting test execution|A total of|Results File:|No test matches|$)' "$results/$1.log" || true
 }
 
+# Projects with real clusters run one after another, because several would starve each other on a small machine. The
+# deterministic ones use the time in which those wait, except in long runs and measurements.
 run_projects() {
   local project
-  for project in $(list_projects); do
-    while [ "$(jobs -rp | wc -l)" -ge "$side_by_side" ]; do wait -n || true; done
-    run_project "$project" &
-  done
+  for project in $(list_projects | grep -E "$deterministic"); do run_project "$project" 19; done &
+  if [ "$long" = 1 ] || [ -n "${BFT_MEASURE:-}" ]; then wait; fi
+  for project in $(list_projects | grep -vE "$deterministic"); do run_project "$project"; done
   wait
 }
 

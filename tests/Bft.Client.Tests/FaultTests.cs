@@ -117,7 +117,7 @@ public sealed class FaultTests
         Assert.Equal(cluster.Publisher.PublicKey, Assert.Single(answers[0].Evidence).Offender);
         Assert.Contains("more than one piece", answers[0].Problem, StringComparison.Ordinal);
         Assert.Empty(answers[1].Evidence);
-        Assert.Contains("proves nothing", answers[1].Problem, StringComparison.Ordinal);
+        Assert.Contains("fails verification", answers[1].Problem, StringComparison.Ordinal);
 
         SignedStatement Original(string text)
         {

@@ -1,3 +1,5 @@
+using Bft.Crypto;
+
 namespace Bft.Wire.Dialing;
 
 /// <summary>The settings in which a client's channel to a witness differs from a peer's.</summary>
@@ -14,6 +16,9 @@ internal sealed record ChannelSettings
 
     /// <summary>Peers keep one connection and ping it often. Clients open more when one is full, and ping only during calls.</summary>
     public bool IsPeer { get; init; }
+
+    /// <summary>The value of <see cref="PinnedChannel.Pin"/> until the witness has shown a key.</summary>
+    public Digest InitialPin { get; init; }
 
     /// <summary>Connects to the witness's Unix socket. Null means TLS to its address.</summary>
     public Func<CancellationToken, ValueTask<Stream>>? ConnectLocally { get; init; }

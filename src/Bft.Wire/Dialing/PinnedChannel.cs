@@ -17,7 +17,7 @@ internal sealed class PinnedChannel : IDisposable
 
     private readonly Func<Digest, bool> _accepts;
     private readonly GrpcChannel _channel;
-    private volatile StrongBox<Digest> _pin = new();
+    private volatile StrongBox<Digest> _pin;
 
     static PinnedChannel()
     {
@@ -35,6 +35,7 @@ internal sealed class PinnedChannel : IDisposable
     public PinnedChannel(Uri address, Func<Digest, bool> accepts, ChannelSettings settings)
     {
         _accepts = accepts;
+        _pin = new StrongBox<Digest>(settings.ConnectLocally is null ? settings.InitialPin : default);
         Dialer dialer = new(settings.ConnectLocally);
         SocketsHttpHandler handler = new()
         {

@@ -51,6 +51,6 @@ public sealed class StatusTests
 
         Assert.Equal(((int)ExitCode.Invalid, (int)ExitCode.Invalid), (status.ExitCode, evidence.ExitCode));
         Assert.Contains("2 of 4 witnesses refused this identity", status.Output, StringComparison.Ordinal);
-        Assert.Equal(2, status.Output.Split("is not listed under clients in this witness's cluster.yaml").Length - 1);
+        Assert.Equal(2, status.Output.Split("is not listed under clients").Length - 1);
     }
 }

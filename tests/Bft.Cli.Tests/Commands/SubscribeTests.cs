@@ -38,6 +38,23 @@ public sealed class SubscribeTests(RunningCluster running)
         Assert.Equal("1\n2\n3\n4\n5\n", await File.ReadAllTextAsync(output));
     }
 
+    /// <summary>The cursor moves past what was written, so the file must survive a power cut.</summary>
+    [StraceTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task R3_the_output_file_is_flushed_to_disk_when_there_is_a_cursor(bool hasCursor)
+    {
+        string name = $"flushed-{hasCursor}";
+        await _cluster.RunAsync("publish", name, "--message", "x");
+
+        BftResult traced = await BftProcess.ShellAsync(
+            $"strace -f --seccomp-bpf -y -e trace=fsync,fdatasync $BFT subscribe {name} --count 1 --output {_cluster[name]} "
+            + $"--cluster {_cluster.Yaml} {(hasCursor ? "--cursor kept" : "")}");
+
+        Assert.True(traced.ExitCode == 0, traced.ToString());
+        Assert.Equal(hasCursor, traced.Error.Contains($"{name}>", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task A_cursor_inside_a_batch_goes_on_there_with_and_without_a_count()
     {

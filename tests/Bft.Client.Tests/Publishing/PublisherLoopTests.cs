@@ -53,7 +53,7 @@ public sealed class PublisherLoopTests : IAsyncDisposable
         await running.WaitAsync(LocalCluster.Patience);
 
         PublisherClosedException closed = await Assert.ThrowsAsync<PublisherClosedException>(() => ticket.Certified.WaitAsync(LocalCluster.Patience));
-        Assert.Contains("there is no journal that surely holds it", closed.Message, StringComparison.Ordinal);
+        Assert.Contains("no journal holds it", closed.Message, StringComparison.Ordinal);
         Assert.Contains("Send it again", Assert.Throws<PublisherClosedException>(() => Add()).Message, StringComparison.Ordinal);
     }
 

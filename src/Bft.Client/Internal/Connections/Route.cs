@@ -38,6 +38,7 @@ internal sealed class Route : IDisposable
             ConnectTimeout = connectTimeout,
             MessageBytesMax = FrameLimits.MessageBytesMax(limits),
             WindowBytes = windowBytes,
+            InitialPin = entry.Pin,
             ConnectLocally = socket is null ? null : socket.ConnectAsync,
         });
         Client = new WitnessClient(_channel.Calls);

@@ -1,7 +1,6 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -57,10 +56,9 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
             await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.PublicKey, hello.Sign(identity)), limit.Token).ConfigureAwait(false);
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
         }
-        catch (Exception error) when (limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        catch (Exception) when (limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
-            throw new SessionEndedException($"Timed out after {route.ConnectTimeout.TotalSeconds} s while connecting to "
-                + $"the witness: {CallFailures.Describe(error)}");
+            throw new SessionEndedException($"Timed out after {route.ConnectTimeout.TotalSeconds} s while connecting to the witness.");
         }
     }
 
