@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text;
 using Bft.Wire;
 using Bft.Wire.Frames;
 using Bft.Wire.Tests;
@@ -88,6 +89,15 @@ internal sealed class FrameTarget() : Target<IFrame>("frame")
         try
         {
             generated = envelope.Parse(input);
+        }
+        catch (InvalidProtocolBufferException refusal) when (refusal.InnerException is DecoderFallbackException && decoded is not MalformedFrame)
+        {
+            // Of a text field that appears twice we read only the last, while the generated parser checks both.
+            // Invalid text that we had accepted would come back with replacement characters.
+            ReadOnlySpan<byte> replacement = "\uFFFD"u8;
+            OracleException.Require(
+                Encoded(decoded).AsSpan().Count(replacement) <= input.AsSpan().Count(replacement), $"We take invalid UTF-8 as text of {decoded.Kind}.");
+            return false;
         }
         catch (Exception refusal) when (refusal is InvalidProtocolBufferException or IndexOutOfRangeException)
         {

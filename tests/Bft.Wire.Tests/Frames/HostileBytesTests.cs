@@ -112,8 +112,17 @@ public class HostileBytesTests
     [Fact]
     public void Whoever_wrote_the_sender_is_told_which_frame_is_wrong()
     {
-        Assert.StartsWith("The message's fetch has a field", Assert.IsType<MalformedFrame>(Decode<IFetchRequest>(12, Proto.Field(1, [1, 2, 3]))).Sentence, StringComparison.Ordinal);
+        Assert.StartsWith("The fetch frame has a field", Assert.IsType<MalformedFrame>(Decode<IFetchRequest>(12, Proto.Field(1, [1, 2, 3]))).Sentence, StringComparison.Ordinal);
         Assert.StartsWith("The message is not valid protobuf", Assert.IsType<MalformedFrame>(FrameCodec.Decode<IFetchRequest>(new ReadOnlySequence<byte>([0xff]))).Sentence, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Of_a_text_that_appears_twice_only_the_last_must_be_UTF_8()
+    {
+        byte[] invalid = Proto.Field(1, [0xff]), valid = Proto.Field(1, "orders"u8.ToArray());
+
+        Assert.IsType<InquiryFrame>(Decode<IPublishRequest>((int)FrameKind.Inquiry, [.. invalid, .. valid]));
+        Assert.IsType<MalformedFrame>(Decode<IPublishRequest>((int)FrameKind.Inquiry, [.. valid, .. invalid]));
     }
 
     [Fact]
