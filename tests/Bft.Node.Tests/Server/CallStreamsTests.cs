@@ -36,19 +36,27 @@ public sealed class CallStreamsTests
     [Fact]
     public async Task A_write_that_is_cancelled_while_it_waits_leaves_the_call_its_status()
     {
-        Handler handler = new(async (_, replies, _) =>
+        TaskCompletionSource cancelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        TaskCompletionSource read = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Handler handler = new(async (requests, replies, _) =>
         {
+            // Kestrel resets a call whose request is still open at its end. This test must see only a reset by the token.
+            Assert.False(await requests.MoveNext(CancellationToken.None));
             using CancellationTokenSource stop = new();
             Task written = replies.WriteAsync(new BodyFrame(Slot, new byte[3 << 20]), stop.Token);
             await stop.CancelAsync();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => written);
+            cancelled.SetResult();
+            await read.Task;
             throw new RpcException(new Status(StatusCode.Unavailable, "stopping"));
         });
         await using GrpcHost host = await GrpcHost.StartAsync(handler);
         using AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call = new WitnessClient(host.Channel).Subscribe(default);
-        await GrpcHost.FailureOf(handler.Ended);
+        await call.RequestStream.CompleteAsync();
+        await await Task.WhenAny(cancelled.Task, handler.Ended);
 
         Assert.True(await call.ResponseStream.MoveNext().WaitAsync(LocalCluster.Patience));
+        read.SetResult();
         Assert.Equal("stopping", (await GrpcHost.FailureOf(call.ResponseStream.MoveNext())).Status.Detail);
     }
 
