@@ -114,12 +114,6 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         .Where(witness => !_answering.ContainsKey(witness.Index.Value))
         .Select(witness => $"Witness {witness.Index.Value} ({witness.Address.Authority}): {Sentence(_problems.GetValueOrDefault(witness.Index.Value) ?? "no answer.")}"));
 
-    /// <summary>What a person needs of a call's status: Status(StatusCode="…", Detail="…").</summary>
-    public static string Sentence(string text)
-    {
-        const string Mark = "Detail=\"";
-        int at = text.IndexOf(Mark, StringComparison.Ordinal);
-        string detail = at < 0 ? text : text[(at + Mark.Length)..].TrimEnd(')').TrimEnd('"');
-        return detail.EndsWith('.') ? detail : detail + ".";
-    }
+    /// <summary>Ends the text with a full stop. The runtime's messages often have none.</summary>
+    public static string Sentence(string text) => text.EndsWith('.') ? text : text + ".";
 }
