@@ -54,6 +54,10 @@ public sealed class ClusterFile
     /// <summary>A witness's connection limits.</summary>
     public EdgePolicy Edge { get; internal init; } = new();
 
+    /// <summary>Settings that are valid but may not do what their author meant. Show them after every load.</summary>
+    /// <value>One line each, which starts with the file's name and the line number and is safe to print.</value>
+    public IReadOnlyList<string> Warnings { get; internal init; } = [];
+
     /// <summary>64 hexadecimal digits.</summary>
     internal string Nonce { get; }
 
