@@ -20,9 +20,9 @@ internal static class NodeCommand
 
     private static readonly Option<string?> Key = new("--key")
     {
-        HelpName = "FILE",
-        Description = "The witness's private key. tls.pem and tls.key must be in the same directory. Default: "
-            + "witness-I/witness.key next to cluster.yaml.",
+        HelpName = "PATH",
+        Description = "The witness's folder, with witness.key, tls.key and tls.pem, or the file witness.key in it. "
+            + "The key determines which witness this is. Default: witness-I/ next to cluster.yaml.",
     };
 
     private static readonly Option<string?> Data = new("--data")
@@ -67,7 +67,8 @@ internal static class NodeCommand
         HelpWithExamples.Add(command, """
             Examples:
               bft node --cluster cluster/cluster.yaml --index 0
-              bft node --cluster cluster.yaml --key /etc/bft/witness.key --data /var/lib/bft --listen 0.0.0.0:7400
+              bft node --cluster cluster.yaml --key my-witness
+              bft node --cluster cluster.yaml --key /etc/bft/witness --data /var/lib/bft --listen 0.0.0.0:7400
 
             The witness logs to standard output, and prints a line containing "ready" once it accepts connections.
             SIGHUP reloads cluster.yaml and the TLS certificate. SIGTERM or Ctrl-C stops it cleanly with exit code 0.
@@ -96,6 +97,7 @@ internal static class NodeCommand
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         string key = session.Get(Key) ?? KeyOf(folder, session.Get(Index));
+        key = Directory.Exists(key) ? Path.Combine(key, "witness.key") : key;
         string home = Path.GetDirectoryName(Path.GetFullPath(key))!;
         return new NodeOptions
         {
@@ -116,7 +118,7 @@ internal static class NodeCommand
     {
         if (index is not { } number)
         {
-            throw new CommandException(ExitCode.NodeSettings, "no witness was given. Pass --index I or --key FILE.");
+            throw new CommandException(ExitCode.NodeSettings, "no witness was given. Pass its folder with --key DIR, or --index I.");
         }
 
         int count = CountOf(folder);

@@ -51,6 +51,9 @@ public sealed class NodeTests : IDisposable
         Assert.Equal((_cluster.Folder.TlsCertificate(1), _cluster.Folder.TlsKey(1), Path.Combine(home, "data")), (usual.TlsCertificateFile, usual.TlsKeyFile, usual.DataDirectory));
         Assert.Equal((null, 16 * 1024 * 1024), (usual.Listen, usual.ScrubBytesPerSecond));
 
+        NodeOptions byFolder = OptionsOf("--key", home);
+        Assert.Equal((usual.KeyFile, usual.TlsKeyFile, usual.DataDirectory), (byFolder.KeyFile, byFolder.TlsKeyFile, byFolder.DataDirectory));
+
         NodeOptions chosen = OptionsOf("--key", _cluster.Folder.WitnessKey(2), "--data", "/data", "--listen", "[::1]:7400", "--scrub", "3");
         Assert.Equal((_cluster.Folder.WitnessKey(2), "/data"), (chosen.KeyFile, chosen.DataDirectory));
         Assert.Equal((new IPEndPoint(IPAddress.IPv6Loopback, 7400), 3 * 1024 * 1024), (chosen.Listen, chosen.ScrubBytesPerSecond));
