@@ -31,7 +31,7 @@ public sealed class BftClient : IBftClient
         _ownKey = options.LoadKey();
         ISigner identity = options.Identity ?? _ownKey!;
         _session = new Session(options.Cluster.Committee.Cluster, identity);
-        _connections = [.. options.Cluster.Witnesses.Select(witness => new WitnessConnection(witness, options.Cluster.Limits, options.ConnectTimeout, Notify))];
+        _connections = [.. options.Cluster.Witnesses.Select(witness => new WitnessConnection(witness, options.Cluster.Limits, options.ConnectTimeout, Notify, options.Proxy))];
     }
 
     /// <inheritdoc/>
@@ -39,6 +39,12 @@ public sealed class BftClient : IBftClient
 
     /// <inheritdoc/>
     public ClusterFile Cluster => _options.Cluster;
+
+    /// <summary>
+    /// The bytes sent to and received from the witnesses so far. It shows progress on a slow line, where one batch takes
+    /// long. Publishing connections are shared, so their bytes count for every client of the process.
+    /// </summary>
+    public long BytesTransferred => _connections.Sum(connection => connection.BytesTransferred);
 
     private Committee Committee => _options.Cluster.Committee;
 

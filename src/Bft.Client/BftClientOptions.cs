@@ -1,6 +1,7 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 
 namespace Bft.Client;
 
@@ -17,6 +18,17 @@ public sealed record BftClientOptions
     /// <summary>The path of the client's key file, which only its owner may be able to read.</summary>
     /// <value>Set exactly one of this and <see cref="Identity"/>.</value>
     public string? KeyFile { get; init; }
+
+    /// <summary>How strictly the owner and mode of <see cref="KeyFile"/> are checked.</summary>
+    /// <value>
+    /// The default is <see cref="KeyPermissions.Strict"/>. A mounted secret needs <see cref="KeyPermissions.Relaxed"/>,
+    /// and a <see cref="DataDirectory"/> because its folder is read-only.
+    /// </value>
+    public KeyPermissions KeyPermissions { get; init; }
+
+    /// <summary>An HTTP CONNECT proxy, as <c>http://[user:password@]host:port</c>. TLS still ends at the witness.</summary>
+    /// <value>The default is null: the client connects directly, whatever variables such as HTTPS_PROXY say.</value>
+    public Uri? Proxy { get; init; }
 
     /// <summary>The folder for journals and cursors. Never copy it or restore it from a backup.</summary>
     /// <value>
@@ -56,7 +68,7 @@ public sealed record BftClientOptions
     public string? WhyIllegal() =>
         Identity is null == KeyFile is null ? "Set either Identity or KeyFile."
         : ConnectTimeout < TimeSpan.FromMilliseconds(100) || ConnectTimeout > TimeSpan.FromMinutes(1) ? "ConnectTimeout must be from 100 ms to 1 minute."
-        : null;
+        : ProxyAddress.WhyIllegal(Proxy);
 
     internal Ed25519Signer? LoadKey()
     {
@@ -65,7 +77,7 @@ public sealed record BftClientOptions
             return null;
         }
 
-        using SecretBytes seed = Bft.Storage.KeyFile.Load(KeyFile);
+        using SecretBytes seed = Bft.Storage.KeyFile.Load(KeyFile, KeyPermissions);
         return new Ed25519Signer(seed.Span);
     }
 }

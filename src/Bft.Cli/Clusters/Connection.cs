@@ -38,9 +38,18 @@ internal sealed class Connection : IAsyncDisposable
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
         string identity = folder.Identity(session);
-        EvidenceFolder evidence = new(Path.Combine(Path.GetDirectoryName(Path.GetFullPath(identity))!, "evidence"));
+        string data = Path.GetFullPath(HostOptions.DataOf(session) ?? Path.GetDirectoryName(Path.GetFullPath(identity))!);
+        EvidenceFolder evidence = new(Path.Combine(data, "evidence"));
         WitnessWatch watch = new(session, cluster, evidence);
-        BftClientOptions options = new() { Cluster = cluster, KeyFile = identity, OnNotice = watch.On };
+        BftClientOptions options = new()
+        {
+            Cluster = cluster,
+            KeyFile = identity,
+            KeyPermissions = HostOptions.KeyPermissionsOf(session),
+            DataDirectory = data,
+            Proxy = HostOptions.ProxyOf(session),
+            OnNotice = watch.On,
+        };
         return new Connection(cluster, BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence);
     }
 

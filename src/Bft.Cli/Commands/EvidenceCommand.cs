@@ -38,6 +38,7 @@ internal static class EvidenceCommand
               12  fewer than a quorum answered, and none has evidence
               13  evidence was found
             """);
+        HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
         return command;
     }

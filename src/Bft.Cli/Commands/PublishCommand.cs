@@ -34,6 +34,7 @@ internal static class PublishCommand
             Successive runs with the same identity and topic append to the same stream; the publisher keeps its
             position in a journal next to identity.key. Concurrent runs each get a stream of their own.
             """);
+        HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
         return command;
     }

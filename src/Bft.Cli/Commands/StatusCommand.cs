@@ -35,6 +35,7 @@ internal static class StatusCommand
               10  the witnesses refused this identity
               12  fewer than a quorum are serving
             """);
+        HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
         return command;
     }

@@ -27,6 +27,7 @@ internal static class SubscribeCommand
             "client 4:17". Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex.
             Use --raw to get the exact bytes.
             """);
+        HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
         return command;
     }

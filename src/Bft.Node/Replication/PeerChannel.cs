@@ -9,7 +9,7 @@ using Grpc.Core;
 namespace Bft.Node;
 
 /// <summary>A connection to one peer. The pin is checked against cluster.yaml as it is at the time of the handshake.</summary>
-internal sealed class PeerChannel(NodeIdentity identity, WitnessEntry peer, LocalSocket? socket, EdgeLimits limits) : IDisposable
+internal sealed class PeerChannel(NodeIdentity identity, WitnessEntry peer, LocalSocket? socket, EdgeLimits limits, Uri? proxy = null) : IDisposable
 {
     private readonly PinnedChannel _channel = new(peer.Address, shown => identity.Cluster.Witnesses[peer.Index.Value].Accepts(shown), new ChannelSettings
     {
@@ -17,6 +17,7 @@ internal sealed class PeerChannel(NodeIdentity identity, WitnessEntry peer, Loca
         MessageBytesMax = FrameLimits.MessageBytesMax(identity.Cluster.Limits),
         WindowBytes = limits.StreamWindowBytes,
         IsPeer = true,
+        Proxy = proxy,
         ConnectLocally = socket is null ? null : socket.ConnectAsync,
     });
 
@@ -30,6 +31,8 @@ internal sealed class PeerChannel(NodeIdentity identity, WitnessEntry peer, Loca
 
     /// <inheritdoc cref="PinnedChannel.Pin"/>
     public Digest Pin => _channel.Pin;
+
+    public Traffic Traffic => _channel.Traffic;
 
     public void Dispose() => _channel.Dispose();
 }

@@ -2,6 +2,7 @@ using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -28,6 +29,7 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         where TReply : class, IFrame
     {
         ChallengeFrame challenge = await NextAsync<TReply, ChallengeFrame>(call.ResponseStream);
+        OtherClusterException.ThrowIfOther(challenge, identity.Committee.Cluster);
         HelloStatement statement = new(identity.Committee.Cluster, identity.Signer.PublicKey, channel.Peer, channel.Pin, challenge.Nonce);
         await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.Signer.PublicKey, statement.Sign(identity.Signer)), CancellationToken.None);
         await NextAsync<TReply, WelcomeFrame>(call.ResponseStream);

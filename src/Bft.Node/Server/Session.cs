@@ -47,7 +47,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
         ConnectionState state = call.ConnectionState;
         Digest nonce = new(RandomNumberGenerator.GetBytes(Digest.Length));
-        await replies.WriteAsync((TReply)(object)new ChallengeFrame(nonce), cancellationToken);
+        await replies.WriteAsync((TReply)(object)new ChallengeFrame(nonce) { Cluster = identity.Committee.Cluster }, cancellationToken);
         HelloFrame hello = await HelloAsync(requests, call, cancellationToken);
         WitnessIndex? peer = identity.Committee.IndexOf(hello.Client);
         if (peer is null && (isForPeers || identity.Cluster.ClientOf(hello.Client) is null))
@@ -68,7 +68,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             limiter.Offend(call, Offence.Hostile, "tried to authenticate with invalid signatures");
             throw Refused(StatusCode.Unauthenticated,
                 "The hello's signature is invalid. It must cover this cluster, this witness, its TLS key and this call's "
-                + "challenge.");
+                + $"challenge. This witness has the cluster id {identity.Committee.Cluster}.");
         }
 
         call.Caller = hello.Client;

@@ -35,9 +35,12 @@ public static class KeyFile
     /// <summary>Reads the seed that <see cref="Create"/> wrote.</summary>
     /// <returns>The seed; dispose it once the key is made.</returns>
     /// <exception cref="KeyFileException">The file is missing, open to others, somebody else's, a link, or malformed.</exception>
-    public static SecretBytes Load(string path)
+    public static SecretBytes Load(string path) => Load(path, KeyPermissions.Strict);
+
+    /// <inheritdoc cref="Load(string)"/>
+    public static SecretBytes Load(string path, KeyPermissions permissions)
     {
-        using SecretBytes line = ReadProtected(path);
+        using SecretBytes line = ReadProtected(path, permissions);
         ReadOnlySpan<byte> text = line.Span;
 
         // Editors add a byte-order mark, and ends of lines of their own.
@@ -58,8 +61,12 @@ public static class KeyFile
 
     /// <summary>Reads another private key (PEM) with the same checks.</summary>
     /// <param name="path">At most 64 KiB.</param>
-    /// <exception cref="KeyFileException">As for <see cref="Load"/>.</exception>
-    public static SecretBytes ReadProtected(string path) => Platform.Current.ReadKey(FullPathOf(path), ProtectedBytesMax);
+    /// <exception cref="KeyFileException">As for <see cref="Load(string)"/>.</exception>
+    public static SecretBytes ReadProtected(string path) => ReadProtected(path, KeyPermissions.Strict);
+
+    /// <inheritdoc cref="ReadProtected(string)"/>
+    public static SecretBytes ReadProtected(string path, KeyPermissions permissions) =>
+        Platform.Current.ReadKey(FullPathOf(path), ProtectedBytesMax, permissions != KeyPermissions.Relaxed);
 
     /// <summary>Writes another private key (PEM) to a new file, durably, with the same protection.</summary>
     /// <exception cref="KeyFileException">As for <see cref="Create"/>.</exception>

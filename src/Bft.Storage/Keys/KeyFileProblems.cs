@@ -5,11 +5,17 @@ internal static class KeyFileProblems
 {
     private const int OwnerReadWrite = 0x180; // 0600
     private const int OwnerAll = 0x1C0; // 0700
+    private const int AccessBits = 0x1FF; // 0777; a directory inherits the setgid bit, which grants nothing
+
+    private const string RelaxedHint =
+        "If the host protects the key, as with a Kubernetes Secret or a systemd credential, use --key-permissions relaxed "
+        + "(KeyPermissions.Relaxed in the library).";
 
     public static KeyFileException Missing(string path) => new(path, "there is no such file.");
 
     public static KeyFileException IsLink(string path) => new(
-        path, "the key file is a symbolic link, and whoever can change the link could change the key. Name the file itself.");
+        path,
+        $"the key file is a symbolic link, and whoever can change the link could change the key. Name the file itself. {RelaxedHint}");
 
     public static KeyFileException IsNotRegular(string path) => new(path, "the key is not a regular file.");
 
@@ -31,14 +37,15 @@ internal static class KeyFileProblems
     public static KeyFileException IsExposed(string path, bool isDirectory, string problem, string command) =>
         // The directory may be /etc or a home directory, where closing it to others would do more harm than good.
         new(path, isDirectory
-            ? $"the key's directory {problem}. Fix: move the key to a directory of its own, or if it has one, run {command}"
-            : $"the key file {problem}. Fix: {command}");
+            ? $"the key's directory {problem}. {RelaxedHint} "
+                + $"Fix: move the key to a directory of its own, or if it has one, run {command}"
+            : $"the key file {problem}. {RelaxedHint} Fix: {command}");
 
     /// <summary>Refuses a Unix mode wider than 0600 for a file, or than 0700 for a directory.</summary>
     public static void CheckMode(string path, bool isDirectory, int mode)
     {
         int allowed = isDirectory ? OwnerAll : OwnerReadWrite;
-        if ((mode & ~allowed) != 0)
+        if ((mode & AccessBits & ~allowed) != 0)
         {
             string problem = $"has mode {Convert.ToString(mode, 8)}, so other users could read or replace the key";
             throw IsExposed(path, isDirectory, problem, $"chmod {Convert.ToString(allowed, 8)} '{path}'");

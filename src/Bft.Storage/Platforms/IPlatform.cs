@@ -38,9 +38,9 @@ internal interface IPlatform
     /// <exception cref="IOException">The file cannot be opened; the type is the one that the framework throws.</exception>
     FileStream? TryOpenInTurn(string path, FileMode mode, FileAccess access);
 
-    /// <summary>Reads a private key, after checking that no other user can read or replace it.</summary>
+    /// <summary>Reads a private key, after checking, if strict, that no other user can read or replace it.</summary>
     /// <exception cref="KeyFileException">The file is missing, too long or not protected.</exception>
-    SecretBytes ReadKey(string path, int bytesMax);
+    SecretBytes ReadKey(string path, int bytesMax, bool isStrict);
 
     /// <summary>Writes a private key durably to a new file in a directory that exists.</summary>
     /// <exception cref="KeyFileException">The file exists, or its directory is not protected.</exception>

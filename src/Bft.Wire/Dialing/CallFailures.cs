@@ -1,3 +1,5 @@
+using System.Net;
+using Bft.Protocol.Model;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 
@@ -13,17 +15,17 @@ internal sealed class CallFailures : Interceptor
     public static CallFailures Instance { get; } = new();
 
     /// <summary>Says why a call failed. <see cref="RpcException"/>'s own message is a dump of its fields.</summary>
-    public static string Describe(Exception error) => error switch
+    /// <remarks>The text may come from the witness, so it is escaped.</remarks>
+    public static string Describe(Exception error) => PlainText.Escape(error switch
     {
         RpcException { StatusCode: StatusCode.OK } => "The witness ended the call.",
         RpcException { StatusCode: StatusCode.Cancelled, Status.DebugException: OperationCanceledException { InnerException: not TimeoutException } } =>
             "The call was cancelled.",
-        RpcException { Status.DebugException: { } cause } =>
-            $"The witness could not be reached, or the connection was lost: {cause.GetBaseException().Message}",
+        RpcException { Status.DebugException: { } cause } => DescribeTransport(cause),
         RpcException { Status.Detail.Length: > 0 } refused => refused.Status.Detail,
         RpcException ended => $"The call ended with the status {ended.StatusCode}.",
         _ => error.Message,
-    };
+    });
 
     public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
         ClientInterceptorContext<TRequest, TResponse> context, AsyncDuplexStreamingCallContinuation<TRequest, TResponse> continuation)
@@ -46,6 +48,28 @@ internal sealed class CallFailures : Interceptor
             static inner => ((AsyncDuplexStreamingCall<TRequest, TResponse>)inner).GetTrailers(),
             static inner => ((IDisposable)inner).Dispose(),
             call);
+    }
+
+    private static string DescribeTransport(Exception error)
+    {
+        List<Exception> causes = [];
+        for (Exception? cause = error; cause is not null; cause = cause.InnerException)
+        {
+            causes.Add(cause);
+        }
+
+        string detail = causes[^1].Message.TrimEnd('.');
+        return causes.OfType<DialException>().FirstOrDefault()?.Message ?? causes.OfType<HttpRequestException>().FirstOrDefault() switch
+        {
+            { HttpRequestError: HttpRequestError.ProxyTunnelError, StatusCode: HttpStatusCode.ProxyAuthenticationRequired } =>
+                "The proxy wants another user name and password (status 407). Give them as http://USER:PASSWORD@HOST:PORT.",
+            { HttpRequestError: HttpRequestError.ProxyTunnelError } => $"The proxy did not connect to the witness: {detail}.",
+            { HttpRequestError: HttpRequestError.SecureConnectionError } =>
+                $"The TLS handshake failed. The server at this address may not be a witness, or may be at its connection limit: {detail}.",
+            _ when causes.Exists(cause => cause is TimeoutException) =>
+                "Timed out while connecting to the witness. Check its address, and the firewalls on the way.",
+            _ => $"The witness could not be reached, or the connection was lost: {detail}.",
+        };
     }
 
     private static RpcException Unavailable(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));

@@ -20,6 +20,9 @@ internal sealed record ChannelSettings
     /// <summary>The value of <see cref="PinnedChannel.Pin"/> until the witness has shown a key.</summary>
     public Digest InitialPin { get; init; }
 
+    /// <summary>The HTTP CONNECT proxy for TLS connections. Null means none, whatever the environment says.</summary>
+    public Uri? Proxy { get; init; }
+
     /// <summary>Connects to the witness's Unix socket. Null means TLS to its address.</summary>
     public Func<CancellationToken, ValueTask<Stream>>? ConnectLocally { get; init; }
 }

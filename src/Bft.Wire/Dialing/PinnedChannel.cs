@@ -36,10 +36,14 @@ internal sealed class PinnedChannel : IDisposable
     {
         _accepts = accepts;
         _pin = new StrongBox<Digest>(settings.ConnectLocally is null ? settings.InitialPin : default);
-        Dialer dialer = new(settings.ConnectLocally);
+        Uri? proxy = settings.ConnectLocally is null ? settings.Proxy : null;
+        Dialer dialer = new(settings.ConnectLocally, isProxy: proxy is not null);
+        Traffic = dialer.Traffic;
         SocketsHttpHandler handler = new()
         {
-            UseProxy = false,
+            UseProxy = proxy is not null,
+            Proxy = proxy is null ? null : ProxyAddress.ToWebProxy(proxy),
+            ActivityHeadersPropagator = null, // The application's trace ids and baggage are not for the witnesses.
             UseCookies = false,
             AllowAutoRedirect = false,
             ConnectTimeout = settings.ConnectTimeout,
@@ -55,6 +59,7 @@ internal sealed class PinnedChannel : IDisposable
             SslOptions = new SslClientAuthenticationOptions
             {
                 EnabledSslProtocols = SslProtocols.Tls13,
+                CertificateChainPolicy = OfflineChainPolicy(),
                 RemoteCertificateValidationCallback = (_, certificate, _, _) => IsPinned(certificate),
             },
         };
@@ -71,6 +76,8 @@ internal sealed class PinnedChannel : IDisposable
     /// <summary>Starts calls. A write or read that fails on them throws <see cref="RpcException"/>.</summary>
     public CallInvoker Calls { get; }
 
+    public Traffic Traffic { get; }
+
     /// <summary>The pin of the key that the witness showed last, which a hello signs. It is zero on a Unix socket.</summary>
     public Digest Pin => _pin.Value;
 
@@ -78,6 +85,17 @@ internal sealed class PinnedChannel : IDisposable
     public static Digest PinOf(X509Certificate2 certificate) => Sha256.Hash(certificate.PublicKey.ExportSubjectPublicKeyInfo());
 
     public void Dispose() => _channel.Dispose();
+
+    /// <summary>
+    /// The runtime builds a certificate's chain before the pin is checked. By default it then downloads whatever URL
+    /// the certificate names, and opens certificate stores in the home directory.
+    /// </summary>
+    private static X509ChainPolicy OfflineChainPolicy() => new()
+    {
+        DisableCertificateDownloads = true,
+        RevocationMode = X509RevocationMode.NoCheck,
+        TrustMode = X509ChainTrustMode.CustomRootTrust,
+    };
 
     private bool IsPinned(X509Certificate? certificate)
     {
@@ -89,7 +107,10 @@ internal sealed class PinnedChannel : IDisposable
         Digest pin = PinOf(shown);
         if (!_accepts(pin))
         {
-            return false;
+            // Returning false would leave only the runtime's sentence about a rejected certificate.
+            throw new DialException(
+                $"The witness presented a TLS key with the pin {pin}, which is not its pin in cluster.yaml. "
+                + "Either its key was replaced, or another server answers at this address.");
         }
 
         _pin = new StrongBox<Digest>(pin);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 using Bft.Wire.Encoding;
 
 namespace Bft.Wire.Frames;
@@ -34,20 +35,32 @@ public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublis
 /// <param name="Nonce">32 random bytes, for this call only.</param>
 public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IExchangeReply
 {
+    /// <summary>The witness's cluster id, which only serves to explain a mismatch. Older witnesses send none.</summary>
+    public ClusterId? Cluster { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Challenge;
 
-    void IFrame.Write(ref FieldWriter writer) => writer.Digest(1, Nonce);
+    void IFrame.Write(ref FieldWriter writer)
+    {
+        writer.Digest(1, Nonce);
+        if (Cluster is { } cluster)
+        {
+            writer.Digest(2, cluster.Digest);
+        }
+    }
 
     internal static ChallengeFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> nonce = default;
+        ReadOnlySequence<byte> nonce = default, cluster = default;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref nonce);
+            _ = reader.Bytes(1, ref nonce) || reader.Bytes(2, ref cluster);
         }
 
-        return reader.IsWhole && nonce.TryDigest(out Digest value) ? new ChallengeFrame(value) : null;
+        return reader.IsWhole && nonce.TryDigest(out Digest value)
+            ? new ChallengeFrame(value) { Cluster = cluster.TryDigest(out Digest id) ? new ClusterId(id) : null }
+            : null;
     }
 }
 

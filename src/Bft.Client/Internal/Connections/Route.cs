@@ -28,7 +28,10 @@ internal sealed class Route : IDisposable
     /// <param name="notify">Told what is wrong with the key that it shows.</param>
     /// <param name="socket">On this host; null: by TLS to its address.</param>
     /// <param name="windowBytes">What the witness may send ahead per call; the transport widens it for a call that reads that much in a round trip.</param>
-    public Route(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, LocalSocket? socket = null, int windowBytes = ReceivingWindowBytes)
+    /// <param name="proxy">The HTTP CONNECT proxy, if any.</param>
+    public Route(
+        WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify,
+        LocalSocket? socket = null, int windowBytes = ReceivingWindowBytes, Uri? proxy = null)
     {
         _entry = entry;
         _notify = notify;
@@ -38,6 +41,7 @@ internal sealed class Route : IDisposable
             ConnectTimeout = connectTimeout,
             MessageBytesMax = FrameLimits.MessageBytesMax(limits),
             WindowBytes = windowBytes,
+            Proxy = proxy,
             InitialPin = entry.Pin,
             ConnectLocally = socket is null ? null : socket.ConnectAsync,
         });
@@ -52,6 +56,8 @@ internal sealed class Route : IDisposable
     public Digest Pin => _channel.Pin;
 
     public WitnessClient Client { get; }
+
+    public Traffic Traffic => _channel.Traffic;
 
     /// <summary>What the witness may cost all publishers on this way together, beyond what each gave it reason for.</summary>
     public Allowance Allowance { get; } = new();

@@ -1,6 +1,7 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -47,16 +48,19 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         where TRequest : class, IFrame
         where TReply : class, IFrame
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(route.ConnectTimeout);
+        using ProgressTimeout limit = new(route.Traffic, route.ConnectTimeout, cancellationToken);
         try
         {
             ChallengeFrame challenge = await ReadAsync<ChallengeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
+            OtherClusterException.ThrowIfOther(challenge, cluster);
+
+            // Connecting took several round trips, and a distant witness needs time for one more.
+            limit.Restart();
             HelloStatement hello = new(cluster, identity.PublicKey, route.Witness, route.Pin, challenge.Nonce);
             await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.PublicKey, hello.Sign(identity)), limit.Token).ConfigureAwait(false);
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
         }
-        catch (Exception) when (limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        catch (Exception) when (limit.Token.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             throw new SessionEndedException($"Timed out after {route.ConnectTimeout.TotalSeconds} s while connecting to the witness.");
         }

@@ -24,9 +24,10 @@ internal sealed class SharedRoute : IDisposable
     /// <param name="connectTimeout">How long one attempt to connect, and to open a session, may take.</param>
     /// <param name="notify">Told what is wrong with the key that it shows.</param>
     /// <param name="isNear">Over its Unix socket, not to its address.</param>
-    public SharedRoute(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, bool isNear = false)
+    /// <param name="proxy">The HTTP CONNECT proxy, if any.</param>
+    public SharedRoute(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, bool isNear = false, Uri? proxy = null)
     {
-        _terms = new Terms(entry, limits, connectTimeout, isNear);
+        _terms = new Terms(entry, limits, connectTimeout, isNear, proxy?.AbsoluteUri);
         _notify = notify;
         lock (Gate)
         {
@@ -69,7 +70,8 @@ internal sealed class SharedRoute : IDisposable
     }
 
     /// <summary>All that a connection depends on: who read another address or another pin takes another way.</summary>
-    private readonly record struct Terms(WitnessEntry Entry, ClusterLimits Limits, TimeSpan ConnectTimeout, bool IsNear);
+    /// <remarks>The proxy is text, because <see cref="Uri.Equals(object)"/> ignores the credentials.</remarks>
+    private readonly record struct Terms(WitnessEntry Entry, ClusterLimits Limits, TimeSpan ConnectTimeout, bool IsNear, string? Proxy);
 
     private sealed class Line
     {
@@ -81,7 +83,8 @@ internal sealed class SharedRoute : IDisposable
         {
             // Why it is passed over, each client says itself.
             Socket = terms.IsNear ? new LocalSocket(terms.Entry.Socket!, _ => { }) : null;
-            Route = new Route(terms.Entry, terms.Limits, terms.ConnectTimeout, Notify, Socket, Route.PublishingWindowBytes);
+            Uri? proxy = terms.Proxy is null ? null : new Uri(terms.Proxy);
+            Route = new Route(terms.Entry, terms.Limits, terms.ConnectTimeout, Notify, Socket, Route.PublishingWindowBytes, proxy);
         }
 
         public LocalSocket? Socket { get; }

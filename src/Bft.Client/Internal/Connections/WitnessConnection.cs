@@ -14,13 +14,13 @@ internal sealed class WitnessConnection : IDisposable
     private readonly Route _receiving;
     private readonly Route? _receivingNear;
 
-    public WitnessConnection(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify)
+    public WitnessConnection(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, Uri? proxy = null)
     {
         Witness = entry.Index;
         ConnectTimeout = connectTimeout;
         _socket = entry.Socket is { } path ? new LocalSocket(path, why => notify(new SocketPassedOver(entry.Index, path, why))) : null;
-        _publishing = new SharedRoute(entry, limits, connectTimeout, notify);
-        _receiving = new Route(entry, limits, connectTimeout, notify);
+        _publishing = new SharedRoute(entry, limits, connectTimeout, notify, proxy: proxy);
+        _receiving = new Route(entry, limits, connectTimeout, notify, proxy: proxy);
         if (_socket is not null)
         {
             _publishingNear = new SharedRoute(entry, limits, connectTimeout, notify, isNear: true);
@@ -37,6 +37,12 @@ internal sealed class WitnessConnection : IDisposable
 
     /// <inheritdoc cref="Publishing"/>
     public Route Receiving => IsNear ? _receivingNear! : _receiving;
+
+    /// <summary>The bytes received on the connections for reading.</summary>
+    public long BytesReceived => _receiving.Traffic.Received + (_receivingNear?.Traffic.Received ?? 0);
+
+    public long BytesTransferred => _receiving.Traffic.Total + _publishing.Route.Traffic.Total
+        + (_receivingNear?.Traffic.Total ?? 0) + (_publishingNear?.Route.Traffic.Total ?? 0);
 
     private bool IsNear => _socket?.IsThere() == true;
 

@@ -8,18 +8,20 @@ namespace Bft.Storage;
 [SupportedOSPlatform("linux")]
 internal static class LinuxKeyFiles
 {
-    public static SecretBytes Read(string path, int bytesMax)
+    public static SecretBytes Read(string path, int bytesMax, bool isStrict)
     {
-        using SafeFileHandle directory = OpenDirectory(path);
+        using SafeFileHandle? directory = isStrict ? OpenDirectory(path) : null;
         // Without NonBlocking, opening a pipe would wait for its writer for ever.
         const int Flags = Posix.ReadOnly | Posix.NonBlocking;
-        using SafeFileHandle file = Posix.TryOpenAt(directory, Path.GetFileName(path), Flags | Posix.NoFollow);
+        using SafeFileHandle file = directory is null
+            ? Posix.TryOpen(path, Flags)
+            : Posix.TryOpenAt(directory, Path.GetFileName(path), Flags | Posix.NoFollow);
         if (file.IsInvalid)
         {
             throw Marshal.GetLastPInvokeError() switch
             {
                 Posix.FileNotFound => KeyFileProblems.Missing(path),
-                Posix.SymbolicLinkLoop => KeyFileProblems.IsLink(path),
+                Posix.SymbolicLinkLoop when isStrict => KeyFileProblems.IsLink(path),
                 int errno => KeyFileProblems.CannotOpen(path, Marshal.GetPInvokeErrorMessage(errno)),
             };
         }
@@ -30,8 +32,12 @@ internal static class LinuxKeyFiles
             throw KeyFileProblems.IsNotRegular(path);
         }
 
-        CheckDirectory(directory, path);
-        CheckAccess(path, status);
+        if (directory is not null)
+        {
+            CheckDirectory(directory, path);
+            CheckAccess(path, status);
+        }
+
         return KeyFile.ReadAll(file, path, bytesMax);
     }
 

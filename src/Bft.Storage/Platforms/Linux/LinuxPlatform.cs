@@ -120,7 +120,8 @@ internal sealed class LinuxPlatform : IPlatform
         }
     }
 
-    public SecretBytes ReadKey(string path, int bytesMax) => LinuxKeyFiles.Read(path, bytesMax);
+    public SecretBytes ReadKey(string path, int bytesMax, bool isStrict) =>
+        LinuxKeyFiles.Read(path, bytesMax, isStrict);
 
     public void WriteKey(string path, ReadOnlySpan<byte> content) => LinuxKeyFiles.Write(path, content);
 

@@ -9,7 +9,7 @@ namespace Bft.Storage;
 /// </remarks>
 internal static class PortableKeyFiles
 {
-    public static SecretBytes Read(string path, int bytesMax)
+    public static SecretBytes Read(string path, int bytesMax, bool isStrict)
     {
         string directory = FindDirectory(path);
         try
@@ -17,16 +17,20 @@ internal static class PortableKeyFiles
             FileInfo key = new(path);
             if (key.LinkTarget is not null)
             {
-                throw KeyFileProblems.IsLink(path);
+                key = isStrict ? throw KeyFileProblems.IsLink(path) : (FileInfo)key.ResolveLinkTarget(returnFinalTarget: true)!;
             }
 
-            if (File.GetAttributes(path).HasFlag(FileAttributes.Directory))
+            if (File.GetAttributes(key.FullName).HasFlag(FileAttributes.Directory))
             {
                 throw KeyFileProblems.IsNotRegular(path);
             }
 
-            CheckAccess(directory, isDirectory: true);
-            CheckAccess(path, isDirectory: false);
+            if (isStrict)
+            {
+                CheckAccess(directory, isDirectory: true);
+                CheckAccess(path, isDirectory: false);
+            }
+
             if (key.Length == 0)
             {
                 // The framework cannot tell a pipe from an empty file, and opening a pipe would wait for ever.

@@ -80,7 +80,8 @@ internal sealed class PortablePlatform : IPlatform
     public FileStream? TryOpenInTurn(string path, FileMode mode, FileAccess access) => TryOpenAlone(
         path, new FileStreamOptions { Mode = mode, Access = access, Share = FileShare.None, BufferSize = 0 });
 
-    public SecretBytes ReadKey(string path, int bytesMax) => PortableKeyFiles.Read(path, bytesMax);
+    public SecretBytes ReadKey(string path, int bytesMax, bool isStrict) =>
+        PortableKeyFiles.Read(path, bytesMax, isStrict);
 
     public void WriteKey(string path, ReadOnlySpan<byte> content)
     {
