@@ -1,19 +1,19 @@
 # An example that shows every setting; docs/configuration.md is the reference. Every witness and client needs a
 # copy of such a file, and it contains no secrets. The private keys for this example do not exist, so create your
-# own cluster with `bft init`.
+# own cluster with `bft init`. `bft check FILE` validates a file.
 
 # The name, nonce, limits and witness keys determine the cluster id. Changing any of them makes a different cluster.
 cluster: "feed"
 nonce: "771ab17a4c2b6b601399efc239cef3d8550c9126be823086182f40413fa77376"
 
-# Size limits. These are the defaults.
+# Size limits. These are the defaults. MB and GB are powers of 1000; MiB and GiB are powers of 1024.
 limits:
-  batchBytesMax: 4194304
-  messageBytesMax: 2097152
+  batchBytesMax: 4MiB
+  messageBytesMax: 2MiB
   messageCountMax: 65536
-  tableBytesMax: 262144         # bytes of a batch's chunk table
+  tableBytesMax: 256KiB         # bytes of a batch's chunk table
   windowSlots: 256              # uncertified batches per stream
-  windowBytes: 33554432         # total bytes of those batches
+  windowBytes: 32MiB            # total bytes of those batches
 
 # The witnesses, in index order from 0. A cluster of 3f + 1 tolerates f faulty witnesses, so four tolerate one.
 # Ideally, a different organisation runs each.
@@ -38,8 +38,8 @@ clients:
   - name: "publisher"
     key: "e18a086660c91ef72bb88b8048649955d7ded6ed2edd2b9c5a89b4f5a301eac6"
     weight: 4                   # relative share when publishers compete; 1 to 1000, default 1
-    messagesPerSecond: 50000    # rate limits at each witness; excess messages wait. Default: no limit
-    bytesPerSecond: 20000000
+    messagesPerSecond: 50_000   # rate limits at each witness; excess messages wait. Default: no limit
+    bytesPerSecond: 20MB
   - name: "reader"
     key: "cd198fb7a66c02d68639391e2fc2aab40eb95b2f410453b1760fc9ad85f5b1e6"
   - name: "auditor"
@@ -51,8 +51,8 @@ topics:
   "release/*":
     publish: ["publisher"]
     read: ["*"]
-    retainBytes: 10000000000    # per topic; the oldest messages are deleted first. Default: keep everything
-    retainAge: 30d              # the unit is s, m, h or d
+    retainBytes: 10GB           # per topic; the oldest messages are deleted first. Default: keep everything
+    retainAge: 30d              # or 12h, 2 weeks, 1 year
     retainHistoryAge: 365d      # how long certificates are kept, even after their messages are deleted
   "audit":
     publish: ["publisher"]
@@ -63,8 +63,8 @@ topics:
 # How the witness divides its capacity between publishers.
 sharing:
   by: bytes                     # measure shares in bytes (the default) or in messages
-  messagesPerSecond: 1000000    # rate limits for all publishers together. Default: no limit
-  bytesPerSecond: 200000000
+  messagesPerSecond: 1_000_000  # rate limits for all publishers together. Default: no limit
+  bytesPerSecond: 200MB
 
 # Connection limits. These are the defaults. A change takes effect when the witness restarts.
 edge:
@@ -72,4 +72,4 @@ edge:
   connectionsPerAddressMax: 384 # from one IPv4 address or IPv6 /64 network
   strangersMax: 128             # unauthenticated connections, in addition to connectionsMax
   perKeyMax: 128                # connections, and calls, per key; each publisher or subscription is one call
-  unreadBytesMax: 201326592     # request bytes received but not yet processed
+  unreadBytesMax: 192MiB        # request bytes received but not yet processed

@@ -58,6 +58,9 @@ public sealed class ClusterFile
     /// <value>One line each, which starts with the file's name and the line number and is safe to print.</value>
     public IReadOnlyList<string> Warnings { get; internal init; } = [];
 
+    /// <summary>The topic patterns that can hardly be meant. Each has a warning, and makes <c>bft check</c> fail.</summary>
+    internal IReadOnlyList<string> SuspectPatterns { get; init; } = [];
+
     /// <summary>64 hexadecimal digits.</summary>
     internal string Nonce { get; }
 
@@ -66,36 +69,7 @@ public sealed class ClusterFile
     public static ClusterFile Load(string path)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
-        try
-        {
-            // One byte more than is allowed shows what is too large; a pipe or a device has no length to ask for.
-            using FileStream file = File.OpenRead(path);
-            byte[] bytes = new byte[file.CanSeek && file.Length is > 0 and < LengthMax ? (int)file.Length + 1 : LengthMax + 1];
-            int length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            if (length > LengthMax)
-            {
-                throw new ClusterFileException(path, 0, $"the file is larger than {LengthMax} bytes.");
-            }
-
-            return Parse(Text(bytes, length, path), path);
-        }
-        catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
-        {
-            throw new ClusterFileException(path, 0, "no such file. Check the path, or create a cluster with `bft init --out DIR`.", error);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            throw new ClusterFileException(path, 0, $"the file cannot be read: {error.Message}", error);
-        }
-    }
-
-    /// <summary>UTF-8, or what a byte-order mark says. Nothing is guessed: a name read otherwise makes another cluster id.</summary>
-    private static string Text(byte[] bytes, int length, string path)
-    {
-        using StreamReader reader = new(new MemoryStream(bytes, 0, length));
-        string text = reader.ReadToEnd();
-        int wrong = text.AsSpan().IndexOfAny('\0', '\ufffd');
-        return wrong < 0 ? text : throw new ClusterFileException(path, 1 + text.AsSpan(0, wrong).Count('\n'), "this line is not valid UTF-8. Save the file as UTF-8.");
+        return Parse(SettingsFile.Read(path, "Check the path, or create a cluster with `bft init --out DIR`."), path);
     }
 
     /// <summary>Parses and validates the text of a cluster.yaml file.</summary>

@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Protocol.Model;
 
 namespace Bft.Configuration;
 
@@ -6,7 +7,7 @@ namespace Bft.Configuration;
 public sealed class ClusterFileException : BftException
 {
     public ClusterFileException(string file, int line, string problem, Exception? inner = null)
-        : base(line > 0 ? $"{file}:{line}: {problem}" : $"{file}: {problem}", inner)
+        : base(PlainText.Escape(line > 0 ? $"{file}:{line}: {problem}" : $"{file}: {problem}"), inner)
     {
         File = file;
         Line = line;

@@ -229,9 +229,9 @@ public sealed class ClusterFileTests
     [InlineData("\"*\":", "\"a*b\":", "is not a valid topic pattern")]
     [InlineData("\"*\":", "\"\":", "expected a single, non-empty value")]
     [InlineData("\"*\":", "\"a\\u0000*\":", "is not a valid topic pattern")]
-    [InlineData("\"*\":", "\"*\":\n    retainBytes: much", "whole number of bytes")]
+    [InlineData("\"*\":", "\"*\":\n    retainBytes: much", "'much' is not a size")]
     [InlineData("\"*\":", "\"*\":\n    retainAge: 30", "not a valid duration")]
-    [InlineData("\"*\":", "\"*\":\n    retainAge: 5w", "not a valid duration")]
+    [InlineData("\"*\":", "\"*\":\n    retainAge: 5 months", "not a valid duration")]
     [InlineData("\"*\":", "\"*\":\n    retainAge: 2d\n    retainHistoryAge: 1d", "at least retainAge")]
     [InlineData("\"*\":", "\"*\":\n    retainHistoryAge: 1d", "Add retainAge or retainBytes")]
     [InlineData("- name: \"alice\"", "- name: &a \"alice\"", "anchors and aliases")]
@@ -392,7 +392,7 @@ public sealed class ClusterFileTests
         Assert.Contains("bft init", error.Message, StringComparison.Ordinal);
     }
 
-    private static ClusterFile Made() => NewCluster.Create(
+    internal static ClusterFile Made() => NewCluster.Create(
         "demo",
         new byte[Genesis.NonceLength],
         [.. Enumerable.Range(0, 4).Select(index => Witness(index, Keys[index]))],
@@ -401,7 +401,7 @@ public sealed class ClusterFileTests
 
     private static WitnessEntry Witness(int index, PublicKey key) => new(new WitnessIndex(index), new Uri($"https://127.0.0.1:{7000 + index}"), key, Sha256.Hash([(byte)index]));
 
-    private static string Replaced(string text, string old, string changed)
+    internal static string Replaced(string text, string old, string changed)
     {
         Assert.Contains(old, text, StringComparison.Ordinal);
         int at = text.IndexOf(old, StringComparison.Ordinal);

@@ -1,0 +1,69 @@
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using YamlDotNet.RepresentationModel;
+
+namespace Bft.Configuration;
+
+/// <summary>Reads the entry of one witness or client, in cluster.yaml or in a file of its own.</summary>
+internal sealed class EntryReader(StrictYaml yaml)
+{
+    /// <summary>Stands for all clients in a topic's lists.</summary>
+    public const string AllClients = "*";
+
+    public WitnessEntry Witness(YamlNode node, int index)
+    {
+        YamlFields fields = yaml.Fields(node, ["address", "unix", "key", "pin", "nextPin"], "a witness");
+        if (index >= CommitteeSize.Max)
+        {
+            throw yaml.Fault(node, $"a cluster can have at most {CommitteeSize.Max} witnesses.");
+        }
+
+        return new WitnessEntry(
+            new WitnessIndex(index), Address(fields.Required("address")), Key(fields.Required("key")), Pin(fields.Required("pin")))
+        {
+            Socket = fields["unix"] is { } socket ? SocketPath(socket) : null,
+            NextPin = fields["nextPin"] is { } next ? Pin(next) : null,
+        };
+    }
+
+    public ClientEntry Client(YamlNode node)
+    {
+        YamlFields fields = yaml.Fields(node, ["name", "key", "weight", "messagesPerSecond", "bytesPerSecond"], "a client");
+        YamlNode nameNode = fields.Required("name");
+        string name = yaml.Text(nameNode);
+        if (Topic.WhyIllegal(name) is not null)
+        {
+            throw yaml.Fault(nameNode, $"a client name must be at most {Topic.LengthMax} bytes long, with no control characters.");
+        }
+
+        if (name == AllClients)
+        {
+            throw yaml.Fault(nameNode, $"'{AllClients}' cannot be a client name, because it means all clients in 'publish' and 'read'.");
+        }
+
+        return new ClientEntry(name, Key(fields.Required("key")))
+        {
+            Weight = (int)(fields.Count("weight", max: ClientEntry.WeightMax) ?? 1),
+            MessagesPerSecond = fields.Count("messagesPerSecond"),
+            BytesPerSecond = fields.Bytes("bytesPerSecond"),
+        };
+    }
+
+    private Uri Address(YamlNode node) => WitnessAddress.Parse(yaml.Text(node))
+        ?? throw yaml.Fault(
+            node, $"'{yaml.Text(node)}' is not a valid address. {WitnessAddress.Advice} A Unix socket goes under 'unix'.");
+
+    private string SocketPath(YamlNode node) =>
+        WitnessEntry.WhyNoSocket(yaml.Text(node)) is { } problem ? throw yaml.Fault(node, problem) : yaml.Text(node);
+
+    private Digest Pin(YamlNode node) => new(yaml.Hex(node, Digest.Length, "pin"));
+
+    private PublicKey Key(YamlNode node)
+    {
+        PublicKey key = new(yaml.Hex(node, PublicKey.Length, "key"));
+        return Ed25519.Instance.IsAcceptableKey(key)
+            ? key
+            : throw yaml.Fault(node, "this is not a valid Ed25519 public key. Check that it was copied correctly.");
+    }
+}

@@ -1,0 +1,60 @@
+namespace Bft.Configuration.Tests;
+
+public sealed class QuantityTests
+{
+    [Theory]
+    [InlineData("0", 0L)]
+    [InlineData("010", 10L)]
+    [InlineData("1_000", 1_000L)]
+    [InlineData("1,000,000", 1_000_000L)]
+    [InlineData("1\u00a0000", 1_000L)]
+    [InlineData("9223372036854775807", long.MaxValue)]
+    [InlineData("9223372036854775808", null)]
+    [InlineData("1.000", null)]
+    [InlineData("1,5", null)]
+    [InlineData("1 2", null)]
+    [InlineData("1_", null)]
+    [InlineData("-1", null)]
+    [InlineData("1KB", null)]
+    public void Counts(string text, long? count) => Assert.Equal(count, Quantity.Count(text));
+
+    [Theory]
+    [InlineData("1_000", 1_000L)]
+    [InlineData("512 bytes", 512L)]
+    [InlineData("10GB", 10_000_000_000L)]
+    [InlineData("10gb", 10_000_000_000L)]
+    [InlineData("10G", 10_000_000_000L)]
+    [InlineData("10 GiB", 10L << 30)]
+    [InlineData("10Gi", 10L << 30)]
+    [InlineData("1.5 MiB", 3L << 19)]
+    [InlineData("0.125GB", 125_000_000L)]
+    [InlineData("1_500 MB", 1_500_000_000L)]
+    [InlineData("0.0001KB", 1L)]
+    [InlineData("1.500MB", null)]
+    [InlineData("1,500MB", null)]
+    [InlineData("1,5GB", null)]
+    [InlineData("1.5", null)]
+    [InlineData("10 Gbit", null)]
+    [InlineData("GB", null)]
+    [InlineData("9999999TiB", null)]
+    public void Sizes(string text, long? bytes) => Assert.Equal(bytes, Quantity.Bytes(text));
+
+    [Theory]
+    [InlineData("30 days", 30 * 86_400)]
+    [InlineData("30D", 30 * 86_400)]
+    [InlineData("1 Day", 86_400)]
+    [InlineData("2w", 14 * 86_400)]
+    [InlineData("1 year", 365 * 86_400)]
+    [InlineData("1.5h", 5_400)]
+    [InlineData("1h30m", 5_400)]
+    [InlineData("1d 12h", 129_600)]
+    [InlineData("604800000ms", 604_800)]
+    [InlineData("6M", null)]
+    [InlineData("6 months", null)]
+    [InlineData("1,500s", null)]
+    [InlineData("30", null)]
+    [InlineData("-1d", null)]
+    [InlineData("20000y 20000y", null)]
+    public void Durations(string text, int? seconds) =>
+        Assert.Equal(seconds is { } whole ? TimeSpan.FromSeconds(whole) : null, Quantity.Duration(text));
+}

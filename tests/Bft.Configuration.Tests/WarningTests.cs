@@ -1,0 +1,72 @@
+using static Bft.Configuration.Tests.ClusterFileTests;
+
+namespace Bft.Configuration.Tests;
+
+public sealed class WarningTests
+{
+    [Theory]
+    [InlineData("retainBytes: 0", 1)]
+    [InlineData("retainBytes: 0GB", 1)]
+    [InlineData("retainAge: 0d", 1)]
+    [InlineData("retainAge: 0", 1)]
+    [InlineData("retainBytes: 0, retainHistoryAge: 30d", 1)]
+    [InlineData("retainAge: 0s, retainHistoryAge: 30d", 1)]
+    [InlineData("retainBytes: 0, retainAge: 0d, retainHistoryAge: 0d", 3)]
+    public void A_retention_of_0_means_no_limit(string settings, int warnings)
+    {
+        ClusterFile file = WithTopic($"news: {{{settings}}}");
+
+        TopicPolicy policy = file.PolicyFor(new("news"))!;
+        Assert.True(policy is { RetainBytes: null, RetainAge: null, RetainHistoryAge: null }, policy.ToString());
+        Assert.Equal(warnings, file.Warnings.Count(warning => warning.Contains("means no limit", StringComparison.Ordinal)));
+        Assert.Empty(file.SuspectPatterns);
+        Assert.Empty(ClusterFile.Parse(file.ToYaml(), "again").Warnings);
+    }
+
+    [Fact]
+    public void A_retention_of_0_leaves_the_other_limits_in_force() => Assert.True(
+        WithTopic("news: {retainBytes: 0, retainAge: 1d, retainHistoryAge: 2d}").PolicyFor(new("news"))
+            is { RetainBytes: null, RetainAge.Days: 1, RetainHistoryAge.Days: 2 });
+
+    [Theory]
+    [InlineData("“audit”", "straight quotes")]
+    [InlineData("‘audit’", "straight quotes")]
+    [InlineData("audit\"", "straight quotes")]
+    [InlineData("orders.>", "'>' is not a wildcard")]
+    [InlineData("orders/#", "'#' is not a wildcard")]
+    [InlineData("orders#", "'#' is not a wildcard")]
+    [InlineData("orders/+/paid", "'+' is not a wildcard")]
+    [InlineData("orders.#.*", "'#' is not a wildcard")]
+    [InlineData("orders%", "'%' is not a wildcard")]
+    [InlineData("orders.", "has no *")]
+    [InlineData("^orders.*", "regular expression")]
+    [InlineData("orders, audit", "list")]
+    [InlineData("\"audit \"", "space")]
+    [InlineData("au\u200bdit", "U+200B")]
+    [InlineData("orders–eu", "U+2013")]
+    [InlineData("orders.＊", "U+FF0A")]
+    [InlineData("\"a\\u202eb\"", @"'a\u202eb'")]
+    public void A_pattern_that_can_hardly_be_meant_loads_with_a_warning(string pattern, string advice)
+    {
+        ClusterFile file = WithTopic($"{pattern}: {{}}");
+
+        string warning = Assert.Single(file.Warnings);
+        Assert.StartsWith($"c.yaml:{Made().ToYaml().Count(letter => letter == '\n') + 1}: ", warning, StringComparison.Ordinal);
+        Assert.Contains(advice, warning, StringComparison.Ordinal);
+        Assert.Equal([file.Topics[^1].Pattern], file.SuspectPatterns);
+    }
+
+    [Theory]
+    [InlineData("orders.*")]
+    [InlineData("release/*")]
+    [InlineData("größe")]
+    [InlineData("c++")]
+    [InlineData("c#*")]
+    [InlineData("issue#12")]
+    [InlineData("price>100")]
+    [InlineData("l’été à Paris")]
+    [InlineData("می\u200cروم")]
+    public void Ordinary_patterns_get_no_warning(string pattern) => Assert.Empty(WithTopic($"\"{pattern}\": {{}}").Warnings);
+
+    private static ClusterFile WithTopic(string entry) => ClusterFile.Parse($"{Made().ToYaml()}  {entry}\n", "c.yaml");
+}
