@@ -1,12 +1,16 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using System.Globalization;
+using Bft.Configuration;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli;
 
 /// <summary>Options that several commands share.</summary>
 internal static class Options
 {
+    /// <summary>The runtime's timers cannot wait much longer.</summary>
+    private static readonly TimeSpan TimeMax = TimeSpan.FromDays(49);
+
     public static Option<bool> Json { get; } = new("--json")
     {
         Description = "Print one JSON object per line instead of text.",
@@ -92,21 +96,13 @@ internal static class Options
     }
 
     private static string NotADuration(string text) =>
-        $"'{text}' is not a valid duration. Write a positive number with an optional unit (ms, s, m or h), such as 30s.";
+        $"'{PlainText.Escape(text)}' is not a valid duration. Write a positive number with an optional unit "
+        + $"(ms, s, m, h or d), such as 30s, at most {TimeMax.Days}d.";
 
-    internal static TimeSpan? TryParseTime(string text)
-    {
-        (int suffix, double milliseconds) = text switch
-        {
-            _ when text.EndsWith("ms", StringComparison.Ordinal) => (2, 1),
-            _ when text.EndsWith('s') => (1, 1_000),
-            _ when text.EndsWith('m') => (1, 60_000),
-            _ when text.EndsWith('h') => (1, 3_600_000),
-            _ => (0, 1_000.0),
-        };
-        return double.TryParse(text.AsSpan(0, text.Length - suffix), NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out double number)
-            && number * milliseconds is > 0 and <= int.MaxValue
-            ? TimeSpan.FromMilliseconds(number * milliseconds)
+    /// <summary>Reads a duration above 0. A number without a unit counts seconds.</summary>
+    internal static TimeSpan? TryParseTime(string text) =>
+        (text.Any(char.IsLetter) ? Quantity.Duration(text) : Quantity.Duration(text + "s")) is { } time
+        && time > TimeSpan.Zero && time <= TimeMax
+            ? time
             : null;
-    }
 }

@@ -40,6 +40,7 @@ internal static class Program
             BenchCommand.CreateHostile(interruption),
             BenchCommand.CreateDiscard(interruption),
         };
+        NumberOptions.AddParsers(root);
         HelpWithExamples.Add(root, """
             Examples:
               bft-bench bench throughput --size 1KiB

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Bft.Configuration;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Clusters;
 
@@ -10,6 +11,8 @@ internal sealed record ClusterFolder(string ClusterFilePath)
     public const string ClusterFileName = "cluster.yaml";
     public const string ClusterVariable = "BFT_CLUSTER";
     public const string IdentityVariable = "BFT_IDENTITY";
+    public const string WitnessFileName = "witness.yaml";
+    public const string WitnessKeyName = "witness.key";
     public const string TlsCertificateName = "tls.pem";
     public const string TlsKeyName = "tls.key";
     public const string DataName = "data";
@@ -24,25 +27,30 @@ internal sealed record ClusterFolder(string ClusterFilePath)
 
     /// <summary>The folder that --cluster or BFT_CLUSTER names.</summary>
     /// <exception cref="CommandException">Neither names one.</exception>
-    public static ClusterFolder Of(Session session)
-    {
-        string? path = session.Get(Options.Cluster) ?? Variable(ClusterVariable);
-        return path switch
-        {
-            null => throw new CommandException(
-                ExitCode.Usage,
-                "no cluster was given. Pass --cluster DIR/cluster.yaml or set BFT_CLUSTER. `bft init` creates a cluster."),
-            _ when Directory.Exists(path) => new ClusterFolder(Path.Combine(path, ClusterFileName)),
-            _ => new ClusterFolder(path),
-        };
-    }
+    public static ClusterFolder Of(Session session) => At(
+        session.Get(Options.Cluster) ?? Variable(ClusterVariable) ?? throw new CommandException(
+            ExitCode.Usage,
+            "no cluster was given. Pass --cluster DIR/cluster.yaml or set BFT_CLUSTER. `bft init` creates a cluster."));
 
+    /// <summary>The folder of a cluster.yaml, given the path of either.</summary>
+    public static ClusterFolder At(string path) => new(Directory.Exists(path) ? Path.Combine(path, ClusterFileName) : path);
+
+    /// <summary>Reads cluster.yaml, and prints its warnings on standard error.</summary>
     /// <exception cref="ClusterFileException">It cannot be used.</exception>
-    public ClusterFile Load() => ClusterFile.Load(ClusterFilePath);
+    public ClusterFile Load()
+    {
+        ClusterFile cluster = ClusterFile.Load(ClusterFilePath);
+        foreach (string warning in cluster.Warnings)
+        {
+            Session.Warn($"warning: {warning}");
+        }
+
+        return cluster;
+    }
 
     public string WitnessDirectory(int index) => Path.Combine(Root, string.Create(CultureInfo.InvariantCulture, $"witness-{index}"));
 
-    public string WitnessKey(int index) => Path.Combine(WitnessDirectory(index), "witness.key");
+    public string WitnessKey(int index) => Path.Combine(WitnessDirectory(index), WitnessKeyName);
 
     public string TlsCertificate(int index) => Path.Combine(WitnessDirectory(index), TlsCertificateName);
 
@@ -61,7 +69,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
                 : !named.Contains('/', StringComparison.Ordinal) && File.Exists(ClientKey(named)) ? ClientKey(named)
                 : throw new CommandException(
                     ExitCode.Usage,
-                    $"identity '{named}' was not found, neither as a file nor at {ClientKey(named)}. {KnownIdentities()}");
+                    PlainText.Escape($"identity '{named}' was not found, neither as a file nor at {ClientKey(named)}. {KnownIdentities()}"));
         }
 
         string[] names = ClientNames();
@@ -69,19 +77,20 @@ internal sealed record ClusterFolder(string ClusterFilePath)
             ? ClientKey(names[0])
             : throw new CommandException(
                 ExitCode.Usage,
-                $"no identity was given. {KnownIdentities()} Pass --identity with a name or a key file, or set BFT_IDENTITY.");
+                $"no identity was given. {PlainText.Escape(KnownIdentities())} Pass --identity with a name or a key file, or set BFT_IDENTITY.");
     }
 
     /// <summary>Why a client cannot be called so here, where its name is a folder's; null when it can.</summary>
     public static string? WhyNoClient(string name) =>
         name.Length is 0 or > 64 || name.StartsWith('.') || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-            ? $"'{name}' is not a valid client name. Use 1 to 64 letters, digits, '-', '_' or '.', and do not start with '.'."
+            ? $"'{PlainText.Escape(name)}' is not a valid client name. Use 1 to 64 letters, digits, '-', '_' or '.', and do not start with '.'."
             : null;
 
     private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
 
     private string[] ClientNames() => Directory.Exists(Clients)
-        ? [.. Directory.EnumerateDirectories(Clients).Where(path => File.Exists(Path.Combine(path, IdentityFileName))).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)]
+        ? [.. Directory.EnumerateDirectories(Clients, "*", new EnumerationOptions { IgnoreInaccessible = true, AttributesToSkip = FileAttributes.None })
+            .Where(path => File.Exists(Path.Combine(path, IdentityFileName))).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)]
         : [];
 
     private string KnownIdentities() => ClientNames() switch

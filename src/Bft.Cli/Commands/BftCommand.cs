@@ -20,6 +20,8 @@ internal static class BftCommand
             InitCommand.Create(interruption),
             IdentityCommand.Create(interruption),
             NodeCommand.Create(interruption),
+            WitnessCommand.Create(interruption),
+            CheckCommand.Create(interruption),
             PublishCommand.Create(interruption),
             SubscribeCommand.Create(interruption),
             VerifyCommand.Create(interruption),
@@ -29,12 +31,18 @@ internal static class BftCommand
             new BenchLauncher("bench", BenchLauncher.BenchDescription),
             new BenchLauncher("plan", BenchLauncher.PlanDescription),
         };
+        NumberOptions.AddParsers(root);
         HelpWithExamples.Add(root, """
             Examples:
               bft demo                                            try it on this machine
               bft init --witnesses 4 --out cluster                create keys and cluster.yaml
               bft node --cluster cluster/cluster.yaml --index 0   run a witness
               bft publish news --cluster cluster/cluster.yaml --lines FILE
+
+            With one operator for each witness:
+              bft witness init --address HOST:PORT --out DIR      each operator creates their own keys
+              bft init --from a.yaml --from b.yaml ...            one of them assembles the public parts
+              bft check cluster.yaml                              everybody compares the cluster id
 
             In a source checkout:
               ./bft test            run the tests

@@ -1,10 +1,12 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Storage;
 
 namespace Bft.Cli.Commands;
 
-/// <summary>`bft identity`: a key for one more client of a cluster that is there already.</summary>
+/// <summary>`bft identity`: a key for one client, before or after its cluster is created.</summary>
 internal static class IdentityCommand
 {
     private static readonly Argument<string> Name = new("NAME") { Description = "The client's name in cluster.yaml." };
@@ -19,15 +21,16 @@ internal static class IdentityCommand
     {
         Command command = new("identity", "Create a key for a new client and print its cluster.yaml entry.")
         {
-            Name, Options.Cluster, Out,
+            Name, Options.Cluster, Out, HostOptions.KeyPermissions,
         };
         HelpWithExamples.Add(command, """
             Examples:
-              bft identity alice --out alice
+              bft identity alice --out alice > alice.yaml
               bft identity alice --cluster cluster/cluster.yaml
 
-            Run the first form on the client's own machine, so that the private key never leaves it. The client can
-            connect once you have added the entry to every copy of cluster.yaml and sent SIGHUP to each witness.
+            Run the first form on the client's own machine, so that the private key never leaves it. It needs no
+            cluster.yaml. The printed entry is public. For a new cluster, give it to `bft init --client-from`. For a
+            running cluster, add it to every copy of cluster.yaml and send SIGHUP to each witness.
             """);
         Session.Bind(command, interruption, session => Task.FromResult(Run(session)));
         return command;
@@ -41,8 +44,16 @@ internal static class IdentityCommand
             throw new CommandException(ExitCode.Usage, reason);
         }
 
+        if (!session.Has(Out) && !session.Has(Options.Cluster) && !ClusterFolder.IsInEnvironment)
+        {
+            throw new CommandException(
+                ExitCode.Usage,
+                "no place for the key was given. Pass --out DIR, or pass --cluster or set BFT_CLUSTER to keep the key "
+                + "next to cluster.yaml.");
+        }
+
         string path = session.Get(Out) is { } directory ? Path.Combine(directory, ClusterFolder.IdentityFileName) : ClusterFolder.Of(session).ClientKey(name);
-        PublicKey key = ClusterMaker.NewKey(path);
+        PublicKey key = Make(path, HostOptions.KeyPermissionsOf(session));
         if (session.IsJson)
         {
             session.Json.Write("identity", fields =>
@@ -55,13 +66,42 @@ internal static class IdentityCommand
         }
 
         session.Note(
-            $"Created {path}. Keep it secret: anyone who has it can act as {name}.\n"
-            + $"In every copy of cluster.yaml, add the entry below under 'clients' and add {name} to the\n"
-            + "'publish' or 'read' lists of its topics. Then send SIGHUP to each witness.");
+            $"Created {PlainText.Escape(path)}. Keep it secret: anyone who has it can act as {name}.\n"
+            + "The entry on standard output is public. For a new cluster, give it to `bft init --client-from`.\n"
+            + $"For a running cluster, add it under 'clients' in every copy of cluster.yaml, add {name} to the\n"
+            + "'publish' or 'read' lists of its topics, and send SIGHUP to each witness.");
         session.Answer($"""
               - name: "{name}"
                 key: "{key}"
             """);
         return ExitCode.Ok;
+    }
+
+    private static PublicKey Make(string path, KeyPermissions permissions)
+    {
+        if (Path.Exists(path))
+        {
+            // The run that created the key may have been killed before it printed the public key.
+            throw new CommandException(
+                ExitCode.Usage,
+                $"{PlainText.Escape(path)} already exists, and a key is never overwritten. {PublicKeyNote(path, permissions)}"
+                + "For another key, choose another directory with --out.");
+        }
+
+        string directory = Path.GetDirectoryName(Path.GetFullPath(path))!;
+        KeyDirectory.Create(directory);
+        return NewFiles.Create(directory, files => NewKeys.AddKey(files, path), verify: () => NewKeys.PublicKeyIn(path, permissions));
+    }
+
+    private static string PublicKeyNote(string path, KeyPermissions permissions)
+    {
+        try
+        {
+            return $"Its public key is {NewKeys.PublicKeyIn(path, permissions)}. ";
+        }
+        catch (IOException)
+        {
+            return "";
+        }
     }
 }

@@ -1,14 +1,13 @@
 using System.CommandLine;
 using System.Globalization;
 using Bft.Cli.Clusters;
-using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
 namespace Bft.Cli.Commands;
 
-/// <summary>`bft init`: a new cluster's keys, certificates, identities and cluster.yaml.</summary>
+/// <summary>`bft init`: a new cluster.yaml, either with all keys or from the operators' public entries.</summary>
 internal static class InitCommand
 {
     private static readonly Option<int> Witnesses = new("--witnesses", "-n")
@@ -55,25 +54,44 @@ internal static class InitCommand
             + "host. Only the witness's user may have write access to DIR.",
     };
 
+    private static readonly Option<string[]> From = new("--from")
+    {
+        HelpName = "FILE",
+        Description = "A witness.yaml from `bft witness init`. Give one for each witness, in index order. Then no "
+            + "witness keys are created.",
+        AllowMultipleArgumentsPerToken = true,
+    };
+
     private static readonly Option<string[]> Client = new("--client")
     {
-        HelpName = "NAME",
-        Description = "Name of a client to create, with access to all topics. Repeat it for more clients.",
-        DefaultValueFactory = _ => ["client"],
+        HelpName = "NAME[=KEY]",
+        Description = "A client with access to all topics. NAME creates a key, and NAME=KEY admits an existing public "
+            + "key. Repeat it for more clients. Default: one called client, or none with --from or --client-from.",
+    };
+
+    private static readonly Option<string[]> ClientFrom = new("--client-from")
+    {
+        HelpName = "FILE",
+        Description = "A file with a client's entry, as `bft identity` prints it. Repeat it for more clients.",
+        AllowMultipleArgumentsPerToken = true,
     };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("init", "Create a cluster: keys, TLS certificates, client identities and cluster.yaml.")
+        Command command = new("init", "Create a cluster.yaml, with new keys or from the operators' public entries.")
         {
-            Witnesses, Out, Name, Host, Port, Unix, Client,
+            Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom,
         };
         HelpWithExamples.Add(command, """
             Examples:
               bft init --witnesses 4 --out cluster
-              bft init --out cluster --host w0.example --host w1.example --host w2.example --host w3.example
               bft init --out cluster --client alice --client bob
               bft init --out cluster --unix /run/bft
+              bft init --out cluster --host w0.example --host w1.example --host w2.example --host w3.example
+              bft init --out cluster --from a.yaml --from b.yaml --from c.yaml --from d.yaml --client-from alice.yaml
+
+            Without --from, this command creates every witness's private keys, so you could sign for all of them. If
+            the witnesses have different operators, let each run `bft witness init`, and use --from.
             """);
         Session.Bind(command, interruption, session => Task.FromResult(Run(session)));
         return command;
@@ -81,47 +99,52 @@ internal static class InitCommand
 
     private static ExitCode Run(Session session)
     {
-        string directory = session.Get(Out);
-        ClusterFolder folder = new(Path.Combine(directory, ClusterFolder.ClusterFileName));
-        Uri[] addresses = Addresses(session.Get(Witnesses), session.Get(Host), session.Get(Port));
-        string[] clients = Clients(session.Get(Client));
+        ClusterFolder folder = new(Path.Combine(session.Get(Out), ClusterFolder.ClusterFileName));
         string name = session.Get(Name);
         if (Topic.WhyIllegal(name) is not null)
         {
             throw new CommandException(ExitCode.Usage, "--name must be 1 to 255 bytes long, without control characters.");
         }
 
-        ClusterFile file = ClusterMaker.Make(folder, name, addresses, clients, Sockets(session.Get(Unix)));
-        if (session.IsJson)
+        Members members = MembersOf(session);
+        ClusterFile file = session.Has(From)
+            ? ClusterMaker.Assemble(folder, name, members.Witnesses, members.NewClients, members.KnownClients)
+            : ClusterMaker.Make(
+                folder,
+                name,
+                Addresses(session.Get(Witnesses), session.Get(Host), session.Get(Port)),
+                members.NewClients,
+                Sockets(session.Get(Unix)),
+                members.KnownClients);
+        InitReport.Print(session, session.Get(Out), file, members);
+        return ExitCode.Ok;
+    }
+
+    private static Members MembersOf(Session session)
+    {
+        Members members = new();
+        if (session.Has(From))
         {
-            session.Json.Write("cluster", fields =>
-            {
-                fields.WriteString("cluster", file.Genesis.Cluster.ToString());
-                fields.WriteString("file", folder.ClusterFilePath);
-                fields.WriteNumber("witnesses", addresses.Length);
-                fields.WriteNumber("quorum", file.Committee.Size.Quorum);
-                fields.WriteStartArray("clients");
-                Array.ForEach(clients, fields.WriteStringValue);
-                fields.WriteEndArray();
-            });
-            return ExitCode.Ok;
+            members.AddWitnesses(WitnessFiles(session));
         }
 
-        CommitteeSize size = file.Committee.Size;
-        string path = Screen.Quoted(folder.ClusterFilePath);
-        session.Say($"""
-            Created a cluster of {size.Count} witnesses in {directory}. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.
-              cluster.yaml        shared by all witnesses and clients; contains no secrets
-              {$"witness-0 … {size.Count - 1}",-18}  private keys; move each to its witness's machine
-              {"clients/" + clients[0] + (clients.Length > 1 ? " …" : ""),-18}  private key for publishing and subscribing
-            Cluster id: {file.Genesis.Cluster}
+        bool hasDefaultClient = !session.Has(Client) && !session.Has(ClientFrom) && !session.Has(From);
+        Array.ForEach(hasDefaultClient ? ["client"] : session.Get(Client), members.AddClient);
+        Array.ForEach(session.Get(ClientFrom), members.AddClientsFrom);
+        return members;
+    }
 
-            Next, start each witness (--index 0 to {size.Count - 1}), then publish and subscribe:
-              {Screen.Program} node --cluster {path} --index 0
-              {Screen.Program} publish news --cluster {path} --message hello
-              {Screen.Program} subscribe news --cluster {path} --from earliest
-            """);
-        return ExitCode.Ok;
+    private static string[] WitnessFiles(Session session)
+    {
+        if (Array.Find<Option>([Host, Port, Unix], session.Has) is { } option)
+        {
+            throw new CommandException(
+                ExitCode.Usage, $"{option.Name} cannot be used with --from, because each witness.yaml says where its witness is.");
+        }
+
+        string[] files = session.Get(From);
+        return !session.Has(Witnesses) || session.Get(Witnesses) == files.Length ? files : throw new CommandException(
+            ExitCode.Usage, $"--witnesses is {session.Get(Witnesses)}, but --from names {files.Length}. Give one file for each witness.");
     }
 
     private static Uri[] Addresses(int witnesses, string[] hosts, int port)
@@ -140,7 +163,7 @@ internal static class InitCommand
                 ExitCode.Usage, $"--host must be given once, or once per witness ({witnesses} times), not {hosts.Length} times.");
         }
 
-        int last = hosts.Length == 1 ? port + witnesses - 1 : port;
+        long last = hosts.Length == 1 ? (long)port + witnesses - 1 : port;
         if (port < 1 || last > ushort.MaxValue)
         {
             throw new CommandException(
@@ -158,24 +181,17 @@ internal static class InitCommand
         }
 
         string full = OperatingSystem.IsWindows() ? directory : Path.GetFullPath(directory); // a path on the witnesses' hosts
-        return WitnessEntry.WhyNoSocket(SocketOf(CommitteeSize.Max)) is { } problem ? throw new CommandException(ExitCode.Usage, $"--unix: {problem}.") : SocketOf;
+        return WitnessEntry.WhyNoSocket(SocketOf(CommitteeSize.Max)) is { } problem ? throw new CommandException(ExitCode.Usage, $"--unix: {PlainText.Escape(problem)}.") : SocketOf;
 
         string SocketOf(int index) => string.Create(CultureInfo.InvariantCulture, $"{full.TrimEnd('/')}/w{index}.sock");
     }
 
     private static Uri Address(string host, int port) =>
-        Uri.CheckHostName(host) is UriHostNameType.Unknown or UriHostNameType.Basic
-            ? throw new CommandException(
-                ExitCode.Usage, $"--host: '{host}' is not a valid host. Write a host name or an IP address, without a port.")
-            : new UriBuilder(Uri.UriSchemeHttps, host, port).Uri;
-
-    private static string[] Clients(string[] names)
-    {
-        if (names.Select(ClusterFolder.WhyNoClient).FirstOrDefault(reason => reason is not null) is { } reason)
-        {
-            throw new CommandException(ExitCode.Usage, $"--client: {reason}");
-        }
-
-        return names.Distinct(StringComparer.Ordinal).Count() == names.Length ? names : throw new CommandException(ExitCode.Usage, "--client: the same name was given twice.");
-    }
+        Uri.CheckHostName(host) is not (UriHostNameType.Unknown or UriHostNameType.Basic)
+        && Uri.TryCreate(new UriBuilder(Uri.UriSchemeHttps, host, port).ToString(), UriKind.Absolute, out Uri? address)
+        && WitnessAddress.HasValidHost(address)
+            ? address
+            : throw new CommandException(
+                ExitCode.Usage,
+                $"--host: '{PlainText.Escape(host)}' is not a valid host. Write a host name or an IP address, without a port.");
 }

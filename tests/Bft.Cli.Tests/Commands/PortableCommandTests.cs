@@ -49,7 +49,7 @@ public sealed class PortableCommandTests(RunningCluster running)
 
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
-            ["evidence", "identity", "init", "publish", "status", "subscribe", "verify"],
+            ["check", "evidence", "identity", "init", "publish", "status", "subscribe", "verify", "witness"],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }
 

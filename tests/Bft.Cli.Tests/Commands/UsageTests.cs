@@ -110,6 +110,8 @@ public sealed class UsageTests
     [Theory]
     [InlineData("init")]
     [InlineData("identity")]
+    [InlineData("witness")]
+    [InlineData("check")]
     [InlineData("node")]
     [InlineData("publish")]
     [InlineData("subscribe")]

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using Bft.Bench.Faults;
 using Bft.Bench.Floors;
 using Bft.Bench.Peers;
@@ -7,6 +6,7 @@ using Bft.Bench.Results;
 using Bft.Cli;
 using Bft.Cli.Commands;
 using Bft.Cli.Output;
+using Bft.Protocol.Model;
 
 namespace Bft.Bench.Commands;
 
@@ -275,20 +275,12 @@ internal static class BenchCommand
 
     internal static int SizeOf(string text, Action<string> addError)
     {
-        int size = TryParseSize(text) ?? 0;
-        Options.Demand(size is >= 8 and <= 1024 * 1024, $"'{text}' is not a valid size. Write a size from 8 to 1MiB, such as 100 or 16KiB.", addError);
-        return Math.Max(8, size);
-    }
-
-    internal static int? TryParseSize(string text)
-    {
-        (int suffix, int unit) = text switch
+        if (NumberOptions.Bytes(text) is >= 8 and <= 1024 * 1024 and long size)
         {
-            _ when text.EndsWith("KiB", StringComparison.Ordinal) => (3, 1024),
-            _ when text.EndsWith("MiB", StringComparison.Ordinal) => (3, 1024 * 1024),
-            _ when text.EndsWith('B') => (1, 1),
-            _ => (0, 1),
-        };
-        return int.TryParse(text.AsSpan(0, text.Length - suffix), NumberStyles.None, CultureInfo.InvariantCulture, out int number) && number <= int.MaxValue / unit ? number * unit : null;
+            return (int)size;
+        }
+
+        addError($"'{PlainText.Escape(text)}' is not a valid size. Write a size from 8 to 1MiB, such as 100 or 16KiB.");
+        return 8;
     }
 }

@@ -1,0 +1,75 @@
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Configuration;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>Prints what `bft init` created, and what to do next.</summary>
+internal static class InitReport
+{
+    public static void Print(Session session, string directory, ClusterFile file, Members members)
+    {
+        string path = Path.Combine(directory, ClusterFolder.ClusterFileName);
+        if (session.IsJson)
+        {
+            session.Json.Write("cluster", fields =>
+            {
+                fields.WriteString("cluster", file.Genesis.Cluster.ToString());
+                fields.WriteString("file", path);
+                fields.WriteNumber("witnesses", file.Witnesses.Count);
+                fields.WriteNumber("quorum", file.Committee.Size.Quorum);
+                fields.WriteStartArray("clients");
+                foreach (ClientEntry client in file.Clients)
+                {
+                    fields.WriteStringValue(client.Name);
+                }
+
+                fields.WriteEndArray();
+            });
+        }
+
+        session.Say(string.Join('\n', Lines(directory, Screen.Quoted(path), file, members).Select(PlainText.Escape)));
+        if (file.Clients.Count == 0)
+        {
+            session.Note(
+                "The cluster has no client yet. `bft identity NAME --out DIR` creates one and prints its entry. "
+                + "Adding clients does not change the cluster id.");
+        }
+    }
+
+    private static IEnumerable<string> Lines(string directory, string path, ClusterFile file, Members members)
+    {
+        CommitteeSize size = file.Committee.Size;
+        bool isAssembled = members.Witnesses.Count > 0;
+        yield return $"Created a cluster of {size.Count} witnesses in {directory}. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.";
+        yield return "  cluster.yaml        shared by all witnesses and clients; contains no secrets";
+        if (!isAssembled)
+        {
+            yield return $"  {$"witness-0 … {size.Count - 1}",-18}  private keys; move each to its witness's machine";
+        }
+
+        if (members.NewClients is [string first, .. var others])
+        {
+            yield return $"  {"clients/" + first + (others.Count > 0 ? " …" : ""),-18}  private key for publishing and subscribing";
+        }
+
+        yield return $"Cluster id: {file.Genesis.Cluster}";
+        yield return "";
+        if (isAssembled)
+        {
+            yield return "Next, send cluster.yaml to every operator and client. Each operator compares the cluster id with the";
+            yield return "others over another channel, and starts the witness from the directory that has its keys:";
+            yield return $"  {Screen.Program} check --cluster cluster.yaml";
+            yield return $"  {Screen.Program} node --cluster cluster.yaml --key DIR";
+            yield break;
+        }
+
+        string identity = members.NewClients.Count == 0 ? " --identity DIR" : "";
+        yield return $"Next, start each witness (--index 0 to {size.Count - 1}), then publish and subscribe:";
+        yield return $"  {Screen.Program} node --cluster {path} --index 0";
+        yield return $"  {Screen.Program} publish news --cluster {path}{identity} --message hello";
+        yield return $"  {Screen.Program} subscribe news --cluster {path}{identity} --from earliest";
+    }
+}

@@ -1,0 +1,108 @@
+using System.CommandLine;
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Storage;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft witness init`: one operator's private keys, and the public entry for cluster.yaml.</summary>
+internal static class WitnessCommand
+{
+    private const string Examples = """
+        Examples:
+          bft witness init --address https://bft.a.example:7400 --out witness
+
+        Run this on the witness's machine, as the user that will run the witness. Send only witness.yaml to whoever
+        assembles cluster.yaml with `bft init --from`. The other files never leave the directory.
+        """;
+
+    private static readonly Option<string> Address = new("--address")
+    {
+        HelpName = "URL",
+        Description = "Where clients and the other witnesses will reach this witness: https://HOST:PORT or HOST:PORT.",
+        Required = true,
+    };
+
+    private static readonly Option<string> Out = new("--out", "-o")
+    {
+        HelpName = "DIR",
+        Description = "The witness's directory, which only this user may open. Existing files are never overwritten.",
+        DefaultValueFactory = _ => "witness",
+    };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command init = new("init", "Create one witness's private keys, and a public witness.yaml for `bft init --from`.")
+        {
+            Address, Out, HostOptions.KeyPermissions,
+        };
+        HelpWithExamples.Add(init, Examples);
+        Session.Bind(init, interruption, session => Task.FromResult(Run(session)));
+
+        Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.") { init };
+        HelpWithExamples.Add(command, Examples);
+        return command;
+    }
+
+    private static ExitCode Run(Session session)
+    {
+        Uri address = AddressOf(session.Get(Address));
+        string directory = session.Get(Out);
+        string file = Path.Combine(directory, ClusterFolder.WitnessFileName);
+        WitnessEntry witness = Make(directory, file, address, HostOptions.KeyPermissionsOf(session));
+        if (session.IsJson)
+        {
+            session.Json.Write("witness", fields =>
+            {
+                fields.WriteString("address", address.GetLeftPart(UriPartial.Authority));
+                fields.WriteString("key", witness.Key.ToString());
+                fields.WriteString("pin", witness.Pin.ToString());
+                fields.WriteString("file", file);
+            });
+            return ExitCode.Ok;
+        }
+
+        session.Say($"""
+            Created a witness for {PlainText.Escape(address.GetLeftPart(UriPartial.Authority))} in {PlainText.Escape(directory)}.
+              witness.yaml          public; send it to whoever runs `bft init --from`
+              witness.key, tls.key  private keys; back them up, and give them to nobody
+              tls.pem               the TLS certificate; back it up with the keys
+            Public key: {witness.Key}
+
+            When you have cluster.yaml, compare its cluster id with the other operators, and start the witness:
+              {Screen.Program} check --cluster cluster.yaml
+              {Screen.Program} node --cluster cluster.yaml --key {PlainText.Escape(Screen.Quoted(directory))}
+            """);
+        return ExitCode.Ok;
+    }
+
+    private static Uri AddressOf(string text)
+    {
+        Uri address = WitnessAddress.Parse(text) ?? throw new CommandException(
+            ExitCode.Usage, $"--address: '{PlainText.Escape(text)}' is not a valid address. {WitnessAddress.Advice}");
+        return WitnessAddress.WhyUnusable(address) is { } problem
+            ? throw new CommandException(ExitCode.Usage, $"--address: {PlainText.Escape(problem)}")
+            : address;
+    }
+
+    private static WitnessEntry Make(string directory, string file, Uri address, KeyPermissions permissions)
+    {
+        if (permissions == KeyPermissions.Strict)
+        {
+            KeyDirectory.CloseIfEmpty(directory);
+        }
+
+        KeyDirectory.Create(directory);
+        return NewFiles.Create(
+            directory,
+            files =>
+            {
+                WitnessEntry witness = NewKeys.AddWitness(files, directory, index: 0, address);
+                files.AddText(file, EntryFile.ToYaml(witness));
+                return witness;
+            },
+            verify: () => NewKeys.PublicKeyIn(Path.Combine(directory, ClusterFolder.WitnessKeyName), permissions));
+    }
+}
