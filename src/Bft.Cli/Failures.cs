@@ -1,3 +1,4 @@
+using Bft.Cli.Files;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
@@ -16,11 +17,30 @@ internal static class Failures
         NodeFailure node => ((ExitCode)node.ExitCode, node.Message),
         ClusterFileException or KeyFileException => (ExitCode.Usage, error.Message),
         PublishRefusedException { Reason: RefusalReason.ProvenFaulty } or JournalLostException or ForkException => (ExitCode.Evidence, error.Message),
+        PublisherJournalException { InnerException: { } cause } when DiskOf(cause) is { } disk =>
+            (ExitCode.Machine, $"cannot write the publisher's journal {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
+        _ when DiskOf(error) is { } disk => (ExitCode.Machine, $"cannot use {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         PublisherJournalException or CursorInUseException => (ExitCode.Machine, error.Message),
         PublishException or SubscriptionException => (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
         CryptoLibraryException => (ExitCode.Machine, error.Message),
-        DiskException or IOException or UnauthorizedAccessException => (ExitCode.Machine, error.Message),
-        _ => (ExitCode.Bug, $"internal error. Please report it with the details below.\n{error}"),
+        IOException or UnauthorizedAccessException =>
+            (ExitCode.Machine, $"a file operation failed: {FileProblem.Explain(error)} The system said: {error.Message}"),
+        _ => (ExitCode.Bug, $"internal error. Please report it with the details below.\n{Details(error)}"),
     };
+
+    private static DiskException? DiskOf(Exception error) =>
+        (error is JournalPoisonedException ? error.InnerException : error) as DiskException;
+
+    /// <summary>The stack trace keeps its lines. The messages in it may quote a user, so they are escaped.</summary>
+    private static string Details(Exception error)
+    {
+        string details = error.ToString();
+        for (Exception? one = error; one is { Message.Length: > 0 }; one = one.InnerException)
+        {
+            details = details.Replace(one.Message, PlainText.Escape(one.Message), StringComparison.Ordinal);
+        }
+
+        return details.ReplaceLineEndings("\n");
+    }
 }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Bft.Cli.Files;
 using Bft.Cli.Output;
 
 namespace Bft.Cli;
@@ -25,26 +26,42 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
 
     public bool Has(Option option) => parse.GetResult(option) is { Implicit: false };
 
-    /// <summary>A sentence on standard output, for people only.</summary>
-    public void Say(string text)
+    /// <summary>A sentence on standard output, for people only. A plain string is escaped, except for its line feeds.</summary>
+    public void Say(string text) => Say(TerminalText.Lines(text.Split('\n')));
+
+    /// <summary>The same for an interpolated string, whose literal parts may contain line feeds.</summary>
+    public void Say(TerminalText text)
     {
-        if (!IsJson && !IsQuiet)
+        if (!IsQuiet)
         {
-            Console.Out.WriteLine(text);
+            Answer(text);
         }
     }
 
     /// <summary>What was asked for, in sentences: also when quiet.</summary>
-    public void Answer(string text)
+    public void Answer(string text) => Answer(TerminalText.Lines(text.Split('\n')));
+
+    /// <inheritdoc cref="Answer(string)"/>
+    public void Answer(TerminalText text)
     {
-        if (!IsJson)
+        try
         {
-            Console.Out.WriteLine(text);
+            if (!IsJson)
+            {
+                Console.Out.WriteLine(text.ToString());
+            }
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw StandardOutput.Failure(FileProblem.Explain(error));
         }
     }
 
     /// <summary>A sentence on standard error, with --json too.</summary>
-    public void Note(string text)
+    public void Note(string text) => Note(TerminalText.Lines(text.Split('\n')));
+
+    /// <inheritdoc cref="Note(string)"/>
+    public void Note(TerminalText text)
     {
         if (!IsQuiet)
         {
@@ -53,7 +70,10 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     }
 
     /// <summary>The same about something that is lost: also when quiet.</summary>
-    public static void Warn(string text) => ProgressLine.Note(text);
+    public static void Warn(string text) => Warn(TerminalText.Line(text));
+
+    /// <inheritdoc cref="Warn(string)"/>
+    public static void Warn(TerminalText text) => ProgressLine.Note(text);
 
     /// <summary>Makes a command run <paramref name="run"/>, and turns whatever it throws into a sentence and an exit code.</summary>
     public static void Bind(Command command, Interruption interruption, Func<Session, Task<ExitCode>> run) =>
@@ -87,7 +107,10 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     public void Report(ExitCode code, string message)
     {
         Command command = parse.CommandResult.Command;
-        ProgressLine.Note($"bft{(command is RootCommand ? "" : $" {command.Name}")}: {message}");
+
+        // Only the report of a bug has several lines: its stack trace.
+        TerminalText text = code == ExitCode.Bug ? TerminalText.Lines(message.Split('\n')) : TerminalText.Line(message);
+        ProgressLine.Note($"bft{(command is RootCommand ? "" : $" {command.Name}")}: {text}");
         if (!IsJson)
         {
             return;
@@ -101,9 +124,9 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
                 fields.WriteString("message", message);
             });
         }
-        catch (ClosedOutputException)
+        catch (Exception error) when (error is ClosedOutputException or CommandException)
         {
-            // Nobody reads it; the exit code says it too.
+            // Nobody reads it, or it cannot be written; the exit code says it too.
         }
     }
 }

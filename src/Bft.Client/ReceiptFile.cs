@@ -7,14 +7,25 @@ namespace Bft.Client;
 public static class ReceiptFile
 {
     /// <summary>Appends receipts to a file and flushes it to disk. If that fails, the file is left as it was.</summary>
-    /// <remarks>Callers that append to the same file take turns, also across processes.</remarks>
+    /// <remarks>
+    /// Callers that append to the same file take turns, also across processes. If a crash left half a receipt at the
+    /// end of the file, that half is removed first.
+    /// </remarks>
+    /// <exception cref="InvalidDataException">The file is damaged or holds something else. It was not changed.</exception>
     public static async Task AppendAsync(string path, IEnumerable<Receipt> receipts, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(receipts);
-        FileStream file = await FileTurn.OpenAsync(path, FileMode.OpenOrCreate, FileAccess.Write, cancellationToken).ConfigureAwait(false); // a receipt is one write
+        FileStream file = await FileTurn.OpenAsync(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, cancellationToken).ConfigureAwait(false); // a receipt is one write
         await using (file.ConfigureAwait(false))
         {
-            long end = file.Seek(0, SeekOrigin.End);
+            bool isKnown = ReceiptFileEnd.IsRemembered(file);
+            long end = isKnown ? file.Length : ReceiptFileEnd.Find(file);
+            if (end < file.Length)
+            {
+                file.SetLength(end);
+            }
+
+            file.Position = end;
             try
             {
                 foreach (Receipt receipt in receipts)
@@ -23,6 +34,12 @@ public static class ReceiptFile
                 }
 
                 FileDisk.Flush(file);
+                if (!isKnown)
+                {
+                    FileDisk.FlushName(file.Name);
+                }
+
+                ReceiptFileEnd.Remember(file);
             }
             catch
             {

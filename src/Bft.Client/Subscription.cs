@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Bft.Protocol;
 using Bft.Protocol.Model;
 using Cursor = Bft.Protocol.Receiving.Cursor;
+using CursorPosition = Bft.Protocol.Receiving.CursorPosition;
 
 namespace Bft.Client;
 
@@ -18,6 +19,7 @@ public sealed class Subscription : ISubscription
     private readonly Lazy<Task> _end;
     private readonly Lock _gate = new();
     private bool _isClosed; // guarded: what is taken after the cursor's end would not be in it
+    private int _loops; // guarded: a running loop may still take the rest of its batch
     private DeliveredBatch? _current;
     private int _taken;
 
@@ -41,35 +43,62 @@ public sealed class Subscription : ISubscription
     /// <inheritdoc/>
     public long WaitingBytes => _loop.Driver.Credit.Bytes;
 
+    /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
+    public bool IsNewCursor => _cursor is { Store.IsNew: true };
+
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
     public async IAsyncEnumerator<Delivery> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
-        while (_current is not null || await MoveNextAsync(cancellationToken).ConfigureAwait(false))
+        if (!TryBeginLoop())
         {
-            while (_taken < _current!.Count)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                yield return _current[_taken++];
-            }
+            yield break;
+        }
 
-            GiveBack();
+        try
+        {
+            while (_current is not null || await MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            {
+                while (_taken < _current!.Count)
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    yield return _current[_taken++];
+                }
+
+                GiveBack();
+            }
+        }
+        finally
+        {
+            EndLoop();
         }
     }
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<DeliveredBatch> ReadBatchesAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        while (_current is not null || await MoveNextAsync(cancellationToken).ConfigureAwait(false))
+        if (!TryBeginLoop())
         {
-            if (_taken < _current!.Count)
-            {
-                _current.FirstPosition = _taken;
-                _taken = _current.Count;
-                yield return _current;
-            }
+            yield break;
+        }
 
-            GiveBack();
+        try
+        {
+            while (_current is not null || await MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            {
+                if (_taken < _current!.Count)
+                {
+                    _current.FirstPosition = _taken;
+                    _taken = _current.Count;
+                    yield return _current;
+                }
+
+                GiveBack();
+            }
+        }
+        finally
+        {
+            EndLoop();
         }
     }
 
@@ -85,7 +114,10 @@ public sealed class Subscription : ISubscription
     }
 
     /// <summary>Ends the subscription. A running loop ends after its current batch, which stays valid.</summary>
-    /// <remarks>Messages that were delivered and not committed come again next time, marked as redeliveries.</remarks>
+    /// <remarks>
+    /// Messages that were delivered and not committed come again next time, and their batch is marked as a redelivery.
+    /// If the loop has ended and all that it delivered is committed, this run causes no mark.
+    /// </remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
 
     private async Task EndAsync()
@@ -95,20 +127,43 @@ public sealed class Subscription : ISubscription
 
         // Bodies that wait are left to the garbage collector: whoever reads on another thread may hold the first of them.
         Dictionary<StreamId, Sequence> delivered;
+        (StreamId, CursorPosition)? unfinished = null;
         lock (_gate)
         {
             _isClosed = true;
             delivered = new(_reader.Delivered);
+            if (_loops == 0 && _current is { } batch && _taken < batch.Count)
+            {
+                unfinished = (batch.Header.Id, new CursorPosition(batch.Sequence, MessagesTaken: _taken));
+            }
         }
 
         if (_cursor is not null)
         {
-            await _cursor.CloseAsync(delivered).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _cursor.CloseAsync(delivered, unfinished).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _cursor.Dispose();
         }
 
         _ending.Dispose();
         _onDisposed(this);
+    }
+
+    /// <summary>Returns false after the end, when the cursor may already say that the rest of the batch was not seen.</summary>
+    private bool TryBeginLoop()
+    {
+        lock (_gate)
+        {
+            _loops += _isClosed ? 0 : 1;
+            return !_isClosed;
+        }
+    }
+
+    private void EndLoop()
+    {
+        lock (_gate)
+        {
+            _loops--;
+        }
     }
 
     /// <summary>Makes the next batch the current one; false when the subscription was disposed.</summary>
@@ -125,7 +180,7 @@ public sealed class Subscription : ISubscription
             if (_loop.Deliveries.TryPeek(out DeliveryInOrder next))
             {
                 (StreamId stream, Sequence sequence) = (next.Covered.Batch.Reference.Stream, next.Covered.Batch.Sequence);
-                if (!_reader.IsLeased(stream, sequence) && !await _cursor!.TryLeaseAsync(stream, sequence, cancellationToken).ConfigureAwait(false))
+                if (!_reader.IsLeased(stream, sequence) && !await TryLeaseAsync(stream, sequence, cancellationToken).ConfigureAwait(false))
                 {
                     return false;
                 }
@@ -146,6 +201,21 @@ public sealed class Subscription : ISubscription
         }
 
         return false;
+    }
+
+    private Task<bool> TryLeaseAsync(StreamId stream, Sequence sequence, CancellationToken cancellationToken)
+    {
+        lock (_gate)
+        {
+            if (_isClosed)
+            {
+                return Task.FromResult(false);
+            }
+
+            _reader.OnLeasing(stream, sequence);
+        }
+
+        return _cursor!.TryLeaseAsync(stream, sequence, cancellationToken);
     }
 
     private void GiveBack()

@@ -23,17 +23,31 @@ public sealed class FailuresTests
         { new PublishRefusedException(RefusalReason.ProvenFaulty, Topic, "proven"), (int)ExitCode.Evidence },
         { new JournalLostException(Topic, new JournalLost(default, null, null, null)), (int)ExitCode.Evidence },
         { new PublishRefusedException(RefusalReason.NotAllowed, Topic, "not allowed"), (int)ExitCode.Invalid },
-        { new PublisherJournalException(Topic, Disk), (int)ExitCode.Machine },
         { new SubscriptionRefusedException(Topic, "not allowed"), (int)ExitCode.Invalid },
         { new CursorInUseException("ledger", "folder"), (int)ExitCode.Machine },
         { new JournalDamageException("1.journal", 7, "other bytes."), (int)ExitCode.Machine },
         { new JournalMismatchException("1.journal", "another's."), (int)ExitCode.Machine },
-        { new JournalPoisonedException(Disk), (int)ExitCode.Machine },
         { new CryptoLibraryException("missing"), (int)ExitCode.Machine },
-        { Disk, (int)ExitCode.Machine },
-        { new FileNotFoundException("gone"), (int)ExitCode.Machine },
-        { new UnauthorizedAccessException("closed"), (int)ExitCode.Machine },
     };
+
+    public static TheoryData<Exception, string> Refused => new()
+    {
+        { Disk, "cannot use cursor: no space is left on the disk. Free some space" },
+        { new JournalPoisonedException(Disk), "cannot use cursor: no space is left" },
+        { new PublisherJournalException(Topic, Disk), "cannot write the publisher's journal cursor: no space is left" },
+        { new FileNotFoundException("gone"), "no such file. Check the path." },
+        { new UnauthorizedAccessException("closed"), "permission denied. Check the owner" },
+    };
+
+    [Theory]
+    [MemberData(nameof(Refused))]
+    public void What_the_system_refuses_is_explained_with_advice(Exception error, string explanation)
+    {
+        (ExitCode code, string message) = Failures.Of(error);
+
+        Assert.Equal(ExitCode.Machine, code);
+        Assert.Contains(explanation, message, StringComparison.Ordinal);
+    }
 
     [Theory]
     [MemberData(nameof(Foreseen))]
@@ -42,9 +56,10 @@ public sealed class FailuresTests
     [Fact]
     public void What_nobody_foresaw_is_a_bug_with_all_that_is_known_of_it()
     {
-        (ExitCode code, string message) = Failures.Of(new InvalidOperationException("odd"));
+        (ExitCode code, string message) = Failures.Of(new InvalidOperationException("odd\nforged"));
 
         Assert.Equal(ExitCode.Bug, code);
+        Assert.Contains(@"odd\x0aforged", message, StringComparison.Ordinal);
         Assert.Contains("Please report", message, StringComparison.Ordinal);
         Assert.Contains(nameof(InvalidOperationException), message, StringComparison.Ordinal);
     }

@@ -1,5 +1,7 @@
 using System.Globalization;
+using Bft.Cli.Files;
 using Bft.Protocol.Verification;
+using Bft.Storage;
 
 namespace Bft.Cli.Clusters;
 
@@ -7,13 +9,51 @@ namespace Bft.Cli.Clusters;
 /// <param name="Path">Made when there is something to keep.</param>
 internal sealed record EvidenceFolder(string Path)
 {
-    /// <summary>Keeps evidence and says where.</summary>
+    private static readonly Lock Gate = new(); // Several witnesses may report the same evidence at once.
+
+    /// <summary>Writes evidence to disk and returns the file's path.</summary>
+    /// <exception cref="CommandException">It cannot be written. An earlier file of that name is unchanged.</exception>
     public string Save(VerifiedEvidence evidence)
     {
         string offender = evidence.Witness is { } witness ? string.Create(CultureInfo.InvariantCulture, $"witness-{witness.Value}") : $"publisher-{evidence.Offender.ToString()[..8]}";
         string path = System.IO.Path.Combine(Path, $"{offender}-{evidence.Slot.Stream.ToString()[..8]}-{evidence.Slot.Sequence}.evidence");
-        Directory.CreateDirectory(Path);
-        File.WriteAllBytes(path, evidence.Evidence.Encode());
+        lock (Gate)
+        {
+            try
+            {
+                CreateDirectory(System.IO.Path.GetFullPath(Path));
+            }
+            catch (Exception error) when (FileProblem.Is(error))
+            {
+                throw FileProblem.Of("write the evidence file", path, error);
+            }
+
+            ReplacedFile.WriteAll(path, "the evidence file", evidence.Evidence.Encode());
+        }
+
         return path;
+    }
+
+    /// <summary>Saves evidence, and returns a sentence that says where or why not. A full disk must not hide the fault.</summary>
+    public string SaveAndDescribe(params IEnumerable<VerifiedEvidence> evidence)
+    {
+        try
+        {
+            return $"The evidence is saved in {string.Join(", ", evidence.Select(Save))}.";
+        }
+        catch (CommandException failure)
+        {
+            return $"Saving the evidence failed: {failure.Message}";
+        }
+    }
+
+    private static void CreateDirectory(string path)
+    {
+        if (!Directory.Exists(path) && System.IO.Path.GetDirectoryName(path) is { } parent)
+        {
+            CreateDirectory(parent);
+            Directory.CreateDirectory(path);
+            FileDisk.FlushName(path);
+        }
     }
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Demo;
+using Bft.Cli.Files;
 
 namespace Bft.Cli.Commands;
 
@@ -38,11 +39,7 @@ internal static class DemoCommand
     private static async Task<ExitCode> RunAsync(Session session)
     {
         string input = session.Get(Input) ?? Path.Combine(AppContext.BaseDirectory, "samples", "rates.log");
-        if (!File.Exists(input))
-        {
-            throw new CommandException(ExitCode.Usage, $"{input}: no such file. Pass an existing file to --input.");
-        }
-
+        InputFile.CheckExists(input, "the input file");
         if (new FileInfo(input).Length == 0)
         {
             throw new CommandException(ExitCode.Usage, $"{input} is empty. Pass a file with at least one line to --input.");

@@ -2,8 +2,10 @@ using System.CommandLine;
 using System.Globalization;
 using System.Threading.Channels;
 using Bft.Cli.Clusters;
+using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Cli.Publishing;
+using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Protocol.Model;
 
@@ -21,13 +23,15 @@ internal static class PublishCommand
     {
         Command command = new("publish", "Publish messages and wait until a quorum of witnesses has certified them.")
         {
-            PublishOptions.Topic, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, PublishOptions.Compress, PublishOptions.Timeout,
+            PublishOptions.Topic, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Encoding,
+            PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, PublishOptions.Compress, PublishOptions.Timeout,
         };
         HelpWithExamples.Add(command, """
             Examples:
               bft publish news --cluster cluster/cluster.yaml --message hello
               bft publish rates --cluster cluster/cluster.yaml --lines rates.log --receipt rates.receipt
               tail -f app.log | bft publish log --lines -
+              bft publish orders --lines export.txt --encoding utf-16
 
             Without --lines, --message or --file, all of standard input is published as one message.
 
@@ -42,9 +46,10 @@ internal static class PublishCommand
     private static async Task<ExitCode> RunAsync(Session session)
     {
         PublishSource source = new(session);
-        if (source.WhyUnclear() is { } unclear)
+        source.Check();
+        if (Wildcards.NoteFor(session.Get(PublishOptions.Topic)) is { } wildcard)
         {
-            throw new CommandException(ExitCode.Usage, unclear);
+            session.Note(wildcard);
         }
 
         await using Connection connection = Connection.Open(session);
@@ -58,7 +63,36 @@ internal static class PublishCommand
         }
 
         string? receiptPath = session.Get(PublishOptions.Receipt);
-        await using FileStream? receipts = receiptPath is null ? null : new FileStream(receiptPath, FileMode.Create, FileAccess.Write);
+
+        // Opening a named pipe waits for its reader, and cannot be cancelled.
+        using ReplacedFile? receipts = receiptPath is null
+            ? null
+            : await Task.Run(() => new ReplacedFile(receiptPath, "the receipt file", flushesEachWrite: true)).WaitAsync(session.Interrupted);
+        try
+        {
+            await PublishAsync(session, connection, topic, source, receipts);
+            return ExitCode.Ok;
+        }
+        catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
+        {
+            // A signal is the usual end of `tail -f | bft publish`, not a failure.
+            receipts?.Complete();
+            throw;
+        }
+        catch (CommandException failure) when (receipts?.Previous is { } previous)
+        {
+            throw new CommandException(
+                failure.Code,
+                $"{failure.Message} {receiptPath} has the receipts of this run, and the earlier file is kept as {previous}.");
+        }
+        finally
+        {
+            receipts?.DeleteIfUnused();
+        }
+    }
+
+    private static async Task PublishAsync(Session session, Connection connection, Topic topic, PublishSource source, ReplacedFile? receipts)
+    {
         Publisher publisher = await connection.Client.OpenPublisherAsync(
             topic,
             new PublisherOptions
@@ -81,20 +115,31 @@ internal static class PublishCommand
             await SendAsync(session, connection, source, run, waiting);
         }
 
-        Summarize(session, connection, publisher, run, receiptPath);
-        return ExitCode.Ok;
+        if (run.Batches == 0)
+        {
+            // The receipts of an earlier run must not pass for those of this one.
+            receipts?.Write([]);
+        }
+
+        receipts?.Complete();
+        Summarize(session, connection, publisher, run, session.Get(PublishOptions.Receipt));
     }
 
     private static async Task SendAsync(Session session, Connection connection, PublishSource source, PublishRun run, Patience patience)
     {
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, run.Failed);
         try
         {
-            string? problem = await source.SendAsync(run, connection.Cluster.Limits.MessageBytesMax, patience.Token);
+            string? problem = await source.SendAsync(run, connection.Cluster.Limits.MessageBytesMax, ended.Token);
             await run.CompleteAsync(patience.Token);
             if (problem is not null)
             {
-                throw new CommandException(ExitCode.Invalid, $"{problem} {await EndAsync(run)}");
+                throw new CommandException(ExitCode.Invalid, problem);
             }
+        }
+        catch (OperationCanceledException) when (run.Failure is { } cause)
+        {
+            throw await ExplainedAsync(cause, connection, run);
         }
         catch (OperationCanceledException) when (patience.Failure is { } failure)
         {
@@ -103,6 +148,11 @@ internal static class PublishCommand
         catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
         {
             await run.CompleteAsync(CancellationToken.None).WaitAsync(LastMoment).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (run.Failure is { } cause)
+            {
+                throw await ExplainedAsync(cause, connection, run);
+            }
+
             session.Note($"Interrupted. {await EndAsync(run)}");
             throw;
         }
@@ -110,7 +160,7 @@ internal static class PublishCommand
         {
             throw await ExplainedAsync(cause, connection, run);
         }
-        catch (PublishException cause)
+        catch (Exception cause) when (cause is PublishException or CommandException)
         {
             throw await ExplainedAsync(cause, connection, run);
         }
@@ -120,7 +170,7 @@ internal static class PublishCommand
     {
         (ExitCode code, string message) = Failures.Of(cause);
         string evidence = cause is JournalLostException { Proof: { Ours: { } ours, Shown: { } shown } }
-            ? $" The two conflicting batches are saved in {connection.Evidence.Save(connection.EvidenceOf(ours, shown))}."
+            ? $" {connection.Evidence.SaveAndDescribe(connection.EvidenceOf(ours, shown))}"
             : "";
         return new CommandException(code, $"{message}{evidence} {await EndAsync(run)}");
     }
@@ -133,6 +183,13 @@ internal static class PublishCommand
         if (certified == sent)
         {
             return sent == 0 ? "Nothing was published." : $"Everything sent so far ({Counted.Messages(certified)}) was certified.";
+        }
+
+        if (run.WithoutReceipt > 0)
+        {
+            long all = certified + run.WithoutReceipt;
+            return $"Sent {Counted.Messages(sent)}; {(all == sent ? "all" : $"at least the first {all:N0}")} got certified, "
+                + $"but {(certified == 0 ? "none has" : $"only the first {certified:N0} have")} a receipt.";
         }
 
         string known = certified == 0

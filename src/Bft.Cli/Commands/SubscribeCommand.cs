@@ -1,9 +1,11 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Protocol.Model;
+using Bft.Storage;
 
 namespace Bft.Cli.Commands;
 
@@ -25,7 +27,7 @@ internal static class SubscribeCommand
 
             Each line starts with the publisher, the batch number and the position in the batch, such as
             "client 4:17". Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex.
-            Use --raw to get the exact bytes.
+            Use --raw to get the exact bytes in a pipe or a file.
             """);
         HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
@@ -40,12 +42,18 @@ internal static class SubscribeCommand
         long? count = session.Get(SubscribeOptions.Count);
         string? problem = isRaw && session.IsJson ? "use only one of --raw and --json."
             : from == SubscribeOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
+            : cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
             : count < 1 ? "--count must be at least 1."
             : null;
         SubscriptionOptions options = new() { From = from == SubscribeOptions.Latest ? StartFrom.Latest : StartFrom.Earliest, CursorName = cursor };
         if ((problem ?? options.WhyIllegal()) is { } wrong)
         {
             throw new CommandException(ExitCode.Usage, wrong);
+        }
+
+        if (Wildcards.NoteFor(session.Get(SubscribeOptions.Topic)) is { } wildcard)
+        {
+            session.Note(wildcard);
         }
 
         await using Connection connection = Connection.Open(session);
@@ -58,69 +66,65 @@ internal static class SubscribeCommand
                 + "or add this client to the topic's 'read' list in every copy of cluster.yaml.");
         }
 
-        await using Stream output = session.Get(SubscribeOptions.Output) is { } path
-            ? new FileStream(path, cursor is null ? FileMode.Create : FileMode.Append, FileAccess.Write)
-            : StandardOutput.Open();
-        using MessageWriter writer = new(output, isRaw ? MessageFormat.Raw : session.IsJson ? MessageFormat.Json : MessageFormat.Text, connection.Cluster, isKept: cursor is not null);
+        MessageFormat format = isRaw ? MessageFormat.Raw : session.IsJson ? MessageFormat.Json : MessageFormat.Text;
+        using IRecordOutput output = await MessageOutput.OpenAsync(session, format);
+        using MessageWriter writer = new(output, format, connection.Cluster);
         connection.Watch.OnSkipped = writer.Skip;
+
         // A slow reader of the output is no silent topic.
         await using Patience patience = new(connection.Watch, session.Get(SubscribeOptions.Timeout), null, () => !writer.IsBusy, "no message arrived", session.Interrupted)
         {
-            IsUnwanted = () => output is StandardOutput && StandardOutput.IsUnread,
+            IsUnwanted = () => output is StandardRecords && StandardOutput.IsUnread,
         };
+        bool hasAll;
         try
         {
-            await ReadAsync(connection, topic, options, writer, count ?? long.MaxValue, patience);
+            hasAll = await new SubscribeRun(session, writer, patience).ReadAsync(connection.Client, topic, options, count ?? long.MaxValue);
+            if (hasAll && output is ReplacedFile { IsWritten: false })
+            {
+                output.Write([]); // All payloads were empty.
+            }
+
+            // Losing the witnesses may have cut the output short, so the earlier file is then kept.
+            if (hasAll || patience.Failure is null or { Code: ExitCode.Timeout })
+            {
+                (output as ReplacedFile)?.Complete();
+            }
         }
-        catch (OperationCanceledException) when (patience.WasUnwanted)
+        catch (Exception error) when (error is not ClosedOutputException)
         {
-            throw new ClosedOutputException();
-        }
-        catch (OperationCanceledException) when (patience.Failure is { } failure)
-        {
-            writer.Flush(); // what was skipped and has nothing behind it
-            throw new CommandException(failure.Code, $"{failure.Message} {Delivered(writer)}");
-        }
-        catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
-        {
-            writer.Flush();
-            session.Note($"Interrupted. {Delivered(writer)}");
-            throw;
-        }
-        catch (ForkException fork)
-        {
-            string[] kept = [.. fork.Evidence.Select(connection.Evidence.Save)];
-            throw new CommandException(ExitCode.Evidence, $"{fork.Message} The evidence is saved in: {string.Join(", ", kept)}. {Delivered(writer)}");
+            (ExitCode code, string message) = Explain(error, connection, writer, cursor);
+            throw new CommandException(code, message + MessageOutput.Restore(output));
         }
 
-        Summarize(session, writer);
-        return ExitCode.Ok;
+        if (hasAll)
+        {
+            Summarize(session, writer);
+            return ExitCode.Ok;
+        }
+
+        if (patience.Failure is { } failure)
+        {
+            throw new CommandException(failure.Code, $"{failure.Message} {Delivered(writer)}{MessageOutput.WhereIsPrevious(output)}");
+        }
+
+        session.Note($"Interrupted. {Delivered(writer)}");
+        throw new OperationCanceledException(session.Interrupted);
     }
 
-    private static async Task ReadAsync(Connection connection, Topic topic, SubscriptionOptions options, MessageWriter writer, long count, Patience patience)
+    private static (ExitCode Code, string Message) Explain(Exception error, Connection connection, MessageWriter writer, string? cursor)
     {
-        await using Subscription subscription = await connection.Client.SubscribeAsync(topic, options, patience.Token);
-        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(patience.Token))
+        (ExitCode code, string message) = Failures.Of(error);
+        return (code, error switch
         {
-            patience.OnProgress();
-            int end = batch.FirstPosition + (int)Math.Min(batch.Count - batch.FirstPosition, count - writer.Count);
-            for (int position = batch.FirstPosition; position < end; position++)
-            {
-                writer.Write(batch[position]);
-            }
-
-            // R3: first written, then committed. What a crash comes between is delivered again.
-            writer.Flush();
-            if (end > batch.FirstPosition)
-            {
-                await subscription.CommitAsync(batch[end - 1], CancellationToken.None);
-            }
-
-            if (writer.Count >= count)
-            {
-                return;
-            }
-        }
+            ForkException fork => $"{message} {connection.Evidence.SaveAndDescribe(fork.Evidence)} {Delivered(writer)}",
+            DiskException or JournalPoisonedException => $"the cursor '{cursor}' was not saved: {message}",
+            JournalDamageException damage =>
+                $"the cursor '{cursor}' is damaged, so its position is lost. Start again with another --cursor name. "
+                + $"The damage is at byte {damage.Offset} of its file {damage.File}: {damage.Reason}",
+            JournalMismatchException => $"the cursor '{cursor}' cannot be read. Start again with another --cursor name. {message}",
+            _ => message,
+        });
     }
 
     private static string Delivered(MessageWriter writer) => $"Received {Counted.Messages(writer.Count)} so far.";

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.CommandLine;
 using System.IO.Pipelines;
 using Bft.Cli.Clusters;
-using Bft.Cli.Output;
+using Bft.Cli.Files;
 using Bft.Cli.Proofs;
 using Bft.Configuration;
 using Bft.Crypto;
@@ -50,23 +50,21 @@ internal static class VerifyCommand
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
         string path = session.Get(Proof);
+        InputFile input = path == InputFile.StandardInput ? InputFile.OpenStandardInput() : InputFile.Open(path, "the file", ExitCode.Usage);
+
+        // A pipe has no length, and is read once.
+        PipeReader file = PipeReader.Create(input, new StreamPipeReaderOptions(bufferSize: 64 * 1024));
+        await using Stream receipts = file.AsStream();
+        ReadResult begin = await file.ReadAtLeastAsync(Evidence.LengthMax + 1, session.Interrupted);
+        Evidence? evidence = EvidenceIn(begin.Buffer, cluster);
+        file.AdvanceTo(begin.Buffer.Start);
         try
         {
-            // A pipe has no length, and is read once.
-            PipeReader file = PipeReader.Create(path == "-" ? StandardDescriptors.OpenInput() : File.OpenRead(path), new StreamPipeReaderOptions(bufferSize: 64 * 1024));
-            await using Stream receipts = file.AsStream();
-            ReadResult begin = await file.ReadAtLeastAsync(Evidence.LengthMax + 1, session.Interrupted);
-            Evidence? evidence = EvidenceIn(begin.Buffer, cluster);
-            file.AdvanceTo(begin.Buffer.Start);
             return evidence is null ? Verify(session, cluster, receipts) : Verify(session, cluster, evidence);
         }
-        catch (CommandException error)
+        catch (CommandException error) when (error.Code == ExitCode.Invalid)
         {
             throw new CommandException(error.Code, $"{path}: {error.Message}");
-        }
-        catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException)
-        {
-            throw new CommandException(ExitCode.Usage, error.Message);
         }
     }
 

@@ -1,4 +1,5 @@
 using Bft.Cli.Clusters;
+using Bft.Cli.Files;
 using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Configuration;
@@ -22,7 +23,15 @@ internal sealed class DemoCluster : IAsyncDisposable
     public DemoCluster(bool isKept)
     {
         _isKept = isKept;
-        Folder = new ClusterFolder(Path.Combine(Directory.CreateTempSubdirectory("bft-demo-").FullName, ClusterFolder.ClusterFileName));
+        try
+        {
+            string root = Directory.CreateTempSubdirectory("bft-demo-").FullName;
+            Folder = new ClusterFolder(Path.Combine(root, ClusterFolder.ClusterFileName));
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw FileProblem.Of("create the demo's directory", Path.Combine(Path.GetTempPath(), "bft-demo-…"), error);
+        }
     }
 
     public ClusterFolder Folder { get; }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
+using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Cli.Processes;
 using Bft.Cli.Publishing;
@@ -61,7 +62,8 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private async Task<byte[][]> ReadLinesAsync()
     {
-        await using FileStream file = File.OpenRead(input);
+        await using InputFile file = InputFile.Open(input, "the input file", ExitCode.Machine);
+        using IncrementalHash digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         LineReader reader = new(file, int.MaxValue);
         List<byte[]> lines = [];
         do
@@ -69,12 +71,12 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
             while (reader.TryNext(out ReadOnlyMemory<byte> line))
             {
                 lines.Add(line.ToArray());
+                digest.AppendData(line.Span);
             }
         }
         while (await reader.FillAsync(_token));
 
-        file.Position = 0;
-        _inputDigest = Convert.ToHexStringLower(await SHA256.HashDataAsync(file, _token));
+        _inputDigest = Convert.ToHexStringLower(digest.GetCurrentHash());
         return [.. lines];
     }
 
@@ -189,7 +191,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
     {
         Evidence evidence = await DoubleSigning.CommitAsync(demo, Payments, _token);
         _evidencePath = Path.Combine(demo.Folder.Root, "mallory.evidence");
-        await File.WriteAllBytesAsync(_evidencePath, evidence.Encode(), _token);
+        ReplacedFile.WriteAll(_evidencePath, "the evidence file", evidence.Encode());
         int holding = await CountEvidenceAsync();
         return
         [
@@ -243,7 +245,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         }
 
         string bft = Screen.Program;
-        _steps.Say(string.Create(CultureInfo.InvariantCulture, $"\n[green]✓[/] All steps passed in {Elapsed:0.0} s. {(isKept ? $"The files are kept in {demo.Folder.Root.EscapeMarkup()}" : "The temporary cluster is removed")}.\n"));
+        _steps.Say(string.Create(CultureInfo.InvariantCulture, $"\n[green]✓[/] All steps passed in {Elapsed:0.0} s. {(isKept ? $"The files are kept in {PlainText.Escape(demo.Folder.Root).EscapeMarkup()}" : "The temporary cluster is removed")}.\n"));
         _steps.Say("[bold]To run your own cluster:[/]");
         _steps.Say($"  {bft} init --witnesses 4 --out cluster");
         _steps.Say($"  for i in 0 1 2 3; do {bft} node --cluster cluster/cluster.yaml --index $i & done");

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Bft.Cli.Output;
+using Bft.Protocol.Model;
 using Spectre.Console;
 
 namespace Bft.Cli.Demo;
@@ -81,7 +82,7 @@ internal sealed class DemoSteps(Session session)
         Say(string.Create(CultureInfo.InvariantCulture, $"[green]{_number,2} ✓[/] [bold]{title.EscapeMarkup().PadRight(TitleWidth)}[/] [grey]{seconds,5:0.0} s[/]"));
         foreach (string detail in details)
         {
-            foreach (string line in Wrapped(detail))
+            foreach (string line in Wrapped(PlainText.Escape(detail)))
             {
                 Say($"     {line.EscapeMarkup()}");
             }

@@ -1,6 +1,8 @@
 using System.Buffers;
+using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Output;
 
@@ -20,8 +22,28 @@ internal sealed class JsonLines(Stream output) : IDisposable
         _writer.WriteEndObject();
         _writer.Flush();
         _line.Write("\n"u8);
-        output.Write(_line.WrittenSpan);
+        output.Write(EscapeBidirectionalMarks(_line.WrittenSpan));
     }
 
     public void Dispose() => _writer.Dispose();
+
+    /// <summary>The encoder escapes control characters but not these marks. A JSON parser reads the same value either way.</summary>
+    private static ReadOnlySpan<byte> EscapeBidirectionalMarks(ReadOnlySpan<byte> line)
+    {
+        // In UTF-8, each of the marks starts with one of these bytes.
+        if (!line.ContainsAny((byte)0xd8, (byte)0xe2))
+        {
+            return line;
+        }
+
+        StringBuilder escaped = new(line.Length);
+        foreach (char letter in Encoding.UTF8.GetString(line))
+        {
+            _ = letter > 0xff && PlainText.NeedsEscape(letter)
+                ? escaped.Append(PlainText.Escape(letter.ToString()))
+                : escaped.Append(letter);
+        }
+
+        return Encoding.UTF8.GetBytes(escaped.ToString());
+    }
 }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Runtime.Versioning;
+using Bft.Cli.Files;
 
 namespace Bft.Cli.Output;
 
@@ -12,6 +13,11 @@ internal static partial class LinuxOutput
     private const int TryAgain = 11;
     private const int BadDescriptor = 9;
     private const int BrokenPipe = 32;
+    private const int Invalid = 22;
+    private const int ReadOnly = 30;
+    private const int FromStart = 0;
+    private const int FromHere = 1;
+    private const int FromEnd = 2;
     private const short Writable = 4;
     private const short Closed = 8; // POLLERR
 
@@ -26,6 +32,7 @@ internal static partial class LinuxOutput
 
     public static void Write(ReadOnlySpan<byte> buffer)
     {
+        int length = buffer.Length;
         while (!buffer.IsEmpty)
         {
             nint written = WriteTo(Descriptor, buffer, (nuint)buffer.Length);
@@ -48,10 +55,43 @@ internal static partial class LinuxOutput
                 case BrokenPipe or BadDescriptor:
                     throw new ClosedOutputException();
                 default:
-                    throw new IOException($"Standard output cannot be written: {Marshal.GetPInvokeErrorMessage(errno)}.");
+                    TakeBack(length - buffer.Length);
+                    throw StandardOutput.Failure(FileProblem.Explain(errno));
             }
         }
     }
+
+    /// <summary>Flushes standard output to disk if it is a file. If that fails, the last write is taken back.</summary>
+    /// <param name="writtenBytes">The length of the last write.</param>
+    public static void Flush(int writtenBytes)
+    {
+        // Pipes and terminals answer EINVAL or EROFS, because they have nothing to flush.
+        if (Sync(Descriptor) != 0 && Marshal.GetLastPInvokeError() is not (Invalid or ReadOnly) and int errno)
+        {
+            TakeBack(writtenBytes);
+            throw StandardOutput.Failure(FileProblem.Explain(errno));
+        }
+    }
+
+    /// <summary>Removes the bytes just written, if standard output is a file and nothing follows them.</summary>
+    private static void TakeBack(int bytes)
+    {
+        long position = Seek(Descriptor, 0, FromHere);
+        if (bytes > 0 && position >= bytes)
+        {
+            bool isCut = Seek(Descriptor, 0, FromEnd) == position && Truncate(Descriptor, position - bytes) == 0;
+            _ = Seek(Descriptor, isCut ? position - bytes : position, FromStart);
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
+    private static partial int Sync(int descriptor);
+
+    [LibraryImport("libc", EntryPoint = "lseek")]
+    private static partial long Seek(int descriptor, long offset, int origin);
+
+    [LibraryImport("libc", EntryPoint = "ftruncate")]
+    private static partial int Truncate(int descriptor, long length);
 
     [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
     private static partial nint WriteTo(int descriptor, ReadOnlySpan<byte> buffer, nuint count);

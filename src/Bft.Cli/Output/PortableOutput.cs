@@ -1,6 +1,7 @@
 using System.IO.Pipes;
 using System.Runtime.InteropServices;
 using System.Runtime.Versioning;
+using Bft.Cli.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Cli.Output;
@@ -23,6 +24,10 @@ internal static partial class PortableOutput
         catch (IOException) when (Output is PipeStream)
         {
             throw new ClosedOutputException();
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw StandardOutput.Failure(FileProblem.Explain(error));
         }
     }
 

@@ -1,3 +1,6 @@
+using Bft.Cli.Files;
+using Bft.Protocol.Model;
+
 namespace Bft.Cli.Output;
 
 /// <summary>One line on a terminal's standard error that is written again and again; nothing where there is no terminal.</summary>
@@ -20,11 +23,12 @@ internal sealed class ProgressLine : IAsyncDisposable
     }
 
     /// <summary>Writes a whole line to standard error; a progress line gives way to it.</summary>
-    public static void Note(string text)
+    public static void Note(TerminalText text)
     {
         lock (Gate)
         {
-            Console.Error.WriteLine((_isShown ? ToLineStart : "") + text);
+            // A full disk under standard error must not stop the work or change the exit code.
+            _ = FileProblem.Try(() => Console.Error.WriteLine((_isShown ? ToLineStart : "") + text.ToString()));
             _isShown = false;
         }
     }
@@ -47,7 +51,7 @@ internal sealed class ProgressLine : IAsyncDisposable
         using PeriodicTimer timer = new(Pace);
         while (await timer.WaitForNextTickAsync(_ending.Token))
         {
-            string text = _text();
+            string text = PlainText.Escape(_text());
             lock (Gate)
             {
                 int width = Math.Max(20, Console.WindowWidth - 1);

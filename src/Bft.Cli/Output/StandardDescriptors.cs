@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Runtime.Versioning;
 using Bft.Storage;
+using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Cli.Output;
 
@@ -22,6 +23,10 @@ internal static partial class StandardDescriptors
 
     /// <summary>Standard input; empty when the caller closed it.</summary>
     public static Stream OpenInput() => HasInput ? Console.OpenStandardInput() : Stream.Null;
+
+    /// <summary>Tells whether an open file, such as /dev/tty, is a terminal. On Windows the answer is always no.</summary>
+    public static bool IsTerminal(SafeFileHandle file) =>
+        (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS()) && IsTty(file) == 1;
 
     /// <summary>What is said to nobody is said to nothing.</summary>
     public static void SilenceThoseClosed()
@@ -52,4 +57,9 @@ internal static partial class StandardDescriptors
     [SupportedOSPlatform("macos")]
     [LibraryImport("libc", EntryPoint = "fcntl")]
     private static partial int Control(int descriptor, int command);
+
+    [SupportedOSPlatform("linux")]
+    [SupportedOSPlatform("macos")]
+    [LibraryImport("libc", EntryPoint = "isatty")]
+    private static partial int IsTty(SafeFileHandle file);
 }

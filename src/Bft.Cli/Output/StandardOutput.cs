@@ -1,3 +1,4 @@
+using Bft.Cli.Files;
 using Bft.Storage;
 
 namespace Bft.Cli.Output;
@@ -36,8 +37,11 @@ internal sealed class StandardOutput : Stream
 
     public static StandardOutput Open() => new();
 
+    /// <summary>Makes the error for a failed write, from the words of <see cref="FileProblem"/>.</summary>
+    public static CommandException Failure(string why) => new(ExitCode.Machine, $"cannot write standard output: {why}");
+
     /// <exception cref="ClosedOutputException">Nobody reads any more.</exception>
-    /// <exception cref="IOException">The disk is full, or the like.</exception>
+    /// <exception cref="CommandException">The disk is full, or the like.</exception>
     public override void Write(ReadOnlySpan<byte> buffer)
     {
         if (!StandardDescriptors.HasOutput)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -76,7 +77,7 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
         }
 
         // A list is what was asked for; `bft verify` answers with its exit code, too.
-        Action<string> tell = heldBy.Count > 0 ? session.Answer : session.Say;
+        Action<TerminalText> tell = heldBy.Count > 0 ? session.Answer : session.Say;
         tell($"""
             ✓ Valid evidence: {Sentence}
               Key     {Offender}

@@ -1,9 +1,11 @@
+using Bft.Cli.Files;
+
 namespace Bft.Cli.Proofs;
 
 /// <summary>Compares payloads, in order, with the bytes of one file.</summary>
 internal sealed class PayloadComparison(string path) : IDisposable
 {
-    private readonly FileStream _file = File.OpenRead(path);
+    private readonly BufferedStream _file = new(InputFile.Open(path, "the payload file", ExitCode.Usage));
     private readonly byte[] _buffer = new byte[64 * 1024];
     private long _compared;
 
@@ -34,9 +36,12 @@ internal sealed class PayloadComparison(string path) : IDisposable
     {
         if (_file.ReadByte() >= 0)
         {
+            // A pipe has no length.
+            FileInfo file = new(path);
+            string total = file is { Exists: true, LinkTarget: null } && file.Length > _compared ? $" of the {file.Length}" : "";
             throw new CommandException(
                 ExitCode.Invalid,
-                $"the receipts are valid, but they cover only the first {_compared} of the {_file.Length} bytes in {path}.");
+                $"the receipts are valid, but they cover only the first {_compared}{total} bytes in {path}.");
         }
     }
 

@@ -70,5 +70,6 @@ internal sealed class ReceiptFileReader(Stream file)
         ExitCode.Invalid,
         Count == 0
             ? "the file is not a receipt or evidence file, or it is damaged."
-            : $"the file is truncated or damaged at byte {Offset}, after receipt {Count}.");
+            : $"the file is truncated or damaged at byte {Offset}, after receipt {Count}. "
+                + $"The receipts before that are valid, and `head -c {Offset}` makes a copy that has only them.");
 }

@@ -20,6 +20,9 @@ internal sealed class LineReader(Stream input, int lineBytesMax)
     /// <summary>The line after <see cref="Number"/> is longer than may be.</summary>
     public bool IsTooLong => _end - _start > lineBytesMax && _scanned == _end;
 
+    /// <summary>The bytes that were read and not yet given as lines.</summary>
+    public ReadOnlySpan<byte> Unread => _buffer.AsSpan(_start, _end - _start);
+
     /// <summary>The next line that is in the buffer.</summary>
     public bool TryNext(out ReadOnlyMemory<byte> line)
     {

@@ -13,6 +13,13 @@ internal static class PublishOptions
         Description = "Publish each line of this file as a message, including its line feed. Use - for standard input.",
     };
 
+    public static Option<string?> Encoding { get; } = new("--encoding")
+    {
+        HelpName = "NAME",
+        Description = "Convert the text of --lines to UTF-8 from this encoding, such as utf-8, utf-16 or windows-1252. "
+            + "'auto' recognises UTF-8, UTF-16 and UTF-32. 'bytes' publishes any input unchanged.",
+    };
+
     public static Option<string?> Message { get; } = new("--message", "-m")
     {
         HelpName = "TEXT",

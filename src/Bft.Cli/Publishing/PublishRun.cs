@@ -1,5 +1,7 @@
+using System.Buffers;
 using System.Diagnostics;
 using System.Threading.Channels;
+using Bft.Cli.Files;
 using Bft.Client;
 using Bft.Protocol.Bodies;
 
@@ -11,8 +13,15 @@ internal sealed class PublishRun : IAsyncDisposable
     /// <summary>Batches sent and not yet seen certified; beyond it sending waits, so that kept bodies are bounded.</summary>
     private const int BatchesMax = 64;
 
+    /// <summary>Receipts of batches that are certified together share one flush, up to about this many bytes.</summary>
+    private const int ReceiptBytesMax = 4 * 1024 * 1024;
+
     private readonly Publisher _publisher;
-    private readonly Stream? _receipts;
+    private readonly IRecordOutput? _receipts;
+    private readonly ArrayBufferWriter<byte> _encoded = new();
+#pragma warning disable CA2213 // It has no timer, and its token is still read after the run is disposed.
+    private readonly CancellationTokenSource _failed = new();
+#pragma warning restore CA2213
     private readonly Action<CertifiedBatch> _onCertified;
     private readonly Channel<(long First, Task<CertifiedBatch> Certifying)> _batches = Channel.CreateBounded<(long, Task<CertifiedBatch>)>(new BoundedChannelOptions(BatchesMax) { SingleReader = true, SingleWriter = true });
     private readonly Task _following;
@@ -21,9 +30,9 @@ internal sealed class PublishRun : IAsyncDisposable
     private long _certified;
 
     /// <param name="publisher">Keeps receipts if <paramref name="receipts"/> is given.</param>
-    /// <param name="receipts">Receipts are written here, one per batch, as the batches are certified; null for none.</param>
+    /// <param name="receipts">Gets each batch's receipt before the batch counts as certified; null for none.</param>
     /// <param name="onCertified">Told of each batch, in order.</param>
-    public PublishRun(Publisher publisher, Stream? receipts, Action<CertifiedBatch> onCertified)
+    public PublishRun(Publisher publisher, IRecordOutput? receipts, Action<CertifiedBatch> onCertified)
     {
         _publisher = publisher;
         _receipts = receipts;
@@ -51,6 +60,15 @@ internal sealed class PublishRun : IAsyncDisposable
 
     /// <summary>After the end: of how many of the first messages the journal takes care, in the next run. Null when all is certified, or it is not known.</summary>
     public long? Kept { get; private set; }
+
+    /// <summary>Messages after <see cref="Certified"/> that were certified too, but whose receipts could not be saved.</summary>
+    public long WithoutReceipt { get; private set; }
+
+    /// <summary>Cancelled when the run has failed, so that nobody goes on waiting for input.</summary>
+    public CancellationToken Failed => _failed.Token;
+
+    /// <summary>Why the run failed. It is set before <see cref="Failed"/> is cancelled.</summary>
+    public Exception? Failure { get; private set; }
 
     public TimeSpan Elapsed => Stopwatch.GetElapsedTime(_begun);
 
@@ -111,26 +129,57 @@ internal sealed class PublishRun : IAsyncDisposable
             await foreach ((long begin, Task<CertifiedBatch> certifying) in _batches.Reader.ReadAllAsync())
             {
                 first = begin;
-                CertifiedBatch batch = await certifying;
-                if (_receipts is not null)
+                List<CertifiedBatch> group = [await certifying];
+                SaveReceipts(group);
+                foreach (CertifiedBatch batch in group)
                 {
-                    await _receipts.WriteAsync(batch.ToReceipt().Encode());
+                    Batches++;
+                    WitnessesMin = Math.Min(WitnessesMin, batch.Certificate.WitnessCount);
+                    LastSequence = batch.Sequence.Value;
+                    Volatile.Write(ref _certified, _certified + batch.MessageCount);
                 }
 
-                Batches++;
-                WitnessesMin = Math.Min(WitnessesMin, batch.Certificate.WitnessCount);
-                LastSequence = batch.Sequence.Value;
-                Volatile.Write(ref _certified, _certified + batch.MessageCount);
-                _onCertified(batch);
+                group.ForEach(_onCertified);
             }
         }
         catch (Exception error)
         {
             // Whoever sends on is told why.
             _batches.Writer.TryComplete(error);
+            await FailAsync(error);
             Kept = await KeptAsync(first, error);
             throw;
         }
+    }
+
+    private Task FailAsync(Exception error)
+    {
+        Failure ??= error;
+        return _failed.CancelAsync();
+    }
+
+    /// <summary>Writes the receipt of the group's first batch, and adds the following batches that are already certified.</summary>
+    private void SaveReceipts(List<CertifiedBatch> group)
+    {
+        if (_receipts is null)
+        {
+            return;
+        }
+
+        _encoded.ResetWrittenCount();
+        _encoded.Write(group[0].ToReceipt().Encode());
+        while (_encoded.WrittenCount < ReceiptBytesMax
+            && _batches.Reader.TryPeek(out (long First, Task<CertifiedBatch> Certifying) next)
+            && next.Certifying.IsCompletedSuccessfully)
+        {
+            _batches.Reader.TryRead(out _);
+            group.Add(next.Certifying.Result);
+            _encoded.Write(group[^1].ToReceipt().Encode());
+        }
+
+        WithoutReceipt = group.Sum(batch => (long)batch.MessageCount);
+        _receipts.Write(_encoded.WrittenSpan);
+        WithoutReceipt = 0;
     }
 
     /// <summary>What is in the journal was signed first.</summary>

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Bft.Cli.Output;
+using Bft.Cli.Files;
 
 namespace Bft.Cli.Publishing;
 
@@ -8,26 +8,43 @@ namespace Bft.Cli.Publishing;
 /// <param name="session">Has --lines, --message or --file; with none of them one message is read from standard input.</param>
 internal sealed class PublishSource(Session session)
 {
-    private const string StandardInput = "-";
+    private const string StandardInput = InputFile.StandardInput;
+    private const string Role = "the input file";
+    private const string RestNotPublished = "That line and all later lines were not published.";
 
-    /// <summary>Why the options make no source; null when they do.</summary>
-    public string? WhyUnclear()
+    /// <summary>Checks the options before anything is opened.</summary>
+    /// <exception cref="CommandException">They make no source.</exception>
+    public void Check()
     {
         int given = (Lines is null ? 0 : 1) + (Message is null ? 0 : 1) + (OneFile is null ? 0 : 1);
-        string? path = Lines ?? OneFile;
-        return given > 1 ? "use only one of --lines, --message and --file."
-            : path is null or StandardInput ? null
-            : Directory.Exists(path) ? $"{path} is a directory, not a file."
-            : !File.Exists(path) ? $"{path}: no such file."
-            : session.Get(PublishOptions.Receipt) is { } receipt && Target(receipt) == Target(path)
-                ? $"--receipt would overwrite the input file {path}. Choose another file."
+        string? problem = given > 1 ? "use only one of --lines, --message and --file."
+            : EncodingName is null ? null
+            : Lines is null ? "--encoding applies only to --lines. A single message is always published unchanged."
+            : LineEncoding.TryParse(EncodingName) is null
+                ? $"'{EncodingName}' is not a known encoding. Use bytes, auto, utf-8, utf-16, utf-32, or a name such as "
+                    + "latin1 or windows-1252."
             : null;
+        if (problem is not null)
+        {
+            throw new CommandException(ExitCode.Usage, problem);
+        }
+
+        if ((Lines ?? OneFile) is { } path and not StandardInput)
+        {
+            InputFile.CheckExists(path, Role);
+            if (session.Get(PublishOptions.Receipt) is { } receipt && Target(receipt) == Target(path))
+            {
+                throw new CommandException(ExitCode.Usage, $"--receipt would overwrite the input file {path}. Choose another file.");
+            }
+        }
     }
 
     /// <summary>Somebody types it: what is written beside would be in the way.</summary>
     public bool IsTyped => (Lines ?? OneFile ?? StandardInput) == StandardInput && Message is null && !Console.IsInputRedirected;
 
     private string? Lines => session.Get(PublishOptions.Lines);
+
+    private string? EncodingName => session.Get(PublishOptions.Encoding);
 
     private string? Message => session.Get(PublishOptions.Message);
 
@@ -41,10 +58,17 @@ internal sealed class PublishSource(Session session)
     /// <summary>The file that a path leads to over symbolic links.</summary>
     private static string Target(string path) => (File.Exists(path) ? File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName : null) ?? Path.GetFullPath(path);
 
-    private static async Task<string?> SendLinesAsync(string path, PublishRun run, int messageBytesMax, CancellationToken cancellationToken)
+    private async Task<string?> SendLinesAsync(string path, PublishRun run, int messageBytesMax, CancellationToken cancellationToken)
     {
-        await using Stream input = Open(path);
+        LineEncoding? encoding = EncodingName is null ? null : LineEncoding.TryParse(EncodingName);
+        Stream file = await OpenAsync(path, cancellationToken);
+        await using Stream input = encoding is null || encoding == LineEncoding.Bytes ? file : new ConvertedText(file, encoding);
         LineReader lines = new(input, messageBytesMax);
+        if (encoding is null)
+        {
+            await LineCheck.RunAsync(lines, messageBytesMax, session.Note, cancellationToken);
+        }
+
         try
         {
             do
@@ -65,6 +89,10 @@ internal sealed class PublishSource(Session session)
             }
             while (await lines.FillAsync(cancellationToken));
             return null;
+        }
+        catch (DecoderFallbackException invalid)
+        {
+            return $"line {lines.Number + 1} is not valid {invalid.Message} text. Check --encoding. {RestNotPublished}";
         }
         catch (ArgumentException)
         {
@@ -105,7 +133,7 @@ internal sealed class PublishSource(Session session)
             session.Note("Reading one message from the terminal; end it with Ctrl-D.");
         }
 
-        await using Stream input = Open(path);
+        await using Stream input = await OpenAsync(path, cancellationToken);
         using MemoryStream content = new();
         byte[] buffer = new byte[64 * 1024];
         while (true)
@@ -125,13 +153,14 @@ internal sealed class PublishSource(Session session)
         }
     }
 
-    private static Stream Open(string path) => path == StandardInput
-        ? StandardDescriptors.OpenInput()
-        : new FileStream(path, new FileStreamOptions { BufferSize = 0, Options = FileOptions.SequentialScan });
+    /// <summary>Opening a named pipe waits for its writer, and cannot be cancelled.</summary>
+    private static Task<InputFile> OpenAsync(string path, CancellationToken cancellationToken) => path == StandardInput
+        ? Task.FromResult(InputFile.OpenStandardInput())
+        : Task.Run(() => InputFile.Open(path, Role, ExitCode.Machine), cancellationToken).WaitAsync(cancellationToken);
 
     private static string TooLong(long number, int messageBytesMax) =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"line {number} exceeds the cluster's limit of {messageBytesMax} bytes, which includes a few bytes of framing. "
-            + $"That line and all later lines were not published.");
+            + $"{RestNotPublished}");
 }

@@ -4,11 +4,13 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
+using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Subscribing;
 
@@ -29,10 +31,13 @@ internal enum MessageFormat
 /// <param name="output">Where to.</param>
 /// <param name="format">How.</param>
 /// <param name="cluster">Names the publishers.</param>
-/// <param name="isKept">A cursor goes on behind what was flushed: a file is to have it after a power cut, too.</param>
-internal sealed class MessageWriter(Stream output, MessageFormat format, ClusterFile cluster, bool isKept = false) : IDisposable
+internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, ClusterFile cluster) : IDisposable
 {
-    private readonly BufferedStream _output = new(output, 256 * 1024);
+    /// <summary>A batch is normally written in one piece. This bounds the memory when its text is much larger.</summary>
+    private const int PendingBytesMax = 4 * 1024 * 1024;
+
+    private readonly MemoryStream _pending = new(); // whole messages only
+    private readonly bool _isTerminal = output.IsTerminal;
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly Dictionary<PublicKey, string> _names = cluster.Clients.ToDictionary(client => client.Key, client => client.Name);
     private readonly ConcurrentQueue<SlotsSkipped> _skipped = new();
@@ -50,6 +55,9 @@ internal sealed class MessageWriter(Stream output, MessageFormat format, Cluster
 
     /// <summary>Payload bytes written.</summary>
     public long Bytes { get; private set; }
+
+    /// <summary>Whether a raw payload was escaped because the output is a terminal.</summary>
+    public bool HasEscapedRaw { get; private set; }
 
     /// <summary>SHA-256 of all payloads, one after the other.</summary>
     public string Sha256 => Convert.ToHexStringLower(_digest.GetCurrentHash());
@@ -81,8 +89,13 @@ internal sealed class MessageWriter(Stream output, MessageFormat format, Cluster
 
         switch (format)
         {
+            case MessageFormat.Raw when _isTerminal:
+                byte[] shown = Encoding.UTF8.GetBytes(PayloadText.WithLineEnds(payload.Span));
+                HasEscapedRaw |= shown.Length != payload.Length;
+                _pending.Write(shown);
+                break;
             case MessageFormat.Raw:
-                _output.Write(payload.Span);
+                _pending.Write(payload.Span);
                 break;
             case MessageFormat.Json:
                 WriteJson(delivery);
@@ -91,55 +104,51 @@ internal sealed class MessageWriter(Stream output, MessageFormat format, Cluster
                 WriteText(delivery);
                 break;
         }
+
+        if (_pending.Length >= PendingBytesMax)
+        {
+            WritePending();
+        }
     }
 
     /// <summary>Nothing is held back any more.</summary>
     public void Flush()
     {
         WriteSkipped();
-        _output.Flush();
-        if (isKept && output is FileStream file)
-        {
-            Storage.FileDisk.Flush(file);
-        }
-
+        WritePending();
         _isBusy = false;
     }
 
     public void Dispose()
     {
+        _pending.Dispose();
         _digest.Dispose();
         _json?.Dispose();
     }
 
-    private string NameOf(PublicKey key) => _names.TryGetValue(key, out string? name) ? name : key.ToString()[..8];
+    private void WritePending()
+    {
+        int length = (int)_pending.Length;
+        _pending.SetLength(0);
+        if (length > 0)
+        {
+            output.Write(_pending.GetBuffer().AsSpan(0, length));
+        }
+    }
+
+    private string NameOf(PublicKey key) => _names.TryGetValue(key, out string? name) ? PlainText.Escape(name) : key.ToString()[..8];
 
     private void WriteText(in Delivery delivery)
     {
-        string text = delivery.Error == DecodeError.None ? Shown(delivery.Message.Payload.Span) : $"(malformed message: {delivery.Error})";
-        _output.Write(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {delivery.Sequence.Value}:{delivery.Position}  {text}\n")));
-    }
-
-    /// <summary>A payload on one line: what would steer a terminal is shown as a code.</summary>
-    private static string Shown(ReadOnlySpan<byte> payload)
-    {
-        payload = payload.EndsWith("\n"u8) ? payload[..^1] : payload;
-        if (!Utf8.IsValid(payload))
-        {
-            return "0x" + Convert.ToHexStringLower(payload);
-        }
-
-        string text = Encoding.UTF8.GetString(payload);
-        return text.Any(char.IsControl)
-            ? string.Concat(text.Select(letter => letter == '\t' || !char.IsControl(letter) ? letter.ToString() : string.Create(CultureInfo.InvariantCulture, $"\\x{(int)letter:x2}")))
-            : text;
+        string text = delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span) : $"(malformed message: {delivery.Error})";
+        _pending.Write(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {delivery.Sequence.Value}:{delivery.Position}  {text}\n")));
     }
 
     private void WriteSkipped()
     {
         while (_skipped.TryDequeue(out SlotsSkipped? skipped))
         {
-            _json ??= new JsonLines(_output);
+            _json ??= new JsonLines(_pending);
             _json.Write("skipped", fields =>
             {
                 fields.WriteString("stream", skipped.Stream.ToString());
@@ -152,7 +161,7 @@ internal sealed class MessageWriter(Stream output, MessageFormat format, Cluster
     private void WriteJson(in Delivery delivery)
     {
         Delivery one = delivery;
-        _json ??= new JsonLines(_output);
+        _json ??= new JsonLines(_pending);
         _json.Write("message", fields => Describe(fields, one));
     }
 

@@ -9,7 +9,7 @@ internal static class SubscribeOptions
     public const string Latest = "latest";
     public const string AtCursor = "cursor";
 
-    public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to read." };
+    public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to read. There are no wildcards." };
 
     public static Option<string> From { get; } = FromOption();
 
@@ -28,14 +28,15 @@ internal static class SubscribeOptions
 
     public static Option<bool> Raw { get; } = new("--raw")
     {
-        Description = "Write only the payloads, byte for byte, without separators.",
+        Description = "Write only the payloads, byte for byte, without separators. On a terminal, control "
+            + "characters are escaped.",
     };
 
     public static Option<string?> Output { get; } = new("--output", "-o")
     {
         HelpName = "FILE",
-        Description = "Write to this file instead of standard output. The file is replaced, or appended to with "
-            + "--cursor.",
+        Description = "Write to this file instead of standard output. The file is replaced when the first message "
+            + "arrives, or appended to with --cursor.",
     };
 
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(

@@ -32,6 +32,24 @@ public sealed class FileDisk : IDisk
         Platform.Current.Flush(file);
     }
 
+    /// <summary>Makes the name of a file or directory durable, by flushing the directory that contains it.</summary>
+    /// <remarks>It does nothing if this user may not read that directory, or its file system cannot flush one.</remarks>
+    /// <exception cref="DiskException">The disk refused.</exception>
+    public static void FlushName(string path)
+    {
+        const int Denied = 13;
+        const int Invalid = 22;
+        try
+        {
+            path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+            Platform.Current.FlushDirectory(Path.GetDirectoryName(path) ?? path);
+        }
+        catch (DiskException refused) when (refused.Errno is Denied or Invalid)
+        {
+            // Nothing more can be done there, and nothing is wrong with the disk.
+        }
+    }
+
     public IReadOnlyList<string> List()
     {
         try

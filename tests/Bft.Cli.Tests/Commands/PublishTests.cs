@@ -30,6 +30,20 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    public async Task Utf16_lines_are_published_only_when_an_encoding_is_chosen()
+    {
+        byte[] input = Encoding.Unicode.GetBytes("\ufeffé\n");
+
+        BftResult stopped = await _cluster.RunAsync(input, "publish", "utf16", "--lines", "-");
+        await _cluster.RunAsync(input, "publish", "utf16", "--lines", "-", "--encoding", "utf-16");
+        await _cluster.RunAsync(input, "publish", "utf16", "--lines", "-", "--encoding", "bytes");
+        BftResult received = await _cluster.RunAsync("subscribe", "utf16", "--count", "3", "--raw", "--timeout", "20s");
+
+        Assert.Equal((int)ExitCode.Usage, stopped.ExitCode);
+        Assert.Equal([.. "é\n"u8, .. input], received.OutputBytes);
+    }
+
+    [Fact]
     public async Task Many_lines_from_standard_input_arrive_in_order()
     {
         byte[] input = Encoding.UTF8.GetBytes(string.Concat(Enumerable.Range(0, 50_000).Select(number => $"{number:D8} {new string('x', number % 150)}\n")));

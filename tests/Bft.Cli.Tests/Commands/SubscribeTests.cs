@@ -38,11 +38,24 @@ public sealed class SubscribeTests(RunningCluster running)
         Assert.Equal("1\n2\n3\n4\n5\n", await File.ReadAllTextAsync(output));
     }
 
-    /// <summary>The cursor moves past what was written, so the file must survive a power cut.</summary>
+    [Fact]
+    public async Task R3_a_clean_end_inside_a_batch_marks_nothing_and_only_a_new_cursor_is_announced()
+    {
+        await _cluster.RunAsync(Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("line\n", 1000))), "publish", "clean", "--lines", "-");
+
+        BftResult first = await _cluster.RunAsync("subscribe", "clean", "--from", "cursor", "--cursor", "ledger", "--count", "990", "--json");
+        BftResult rest = await _cluster.RunAsync("subscribe", "clean", "--from", "cursor", "--cursor", "ledger", "--count", "10", "--json");
+
+        Assert.Contains("The cursor 'ledger' is new", first.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("is new", rest.Error, StringComparison.Ordinal);
+        Assert.Equal(new bool[10], rest.Events.SkipLast(1).Select(one => one.GetProperty("redelivery").GetBoolean()));
+    }
+
+    /// <summary>A run that reports success, or moves its cursor, must have its output survive a power cut.</summary>
     [StraceTheory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task R3_the_output_file_is_flushed_to_disk_when_there_is_a_cursor(bool hasCursor)
+    public async Task R3_the_output_file_is_flushed_to_disk_with_its_directory(bool hasCursor)
     {
         string name = $"flushed-{hasCursor}";
         await _cluster.RunAsync("publish", name, "--message", "x");
@@ -52,7 +65,8 @@ public sealed class SubscribeTests(RunningCluster running)
             + $"--cluster {_cluster.Yaml} {(hasCursor ? "--cursor kept" : "")}");
 
         Assert.True(traced.ExitCode == 0, traced.ToString());
-        Assert.Equal(hasCursor, traced.Error.Contains($"{name}>", StringComparison.Ordinal));
+        Assert.Contains($"{name}>", traced.Error, StringComparison.Ordinal);
+        Assert.Contains($"{_cluster.Root}>", traced.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -31,6 +31,8 @@ public sealed class UsageTests
     [InlineData("publish news --lines /nonexistent --cluster x", "no such file")]
     [InlineData("publish news --lines / --cluster x", "/ is a directory")]
     [InlineData("publish news --lines a --message b", "use only one of")]
+    [InlineData("publish news --lines - --encoding klingon", "'klingon' is not a known encoding")]
+    [InlineData("publish news --lines /a\n\u001b[2J\u202e", @"/a\x0a\x1b[2J\u202e: no such file")]
     [InlineData("subscribe news --raw --json", "use only one of")]
     [InlineData("subscribe news --from cursor", "--cursor NAME")]
     [InlineData("subscribe news --count 0", "at least 1")]

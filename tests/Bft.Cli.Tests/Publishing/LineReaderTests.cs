@@ -81,11 +81,4 @@ public sealed class LineReaderTests
         Assert.Equal(lines.Count, reader.Number);
         return lines;
     }
-
-    /// <summary>Gives at most so many bytes at a time, as a pipe does.</summary>
-    private sealed class PieceStream(byte[] content, int pieceBytes) : MemoryStream(content)
-    {
-        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-            base.ReadAsync(buffer.Length > pieceBytes ? buffer[..pieceBytes] : buffer, cancellationToken);
-    }
 }

@@ -79,6 +79,31 @@ public sealed class ReceiptTests(SharedCluster shared)
     }
 
     [Fact]
+    public async Task An_append_removes_half_a_receipt_from_a_crash_and_nothing_else()
+    {
+        string path = shared.Folder("crashed-receipts");
+        await using BftClient client = shared.Cluster.Connect();
+        await using Publisher publisher = await client.OpenPublisherAsync(Clients.NewTopic());
+        Receipt receipt = (await publisher.PublishAsync(new Message("kept"u8.ToArray()), Clients.Deadline)).ToReceipt();
+        byte[] whole = receipt.Encode();
+        foreach (int length in new[] { 1, 4, whole.Length - 1, whole.Length + 2, (2 * whole.Length) - 1 })
+        {
+            await File.WriteAllBytesAsync(path, whole.Concat(whole).Take(length).ToArray());
+            await ReceiptFile.AppendAsync(path, [receipt]);
+            Assert.Equal((length / whole.Length) + 1, (await ReceiptFile.LoadAsync(path)).Count);
+        }
+
+        byte[] damaged = [.. whole, .. whole, .. whole];
+        damaged[whole.Length + 2] = 1; // The second receipt's length now points beyond the end.
+        foreach (byte[] content in new[] { damaged, "another kind of file"u8.ToArray() })
+        {
+            await File.WriteAllBytesAsync(path, content);
+            await Assert.ThrowsAsync<InvalidDataException>(() => ReceiptFile.AppendAsync(path, [receipt]));
+            Assert.Equal(content, await File.ReadAllBytesAsync(path));
+        }
+    }
+
+    [Fact]
     public async Task Receipts_that_many_append_at_once_are_all_there_and_whole_whenever_somebody_looks()
     {
         string path = shared.Folder("shared-receipts");

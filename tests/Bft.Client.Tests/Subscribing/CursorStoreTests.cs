@@ -76,6 +76,41 @@ public sealed class CursorStoreTests : IDisposable
         Assert.False(after.MayBeRepeat(Stream, new Sequence(3)));
     }
 
+    [Theory]
+    [InlineData(0, 0, false)]
+    [InlineData(2, 2, false)]
+    [InlineData(2, 3, true)]
+    [InlineData(0, 1, true)]
+    public void R3_a_clean_end_inside_a_batch_marks_it_only_for_what_was_seen_and_not_committed(int committed, int seen, bool isMarked)
+    {
+        using (CursorStore store = Open())
+        {
+            store.Lease(Stream, Sequence.Zero);
+            store.Commit(Stream, new CursorPosition(Sequence.Zero, MessagesTaken: committed));
+            store.Close(
+                new Dictionary<StreamId, Sequence> { [Stream] = new Sequence(1) },
+                (Stream, new CursorPosition(Sequence.Zero, MessagesTaken: seen)));
+        }
+
+        using CursorStore after = Open();
+        Assert.Equal(isMarked, after.MayBeRepeat(Stream, Sequence.Zero));
+    }
+
+    [Fact]
+    public void R3_a_clean_end_takes_back_a_lease_under_which_nothing_was_delivered()
+    {
+        using (CursorStore store = Open())
+        {
+            CursorReader reader = new(store, store.Cursor);
+            reader.OnLeasing(Stream, Sequence.Zero);
+            store.Lease(Stream, Sequence.Zero);
+            store.Close(reader.Delivered);
+        }
+
+        using CursorStore after = Open();
+        Assert.False(after.MayBeRepeat(Stream, Sequence.Zero));
+    }
+
     [Fact]
     public void R3_a_short_run_forgets_nothing_that_an_earlier_one_delivered()
     {

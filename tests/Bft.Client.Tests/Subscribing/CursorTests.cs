@@ -54,6 +54,37 @@ public sealed class CursorTests(SharedCluster shared)
         Assert.Equal([(2, true), (3, true), (4, false), (5, false)], again);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task R3_the_rest_of_a_batch_is_marked_only_if_a_loop_could_still_take_it(bool isDisposedInLoop)
+    {
+        using TemporaryFolder data = new();
+        Topic topic = Clients.NewTopic();
+        await using BftClient client = shared.Cluster.Connect(data: data.Path);
+        await using Publisher publisher = await client.OpenPublisherAsync(topic);
+        await publisher.SendManyAsync(Enumerable.Repeat(new Message("x"u8.ToArray()), 1000).ToArray(), Clients.Deadline);
+
+        await using (Subscription first = await client.SubscribeAsync(topic, Named))
+        {
+            Assert.True(first.IsNewCursor);
+            await foreach (Delivery delivery in first.WithCancellation(Clients.Deadline))
+            {
+                await first.CommitAsync(delivery);
+                if (delivery.Position < delivery.Batch.Count - 1)
+                {
+                    await (isDisposedInLoop ? first.DisposeAsync() : ValueTask.CompletedTask);
+                    break;
+                }
+            }
+        }
+
+        await using Subscription second = await client.SubscribeAsync(topic, Named);
+        await using IAsyncEnumerator<Delivery> rest = second.GetAsyncEnumerator(Clients.Deadline);
+        Assert.True(await rest.MoveNextAsync());
+        Assert.Equal((false, 1, isDisposedInLoop), (second.IsNewCursor, rest.Current.Position, rest.Current.IsRedelivery));
+    }
+
     [Fact]
     public async Task R3_a_committed_batch_is_done_and_the_next_one_comes()
     {

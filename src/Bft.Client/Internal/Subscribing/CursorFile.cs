@@ -55,7 +55,8 @@ internal sealed class CursorFile : IDisposable
         ObjectDisposedException.ThrowIf(!await TryWriteAsync(() => Store.Commit(stream, position), isLast: false, cancellationToken).ConfigureAwait(false), typeof(Subscription));
 
     /// <inheritdoc cref="CursorStore.Close"/>
-    public Task CloseAsync(IReadOnlyDictionary<StreamId, Sequence> delivered) => TryWriteAsync(() => Store.Close(delivered), isLast: true, CancellationToken.None);
+    public Task CloseAsync(IReadOnlyDictionary<StreamId, Sequence> delivered, (StreamId Stream, CursorPosition Seen)? unfinished = null) =>
+        TryWriteAsync(() => Store.Close(delivered, unfinished), isLast: true, CancellationToken.None);
 
     /// <summary>Once it is closed, or was never used.</summary>
     public void Dispose()

@@ -16,6 +16,9 @@ internal sealed class CursorReader(CursorStore? store, Cursor start)
 
     public bool IsLeased(StreamId stream, Sequence sequence) => store?.IsLeased(stream, sequence) ?? true;
 
+    /// <summary>This slot is about to be leased. If the subscription ends before it is taken, the lease is taken back.</summary>
+    public void OnLeasing(StreamId stream, Sequence sequence) => _delivered.TryAdd(stream, sequence);
+
     /// <summary>The application gets this slot.</summary>
     /// <returns>How many of its messages it took before.</returns>
     /// <exception cref="InvalidOperationException">No lease is durable: after a crash the slot would come again unmarked.</exception>

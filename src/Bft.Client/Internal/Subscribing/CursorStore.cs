@@ -37,13 +37,14 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         Cursor = new Cursor(topic);
         _journal = Journal.Open(disk, new JournalOptions { NewId = newId, SegmentBytes = segmentBytes }, this);
         _found = new SortedDictionary<StreamId, Sequence>(_leases);
+        IsNew = _found.Count == 0 && Cursor.Positions.Count == 0;
     }
 
     /// <summary>What is committed.</summary>
     public Cursor Cursor { get; }
 
-    /// <summary>It was never used.</summary>
-    public bool IsNew => _found.Count == 0 && Cursor.Positions.Count == 0;
+    /// <summary>No earlier run used it.</summary>
+    public bool IsNew { get; }
 
     /// <param name="disk">Its directory, used by nobody else.</param>
     /// <param name="newId">Random, for a journal that is new.</param>
@@ -86,10 +87,12 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
 
     /// <summary>A clean end: only what was delivered, by this run or an earlier one, may come twice.</summary>
     /// <param name="delivered">Per stream, the slot above the last one delivered.</param>
-    public void Close(IReadOnlyDictionary<StreamId, Sequence> delivered)
+    /// <param name="unfinished">The batch that the application stopped in, and how many of its messages it has seen.</param>
+    public void Close(IReadOnlyDictionary<StreamId, Sequence> delivered, (StreamId Stream, CursorPosition Seen)? unfinished = null)
     {
-        foreach ((StreamId stream, Sequence next) in delivered)
+        foreach ((StreamId stream, Sequence taken) in delivered)
         {
+            Sequence next = unfinished is { } last && last.Stream == stream && IsAllCommitted(stream, last.Seen) ? last.Seen.Next : taken;
             Append(stream, MayBeRepeat(stream, next) ? _found[stream] : next);
         }
 
@@ -132,6 +135,11 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     }
 
     public void Dispose() => _journal.Dispose();
+
+    /// <summary>Whether every message that was seen of this batch is committed, so that its rest is no redelivery.</summary>
+    private bool IsAllCommitted(StreamId stream, CursorPosition seen) =>
+        seen.MessagesTaken == 0
+        || (Cursor.PositionOf(stream) is var committed && committed.Next == seen.Next && committed.MessagesTaken >= seen.MessagesTaken);
 
     private void Append(StreamId stream, Sequence lease)
     {

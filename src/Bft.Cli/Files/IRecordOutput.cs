@@ -1,0 +1,12 @@
+namespace Bft.Cli.Files;
+
+/// <summary>Where messages or receipts go. If it is a file, a failed write leaves no half record in it.</summary>
+internal interface IRecordOutput : IDisposable
+{
+    /// <summary>Whether a person's terminal shows what is written.</summary>
+    bool IsTerminal { get; }
+
+    /// <summary>Writes one or more whole records.</summary>
+    /// <exception cref="CommandException">The write failed. The message names the file and the cause.</exception>
+    void Write(ReadOnlySpan<byte> records);
+}

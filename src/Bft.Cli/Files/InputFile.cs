@@ -1,0 +1,72 @@
+using Bft.Cli.Output;
+
+namespace Bft.Cli.Files;
+
+/// <summary>A file or standard input that a command reads once. Its errors name the file and the cause.</summary>
+internal sealed class InputFile(Stream source, string role, string path) : ReadOnlyStream(source)
+{
+    /// <summary>The name that stands for standard input.</summary>
+    public const string StandardInput = "-";
+
+    /// <param name="path">The file, as the user named it.</param>
+    /// <param name="role">What errors call the file, such as "the input file".</param>
+    /// <param name="code">The exit code if the file cannot be opened.</param>
+    /// <exception cref="CommandException">The file cannot be opened.</exception>
+    public static InputFile Open(string path, string role, ExitCode code)
+    {
+        try
+        {
+            FileStreamOptions options = new() { Share = FileShare.ReadWrite, BufferSize = 0, Options = FileOptions.SequentialScan };
+            return new InputFile(new FileStream(path, options), role, path);
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw FileProblem.Of($"read {role}", path, error, code);
+        }
+    }
+
+    public static InputFile OpenStandardInput() => new(StandardDescriptors.OpenInput(), "standard", "input");
+
+    /// <summary>Reports a missing file or a directory without opening anything, because opening a pipe can block.</summary>
+    /// <exception cref="CommandException">The path names no file.</exception>
+    public static void CheckExists(string path, string role)
+    {
+        try
+        {
+            if (File.GetAttributes(path).HasFlag(FileAttributes.Directory))
+            {
+                throw new CommandException(ExitCode.Usage, $"{path} is a directory. Name a file instead.");
+            }
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw FileProblem.Of($"read {role}", path, error, ExitCode.Usage);
+        }
+    }
+
+    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+    public override int Read(Span<byte> buffer)
+    {
+        try
+        {
+            return Source.Read(buffer);
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw FileProblem.Of($"read {role}", path, error);
+        }
+    }
+
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            return await Source.ReadAsync(buffer, cancellationToken);
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw FileProblem.Of($"read {role}", path, error);
+        }
+    }
+}
