@@ -38,13 +38,13 @@ public sealed class Journal : IDisposable
     private volatile DurableEnd _durable;
     private volatile Exception? _poison;
 
-    internal Journal(IDisk disk, long segmentBytes, SegmentWriter writer, RecoveredJournal found)
+    internal Journal(IDisk disk, JournalOptions options, SegmentWriter writer, RecoveredJournal found)
     {
         _disk = disk;
         _id = found.Id;
-        _segmentBytes = segmentBytes;
+        _segmentBytes = options.SegmentBytes;
         _writer = writer;
-        _readers = new SegmentReaders(disk);
+        _readers = new SegmentReaders(disk, options.OpenSegmentsMax);
         _segments = found.Segments;
         _firstSegment = found.Segments.GetKeyAtIndex(0);
         _archive = [.. found.Archive];
@@ -121,12 +121,13 @@ public sealed class Journal : IDisposable
         ArgumentNullException.ThrowIfNull(replay);
         ArgumentOutOfRangeException.ThrowIfEqual(options.NewId, default, nameof(options));
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SegmentBytes, BlockHeader.Alignment, nameof(options));
+        ArgumentOutOfRangeException.ThrowIfLessThan(options.OpenSegmentsMax, 1, nameof(options));
 
         SegmentWriter writer = new(disk, Math.Min(options.ReservedBytes, options.SegmentBytes), options.CachedBytes);
         try
         {
             RecoveredJournal found = JournalRecovery.Run(disk, writer, replay, options.NewId);
-            return new Journal(disk, options.SegmentBytes, writer, found);
+            return new Journal(disk, options, writer, found);
         }
         catch
         {

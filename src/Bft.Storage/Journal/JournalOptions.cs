@@ -3,6 +3,8 @@ namespace Bft.Storage;
 /// <summary>How a journal is created and laid out.</summary>
 public sealed record JournalOptions
 {
+    public const int OpenSegmentsByDefault = 128;
+
     /// <value>The id of the journal if the directory holds none yet; otherwise unused. Random bytes, not zero.</value>
     public required JournalId NewId { get; init; }
 
@@ -14,4 +16,7 @@ public sealed record JournalOptions
 
     /// <value>The last bytes written stay in the page cache, for those who read along or come back soon; what is further behind need not. Default 256 MiB, at least 0.</value>
     public long CachedBytes { get; init; } = 256L << 20;
+
+    /// <value>The most segments that are open for reading, each with a file descriptor. Default 128, at least 1.</value>
+    public int OpenSegmentsMax { get; init; } = OpenSegmentsByDefault;
 }

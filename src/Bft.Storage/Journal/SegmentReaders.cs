@@ -1,11 +1,10 @@
 namespace Bft.Storage;
 
-/// <summary>Open segments for readers on any thread; at most <see cref="OpenMax"/>, so that a long journal does not use up file descriptors.</summary>
-internal sealed class SegmentReaders(IDisk disk) : IDisposable
+/// <summary>Open segments for readers on any thread; at most <paramref name="openMax"/>, so that a long journal does not use up file descriptors.</summary>
+internal sealed class SegmentReaders(IDisk disk, int openMax = JournalOptions.OpenSegmentsByDefault) : IDisposable
 {
-    private const int OpenMax = 128;
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, IDiskFile> _open = []; // bound: OpenMax
+    private readonly Dictionary<long, IDiskFile> _open = []; // bound: openMax
     private readonly Queue<long> _oldest = new();
 
     /// <exception cref="DiskException">No such segment, or it cannot be opened.</exception>
@@ -58,7 +57,7 @@ internal sealed class SegmentReaders(IDisk disk) : IDisposable
                 return file;
             }
 
-            while (_oldest.Count >= OpenMax)
+            while (_oldest.Count >= openMax)
             {
                 Close(_oldest.Dequeue());
             }

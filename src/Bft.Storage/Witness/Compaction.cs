@@ -56,6 +56,28 @@ internal sealed class Compaction(BatchStore store, Journal journal)
         }
     }
 
+    /// <summary>About how many bytes retention has cut that still lie on the disk.</summary>
+    /// <param name="segmentBytes">The size of a segment.</param>
+    /// <param name="wasCompacted">Whether the journal was compacted at some time.</param>
+    public long CutBytes(long segmentBytes, bool wasCompacted)
+    {
+        long bytes = 0;
+        bool isHistoryCut = false;
+        foreach (StreamLog log in store.Streams)
+        {
+            StreamIndex index = log.Index;
+            isHistoryCut |= index.First > Sequence.Zero;
+            for (Sequence sequence = index.First; sequence < log.Floor && sequence < index.End; sequence = sequence.Following)
+            {
+                bytes += index[sequence].BodyLength;
+            }
+        }
+
+        // The index has forgotten where moved batches were, and those whose history was cut. Whole unused segments show.
+        return !isHistoryCut && !wasCompacted ? bytes
+            : bytes + (segmentBytes * journal.Archive.Except(Live().Keys).Except(PageSegments()).Except(journal.CheckpointSegments).Count());
+    }
+
     /// <summary>Segments that hold pages, in either copy.</summary>
     public HashSet<long> PageSegments() => [.. Pages().Keys.SelectMany(first => (long[])[first, first + 1])];
 

@@ -17,7 +17,10 @@ internal readonly record struct IndexPage(long Start, int Rows, JournalPosition 
 /// <summary>Reads pages of indexes while the journal is being opened. Either copy will do.</summary>
 internal sealed class PageReader(IDisk disk) : IDisposable
 {
-    private readonly SegmentReaders _segments = new(disk);
+    /// <summary>Few enough for the lowest limit on file descriptors that a witness accepts.</summary>
+    private const int OpenSegmentsMax = 16;
+
+    private readonly SegmentReaders _segments = new(disk, OpenSegmentsMax);
     private readonly List<JournalPosition> _own = [];
     private readonly HashSet<long> _named = [];
     private byte[] _buffer = [];

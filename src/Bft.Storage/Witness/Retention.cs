@@ -19,6 +19,9 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     private int _turn;
     private uint _looks; // one a second, or a few
 
+    /// <summary>The shortest age limit that stored data was still approaching at the last look. Null if there was none.</summary>
+    public TimeSpan? ShortestRunningAge { get; private set; }
+
     /// <summary>The journal is replayed: streams are put in order before anybody waits for the thread that does it.</summary>
     public void Start()
     {
@@ -37,6 +40,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     {
         List<Cut> cuts = [];
         _looks++;
+        ShortestRunningAge = null;
         foreach (TopicStreams topic in store.TakeTouched())
         {
             Decide(topic, now, cuts);
@@ -60,6 +64,11 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
 
         topic.Look = _looks;
+        if (RunningAge(topic, policy) is { } age && !(ShortestRunningAge <= age))
+        {
+            ShortestRunningAge = age;
+        }
+
         if (topic.Count <= TopicStreams.FewMax && !IsAnythingOver(topic, policy, now))
         {
             return;
@@ -86,6 +95,20 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
 
         topic.Settle();
         cuts.AddRange(streams.Values.Select(stream => stream.Cut).Where(cut => cut.Bytes > 0));
+    }
+
+    private static TimeSpan? RunningAge(TopicStreams topic, RetentionPolicy policy)
+    {
+        bool hasBodies = topic.Bodies?.Oldest is not null;
+        bool hasHistory = topic.History?.Oldest is not null;
+        for (int i = 0; topic.Bodies is null && i < topic.Count && (policy.Age ?? policy.HistoryAge) is not null; i++)
+        {
+            Cutting stream = new(topic[i]);
+            hasBodies |= stream.OldestAt is not null;
+            hasHistory |= stream.HistoryAt is not null;
+        }
+
+        return hasBodies ? policy.Age ?? policy.HistoryAge : hasHistory ? policy.HistoryAge : null;
     }
 
     private static bool IsAnythingOver(TopicStreams topic, RetentionPolicy policy, long now)

@@ -14,6 +14,9 @@ public sealed class WitnessJournal : IDisposable
     /// <summary>Resolution of the times that certificates are stored with. Unit: milliseconds.</summary>
     private const long ClockStep = 1000;
 
+    /// <summary>While data approaches an age limit, a crash loses at most this much of the clock, and a sixteenth of the limit.</summary>
+    private const long ClockLossMaxMs = 60_000;
+
     private readonly BatchStore _store;
     private readonly Committee _committee;
     private readonly WitnessIndex _self;
@@ -31,6 +34,7 @@ public sealed class WitnessJournal : IDisposable
     private HashSet<long> _named = []; // segments with pages that the last checkpoint names
     private bool _isCopyLost;
     private bool _hasAll;
+    private bool _isDeletionDue;
     private long _evidenceCount;
 
     private WitnessJournal(Journal journal, BatchStore store, JournalOptions options, Committee committee, WitnessIndex self, WitnessReplay replay, Func<Topic, RetentionPolicy>? retention)
@@ -94,6 +98,9 @@ public sealed class WitnessJournal : IDisposable
         replay.Complete(isCheckpointSafe: !journal.Journal.IsTwinMissing);
         store.Attach(journal.Journal);
         journal._retention?.Start();
+
+        // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
+        journal._cutBytes = new Compaction(store, journal.Journal).CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll);
         if (!replay.HasIdentity)
         {
             journal.Journal.Append((byte)WitnessRecordKind.Identity, WitnessRecords.Identity(committee.Cluster, self));
@@ -115,7 +122,7 @@ public sealed class WitnessJournal : IDisposable
                 _storedSinceLook += bodyAt.Length;
                 break;
             case CertificateRecord certificate:
-                AppendClock();
+                RecordClock();
                 ReadOnlyMemory<byte> bytes = certificate.Certificate.Certificate.Bytes;
                 _store.OnCertificate(certificate.Certificate, Journal.Append((byte)WitnessRecordKind.Certificate, bytes.Span, bytes), _clockRecorded);
                 break;
@@ -138,7 +145,7 @@ public sealed class WitnessJournal : IDisposable
                 _store.OnSkipped(skipped.Statement, Journal.Append((byte)WitnessRecordKind.Skipped, statement, statement.AsMemory(WitnessRecords.BatchHeadFixedLength)));
                 break;
             case JumpRecord jump:
-                AppendClock();
+                RecordClock();
                 ReadOnlyMemory<byte> proof = jump.Certificate.Certificate.Bytes;
                 _store.OnJump(jump, Journal.Append((byte)WitnessRecordKind.Jump, WitnessRecords.Of(jump.Header, proof.Span), proof), _clockRecorded);
                 break;
@@ -208,6 +215,13 @@ public sealed class WitnessJournal : IDisposable
     {
         _clock.OnTick(now);
         CutWhatIsDurable();
+        if (_isDeletionDue)
+        {
+            // Segments that were given up are deleted by the next commit, which a quiet witness would never make.
+            _isDeletionDue = false;
+            AppendClock();
+        }
+
         if (_retention is null || (_clock.Elapsed - _looked < ClockStep && _storedSinceLook < _segmentBytes / 4))
         {
             return;
@@ -227,6 +241,21 @@ public sealed class WitnessJournal : IDisposable
             _cutBytes += cut.Bytes;
             _cuts.Enqueue((Journal.NextMark, cut));
             Journal.Append((byte)WitnessRecordKind.Floor, CheckpointRecords.Floor(log.Header.Id, cut.Floor, cut.First));
+        }
+
+        // A quiet witness writes no certificates, so without this each restart would make its data young again.
+        if (_retention.ShortestRunningAge is { } age && _clock.Elapsed - _clockRecorded >= Math.Min(age.TotalMilliseconds / 16, ClockLossMaxMs))
+        {
+            RecordClock();
+        }
+    }
+
+    /// <summary>S2: adds the time for which the witness has run to the next commit, if a second has passed since it was last added.</summary>
+    public void RecordClock()
+    {
+        if (_clock.Elapsed - _clockRecorded >= ClockStep)
+        {
+            AppendClock();
         }
     }
 
@@ -266,6 +295,7 @@ public sealed class WitnessJournal : IDisposable
     {
         ArgumentNullException.ThrowIfNull(commit);
         Journal.OnDurable(commit);
+        _isDeletionDue = false;
         CutWhatIsDurable(); // first: what is mended below a floor has no body, and must not be read as if it had an empty one
         while (_mended.TryPeek(out (ulong Mark, Action Apply) next) && next.Mark <= commit.Mark)
         {
@@ -284,6 +314,7 @@ public sealed class WitnessJournal : IDisposable
             long[] dropped = [.. (_hasAll ? _superseded : Journal.Archive).Where(segment => !needed.Contains(segment))];
             Journal.DropArchived(dropped);
             _superseded.ExceptWith(dropped);
+            _isDeletionDue = dropped.Length > 0 && !_hasAll;
         }
     }
 
@@ -342,11 +373,8 @@ public sealed class WitnessJournal : IDisposable
 
     private void AppendClock()
     {
-        if (_clock.Elapsed - _clockRecorded >= ClockStep)
-        {
-            _clockRecorded = _clock.Elapsed;
-            Journal.Append((byte)WitnessRecordKind.Clock, CheckpointRecords.Number(_clockRecorded));
-        }
+        _clockRecorded = _clock.Elapsed;
+        Journal.Append((byte)WitnessRecordKind.Clock, CheckpointRecords.Number(_clockRecorded));
     }
 
     /// <summary>A floor is shown when its record is durable: what was cut does not come back with a restart.</summary>

@@ -60,7 +60,7 @@ public sealed class PlatformTests : IDisposable
         Named(writer).CreateDirectory(_directory["keys"]);
         Named(writer).WriteKey(_directory["keys/a.key"], [1, 2, 3]);
 
-        using SecretBytes key = Named(reader).ReadKey(_directory["keys/a.key"], 10);
+        using SecretBytes key = Named(reader).ReadKey(_directory["keys/a.key"], 10, isStrict: true);
 
         Assert.Equal([1, 2, 3], key.Span.ToArray());
     }
