@@ -21,6 +21,8 @@ internal sealed class PinnedChannel : IDisposable
 
     static PinnedChannel()
     {
+        UserCertificateStores.EnsureLocated();
+
         // macOS offers TLS 1.3 only through its Network framework, which .NET uses only if this switch is on.
         const string NetworkFramework = "System.Net.Security.UseNetworkFramework";
         if (OperatingSystem.IsMacOS() && !AppContext.TryGetSwitch(NetworkFramework, out _))
@@ -90,7 +92,7 @@ internal sealed class PinnedChannel : IDisposable
     /// The runtime builds a certificate's chain before the pin is checked. By default it then downloads whatever URL
     /// the certificate names, and opens certificate stores in the home directory.
     /// </summary>
-    private static X509ChainPolicy OfflineChainPolicy() => new()
+    internal static X509ChainPolicy OfflineChainPolicy() => new()
     {
         DisableCertificateDownloads = true,
         RevocationMode = X509RevocationMode.NoCheck,
