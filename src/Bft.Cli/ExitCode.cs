@@ -62,6 +62,9 @@ internal enum ExitCode
     /// <summary>SIGINT (Ctrl-C).</summary>
     Interrupted = 130,
 
+    /// <summary>SIGQUIT.</summary>
+    Quit = 131,
+
     /// <summary>SIGTERM.</summary>
     Terminated = 143,
 }
@@ -90,6 +93,7 @@ internal static class ExitCodes
         (ExitCode.NodeDataInUse, "node: another process is using the data directory"),
         (ExitCode.Bug, "internal error; please report it"),
         (ExitCode.Interrupted, "interrupted (Ctrl-C)"),
+        (ExitCode.Quit, "quit (SIGQUIT)"),
         (ExitCode.Terminated, "terminated (SIGTERM)"),
     ];
 }

@@ -2,20 +2,25 @@ using System.Runtime.InteropServices;
 
 namespace Bft.Cli;
 
-/// <summary>SIGINT and SIGTERM: the first asks the command to end, a second one ends the process at once. Used by `bft` and by `bft sim`.</summary>
+/// <summary>SIGINT, SIGTERM and SIGQUIT: the first asks the command to end, a second one ends the process at once. Used by `bft` and by `bft sim`.</summary>
 internal sealed class Interruption : IDisposable
 {
     private readonly CancellationTokenSource _source = new();
     private readonly PosixSignalRegistration[] _registrations;
     private int _code;
+    private long _firstAtMs;
 
     public Interruption() => _registrations =
     [
         PosixSignalRegistration.Create(PosixSignal.SIGINT, context => On(context, signal: 2)),
         PosixSignalRegistration.Create(PosixSignal.SIGTERM, context => On(context, signal: 15)),
+        PosixSignalRegistration.Create(PosixSignal.SIGQUIT, context => On(context, signal: 3)),
     ];
 
     public CancellationToken Token => _source.Token;
+
+    /// <summary>A signal this soon after the first counts as the same one. `timeout` sends each signal twice.</summary>
+    public TimeSpan RepeatWindow { get; set; }
 
     /// <summary>The exit code of a process that the signal ended: 128 and its number. Null before one came.</summary>
     public int? Code => Volatile.Read(ref _code) is var code and not 0 ? code : null;
@@ -32,6 +37,9 @@ internal sealed class Interruption : IDisposable
 
     private void On(PosixSignalContext context, int signal)
     {
+        long now = Environment.TickCount64;
+        Interlocked.CompareExchange(ref _firstAtMs, now, 0);
+        context.Cancel = Math.Abs(now - Volatile.Read(ref _firstAtMs)) < RepeatWindow.TotalMilliseconds;
         if (Interlocked.CompareExchange(ref _code, 128 + signal, 0) == 0)
         {
             context.Cancel = true;

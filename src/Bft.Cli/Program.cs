@@ -26,7 +26,7 @@ internal static class Program
     /// <param name="program">What the user typed to start the program.</param>
     internal static async Task<int> RunAsync(ParseResult parse, Interruption interruption, string program)
     {
-        if (UsageProblem.Of(parse, program) is { } problem)
+        if ((UsageProblem.Of(parse, program) ?? WorkingDirectory.ProblemOf(parse)) is { } problem)
         {
             new Session(parse, interruption).Report(ExitCode.Usage, problem);
             return (int)ExitCode.Usage;

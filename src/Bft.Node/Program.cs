@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Bft.Node;
+using Bft.Protocol.Model;
 
 // The bare process; `bft node` does the same with more comfort.
 if (args is not [string cluster, string key, string data])
@@ -17,6 +18,7 @@ void OnSignal(PosixSignalContext context)
 
 using PosixSignalRegistration terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
 using PosixSignalRegistration interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
+using PosixSignalRegistration quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, OnSignal);
 try
 {
     await NodeHost.RunAsync(new NodeOptions { ClusterFile = cluster, KeyFile = key, DataDirectory = data }, stop.Token);
@@ -24,6 +26,6 @@ try
 }
 catch (NodeFailure failure)
 {
-    Console.Error.WriteLine(failure.Message);
+    await FailureOutput.TryPrintAsync(() => Console.Error.WriteLine(PlainText.Escape(failure.Message)));
     return failure.ExitCode;
 }

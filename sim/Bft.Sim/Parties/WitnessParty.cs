@@ -300,7 +300,8 @@ internal class WitnessParty : Party, IWitnessOutputs
         }
     }
 
-    void IWitnessOutputs.Log(string line) => Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, line));
+    Microsoft.Extensions.Logging.ILogger IWitnessOutputs.Log =>
+        new MessageLogger(line => Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, line)));
 
     /// <summary>Readers of a topic, with bodies or without, in the order in which they came.</summary>
     protected IEnumerable<Connection> ReadersOf(Topic topic) => _readers.Of(topic);

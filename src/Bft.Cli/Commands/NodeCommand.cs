@@ -5,12 +5,20 @@ using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
+using Bft.Protocol.Model;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Cli.Commands;
 
 /// <summary>`bft node`: runs one witness until it is told to stop.</summary>
 internal static class NodeCommand
 {
+    /// <summary>systemd sets it for a process that writes to its journal, which adds the time itself.</summary>
+    private const string JournalVariable = "JOURNAL_STREAM";
+
+    /// <summary>Enough for a line of the log to leave in one write.</summary>
+    private const int LogBufferLength = 32 * 1024;
+
     private static readonly Option<int?> Index = new("--index")
     {
         HelpName = "I",
@@ -58,38 +66,75 @@ internal static class NodeCommand
             + "Default: off.",
     };
 
+    private static readonly Option<string?> Format = new("--log-format")
+    {
+        HelpName = "text|json",
+        Description = "With json, each line of the log is an object with time, level, eventId and message. Default: text.",
+    };
+
+    private static readonly Option<string?> Level = new("--log-level")
+    {
+        HelpName = "LEVEL",
+        Description = "The lowest level that is logged: information, warning or error. Default: information.",
+    };
+
     /// <summary>For those that start witnesses (the demo, tests): a witness without its starter would run for ever.</summary>
     private static readonly Option<bool> StopWithInput = new("--stop-with-input") { Hidden = true };
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("node", "Run a witness.") { Options.Cluster, Index, Key, Data, DataLost, Listen, Metrics, Scrub, StopWithInput };
+        Command command = new("node", "Run a witness.")
+        {
+            Options.Cluster, Index, Key, HostOptions.KeyPermissions, Data, DataLost, Listen, HostOptions.Proxy, Metrics,
+            Format, Level, Scrub, StopWithInput,
+        };
         HelpWithExamples.Add(command, """
             Examples:
               bft node --cluster cluster/cluster.yaml --index 0
               bft node --cluster cluster.yaml --key my-witness
               bft node --cluster cluster.yaml --key /etc/bft/witness --data /var/lib/bft --listen 0.0.0.0:7400
+              bft node --cluster cluster.yaml --key /run/secrets/bft --key-permissions relaxed --data /data
 
             The witness logs to standard output, and prints a line containing "ready" once it accepts connections.
-            SIGHUP reloads cluster.yaml and the TLS certificate. SIGTERM or Ctrl-C stops it cleanly with exit code 0.
+            If the log is blocked or its disk is full, the witness drops lines and keeps running.
+            SIGHUP reloads cluster.yaml and the TLS certificate. SIGTERM, SIGQUIT or Ctrl-C stops the witness cleanly
+            with exit code 0, and another signal a second later ends it at once.
             Failures use exit codes 30 to 37 (see bft --help).
             """);
-        Session.Bind(command, interruption, RunAsync);
+        Session.Bind(command, interruption, session =>
+        {
+            interruption.RepeatWindow = TimeSpan.FromSeconds(1);
+            return RunAsync(session);
+        });
         return command;
     }
 
     private static async Task<ExitCode> RunAsync(Session session)
     {
-        using DatedLines log = new(Console.Out);
-        NodeOptions options = OptionsOf(session) with { Log = log };
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
-        if (session.Get(StopWithInput))
+        bool isJson = false;
+        try
         {
-            _ = StopWithInputAsync(stop);
-        }
+            isJson = FormatOf(session) == LogFormat.Json;
 
-        await NodeHost.RunAsync(options, stop.Token);
-        return ExitCode.Ok;
+            // A blocked write to Console.Out would block standard error too. The writer is not disposed, which could block.
+            NodeOptions options = OptionsOf(session) with { Log = new StreamWriter(StandardOutput.Open(), bufferSize: LogBufferLength) };
+            if (session.Get(StopWithInput))
+            {
+                _ = StopWithInputAsync(stop);
+            }
+
+            await NodeHost.RunAsync(options, stop.Token);
+            return ExitCode.Ok;
+        }
+        catch (Exception error)
+        {
+            (ExitCode code, string message) = Failures.Of(error);
+            await FailureOutput.TryPrintAsync(isJson
+                ? () => FailureOutput.WriteJson(Console.Error, (int)code, message)
+                : () => session.Report(code, PlainText.Escape(message)));
+            return code;
+        }
     }
 
     /// <summary>All that the command line says, but where the log goes.</summary>
@@ -97,13 +142,18 @@ internal static class NodeCommand
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         string key = session.Get(Key) ?? KeyOf(folder, session.Get(Index));
-        key = Directory.Exists(key) ? Path.Combine(key, "witness.key") : key;
+        key = key.Length == 0 ? throw new CommandException(ExitCode.Usage, "--key is empty, but must be a path.")
+            : Directory.Exists(key) ? Path.Combine(key, "witness.key") : key;
         string home = Path.GetDirectoryName(Path.GetFullPath(key))!;
         return new NodeOptions
         {
             ClusterFile = folder.ClusterFilePath,
             KeyFile = key,
-            TlsCertificateFile = Path.Combine(home, ClusterFolder.TlsCertificateName),
+            KeyPermissions = AsSetting(() => HostOptions.KeyPermissionsOf(session)),
+            Proxy = AsSetting(() => HostOptions.ProxyOf(session)),
+            LogFormat = FormatOf(session),
+            LogLevel = LevelOf(session),
+            TlsCertificateFile = CertificateIn(home),
             TlsKeyFile = Path.Combine(home, ClusterFolder.TlsKeyName),
             DataDirectory = session.Get(Data) ?? Path.Combine(home, ClusterFolder.DataName),
             IsDataLost = session.Get(DataLost),
@@ -113,6 +163,42 @@ internal static class NodeCommand
                 ? rate * 1024L * 1024 : throw new CommandException(ExitCode.NodeSettings, "--scrub must not be negative."),
         };
     }
+
+    /// <summary>A Kubernetes Secret of the type tls calls the certificate tls.crt.</summary>
+    private static string CertificateIn(string folder)
+    {
+        (string usual, string other) = (Path.Combine(folder, ClusterFolder.TlsCertificateName), Path.Combine(folder, "tls.crt"));
+        return !File.Exists(usual) && File.Exists(other) ? other : usual;
+    }
+
+    /// <summary>Gives an invalid option the exit code that tells systemd not to start the witness again.</summary>
+    private static T AsSetting<T>(Func<T> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (CommandException invalid)
+        {
+            throw new CommandException(ExitCode.NodeSettings, invalid.Message);
+        }
+    }
+
+    private static LogFormat FormatOf(Session session) => session.Get(Format)?.ToLowerInvariant() switch
+    {
+        null or "text" => Environment.GetEnvironmentVariable(JournalVariable) is null ? LogFormat.DatedText : LogFormat.Text,
+        "json" => LogFormat.Json,
+        var other => throw new CommandException(ExitCode.NodeSettings, $"--log-format must be text or json, not '{other}'."),
+    };
+
+    private static LogLevel LevelOf(Session session) => session.Get(Level)?.ToLowerInvariant() switch
+    {
+        null or "information" or "info" => LogLevel.Information,
+        "warning" or "warn" => LogLevel.Warning,
+        "error" => LogLevel.Error,
+        var other => throw new CommandException(
+            ExitCode.NodeSettings, $"--log-level must be information, warning or error, not '{other}'."),
+    };
 
     private static string KeyOf(ClusterFolder folder, int? index)
     {
@@ -132,7 +218,7 @@ internal static class NodeCommand
     {
         try
         {
-            return folder.Load().Witnesses.Count;
+            return ClusterFile.Load(folder.ClusterFilePath).Witnesses.Count;
         }
         catch (ClusterFileException slip)
         {

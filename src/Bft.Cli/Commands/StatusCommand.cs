@@ -19,10 +19,11 @@ internal static class StatusCommand
               bft status --cluster cluster/cluster.yaml
               bft status --json
 
-            The figures are each witness's own report and are not verified.
+            The figures are each witness's own report and are not verified. Only the streams that this identity may
+            read, or has published, are listed.
 
             Columns:
-              State     serving, recovering (starting up), or not acking (after data loss)
+              State     serving, recovering (starting up), not acking (after data loss), or stalled (no progress)
               Commits   the number of the witness's last journal commit
               Journal   the size of its journal
               Evidence  how many proofs of faults it has (see bft evidence)

@@ -62,7 +62,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                 + $"a quorum is {Quorum}.");
         foreach (WitnessHealth telling in answers.Where(answer => answer.Status is { Text.Length: > 0 }))
         {
-            console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {telling.Status!.Text.EscapeMarkup()}.[/]"));
+            console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {PlainText.Escape(telling.Status!.Text).EscapeMarkup()}.[/]"));
         }
 
         foreach (WitnessHealth damaged in answers.Where(answer => answer.Status is { DamagedCount: > 0 }))
@@ -72,7 +72,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
 
         foreach (WitnessHealth silent in answers.Where(answer => answer.Status is null))
         {
-            console.WriteLine($"  Witness {silent.Witness.Value} ({AddressOf(silent)}): {WitnessWatch.Sentence(silent.Problem ?? "no answer")}");
+            console.WriteLine($"  Witness {silent.Witness.Value} ({AddressOf(silent)}): {ProblemOf(silent)}");
         }
     }
 
@@ -94,13 +94,16 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         });
     }
 
-    private string AddressOf(WitnessHealth answer) => cluster.Witnesses[answer.Witness.Value].Address.Authority;
+    private string AddressOf(WitnessHealth answer) => PlainText.Escape(cluster.Witnesses[answer.Witness.Value].Address.Authority);
+
+    private static string ProblemOf(WitnessHealth answer) => PlainText.Escape(WitnessWatch.Sentence(answer.Problem ?? "no answer"));
 
     private static string StateOf(StatusFrame status) => status.State switch
     {
         WitnessState.Recovering => "recovering",
         WitnessState.Serving => "serving",
         WitnessState.NotAcking => "not acking",
+        WitnessState.Stalled => "stalled",
         _ => "unknown",
     };
 
@@ -173,8 +176,8 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             .OrderBy(stream => stream.Topic.Name, StringComparer.Ordinal)
             .ThenByDescending(stream => stream.Incarnation.Counter)
             .Select(stream => new StreamRow(
-                stream.Topic.Name,
-                cluster.ClientOf(stream.Publisher)?.Name ?? stream.Publisher.ToString()[..8],
+                PlainText.Escape(stream.Topic.Name),
+                PlainText.Escape(cluster.ClientOf(stream.Publisher)?.Name ?? stream.Publisher.ToString()[..8]),
                 stream.Stream.ToString(),
                 [.. answers.Select(answer => answer.Status?.Streams.FirstOrDefault(own => own.Stream == stream.Stream)?.Tip?.Value)])),
     ];
@@ -187,12 +190,13 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         fields.WriteNumber("roundTripMs", Math.Round(answer.RoundTrip.TotalMilliseconds, 1));
         if (answer.Status is not { } status)
         {
-            fields.WriteString("problem", WitnessWatch.Sentence(answer.Problem ?? "no answer"));
+            fields.WriteString("problem", ProblemOf(answer));
             return;
         }
 
         fields.WriteString("state", StateOf(status));
-        fields.WriteString("text", status.Text);
+        fields.WriteString("text", PlainText.Escape(status.Text));
+        fields.WriteBoolean("reloadFailed", status.HasReloadFailed);
         fields.WriteString("run", status.Run.Value.ToString("x16", CultureInfo.InvariantCulture));
         fields.WriteNumber("mark", status.Mark.Value);
         fields.WriteNumber("startedUnixMs", status.StartedUnixMs);

@@ -3,12 +3,15 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Frames;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>What leaves a witness's core. Nothing here waits, and nothing here may be called before what it reveals is durable (W1).</summary>
 internal interface IWitnessOutputs
 {
+    ILogger Log { get; }
+
     /// <param name="peer">Null for all that are connected.</param>
     /// <param name="frame">What to send.</param>
     /// <param name="bytes">What it counts for in an outbox.</param>
@@ -40,6 +43,4 @@ internal interface IWitnessOutputs
 
     /// <summary>Answer a batch for a stored slot, as <see cref="StoredAnswers"/> says.</summary>
     void Answer(StoredSlotOffer offer);
-
-    void Log(string line);
 }

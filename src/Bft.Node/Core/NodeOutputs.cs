@@ -3,12 +3,15 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Frames;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Hands what leaves the core to the calls that carry it. Runs on the core's thread: it posts and never waits.</summary>
-internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, TopicSignals topics, CatchUp catchUp, RepairFetches repairs, StoredOffers offers, NodeLog log) : IWitnessOutputs
+internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, TopicSignals topics, CatchUp catchUp, RepairFetches repairs, StoredOffers offers, ILogger log) : IWitnessOutputs
 {
+    public ILogger Log => log;
+
     public void ToPeer(WitnessIndex? peer, IExchangeRequest frame, int bytes) => peers.Post(peer, frame, bytes);
 
     public void TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip) => peers.PostTip(peer, stream, tip);
@@ -28,6 +31,4 @@ internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, To
     public void Abandon(RepairOrder order) => repairs.Abandon();
 
     public void Answer(StoredSlotOffer offer) => offers.Post(offer);
-
-    public void Log(string line) => log.Write(line);
 }

@@ -90,7 +90,7 @@ internal static class Outgoing
 
         foreach (VerifiedEvidence evidence in effects.Evidence)
         {
-            outputs.Log($"Recorded evidence of a faulty party (see bft evidence): {evidence}");
+            outputs.Log.EvidenceRecorded(evidence);
             byte[] bytes = evidence.Evidence.Encode();
             outputs.ToPeer(null, new EvidenceFrame(bytes), bytes.Length);
         }

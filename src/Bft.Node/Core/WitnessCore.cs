@@ -27,6 +27,8 @@ internal sealed class WitnessCore
     private List<CoreInput> _inputs = [];
     private long _nextTick;
     private long _tellAt = long.MaxValue;
+    private long _progress;
+    private bool _isCommitUnderWay;
 
     public WitnessCore(WitnessDriver driver, CoreMailbox mailbox)
     {
@@ -38,6 +40,9 @@ internal sealed class WitnessCore
 
     /// <summary>Ends when the core was stopped; fails when it had to stop.</summary>
     public Task Ended => _ended.Task;
+
+    /// <summary>Rises with each turn of the core, except while a commit is being flushed. Any thread reads it.</summary>
+    public long Progress => Volatile.Read(ref _progress);
 
     public void Start(Run run, bool isMemoryLost)
     {
@@ -82,7 +87,13 @@ internal sealed class WitnessCore
         JournalCommit? performed = _mailbox.Take(ref _inputs, wait, out bool isStopping);
         if (performed is not null)
         {
+            _isCommitUnderWay = false;
             _driver.OnDurable(performed);
+        }
+
+        if (!_isCommitUnderWay)
+        {
+            Volatile.Write(ref _progress, _progress + 1);
         }
 
         foreach (CoreInput input in _inputs)
@@ -113,6 +124,7 @@ internal sealed class WitnessCore
             }
             else
             {
+                _isCommitUnderWay = true;
                 _journalThread.Perform(commit);
             }
         }

@@ -149,13 +149,18 @@ internal sealed class WitnessDriver
     }
 
     /// <summary>Makes a commit of all records that wait; null when none does, or when the last commit is not durable yet.</summary>
-    /// <param name="isProof">A commit even of nothing: it proves that the last records were durable.</param>
+    /// <param name="isProof">The last commit of a clean stop. It records the clock, and proves that the last records were durable.</param>
     public JournalCommit? Seal(bool isProof = false)
     {
         if (_checkpoint is { } checkpoint)
         {
             _checkpoint = null;
             return checkpoint;
+        }
+
+        if (isProof && _outstanding is null)
+        {
+            _journal.RecordClock();
         }
 
         if (_outstanding is not null || (isProof ? _journal.Journal.SealProof() : _journal.Journal.Seal()) is not { } commit)
@@ -223,7 +228,7 @@ internal sealed class WitnessDriver
 
         // W9: the role learns nothing of it. A root is signed only under a mark that a replay finds, whatever becomes of either copy.
         _checkpoint = Take(_journal.SealCheckpoint(_role));
-        _outputs.Log($"Writing a checkpoint of {_checkpoint.Bytes} bytes at commit {_checkpoint.Mark}.");
+        _outputs.Log.Checkpoint(_checkpoint.Bytes, _checkpoint.Mark);
     }
 
     private JournalCommit Take(JournalCommit commit)
@@ -299,20 +304,19 @@ internal sealed class WitnessDriver
         if (state != _state || _effects.LostMemory is not null)
         {
             // At every start, too: whoever reads only that log must find why it does not ack. And again when that lasts longer.
-            string? line = (_state, state) switch
+            switch (_state, state)
             {
-                (_, WitnessState.NotAcking) => "DATA LOSS: this witness has signed acknowledgements that are missing "
-                    + "from its data directory. It still serves stored batches, but will not acknowledge batches in "
-                    + $"streams that start before {TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm} UTC. See "
-                    + $"{StatusReport.DataLossHelp}.",
-                (WitnessState.NotAcking, WitnessState.Serving) =>
-                    "The waiting period after the data loss is over; now acknowledging batches in new streams.",
-                (_, WitnessState.Serving) => "Start-up check passed; now acknowledging batches.",
-                _ => null,
-            };
-            if (line is not null)
-            {
-                _outputs.Log(line);
+                case (_, WitnessState.NotAcking):
+                    _outputs.Log.DataLoss($"{TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm}");
+                    break;
+                case (WitnessState.NotAcking, WitnessState.Serving):
+                    _outputs.Log.DataLossOver();
+                    break;
+                case (_, WitnessState.Serving):
+                    _outputs.Log.Acknowledging();
+                    break;
+                default:
+                    break;
             }
         }
 

@@ -1,10 +1,11 @@
 using Bft.Crypto;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Tells the log of calls that failed by their caller's fault: the operator is who hears when an owner asks, and who can add a key. Thread-safe.</summary>
 /// <remarks>Callers choose how often they fail, and partly how: so a line comes once in a while, and few lines in all, of which one party, or all strangers together, have a part.</remarks>
-internal sealed class FailedCalls(NodeLog log)
+internal sealed class FailedCalls(ILogger log)
 {
     /// <summary>Most lines in <see cref="MemoryMs"/>.</summary>
     public const int LinesMax = 20;
@@ -48,7 +49,7 @@ internal sealed class FailedCalls(NodeLog log)
             _told.Enqueue(new Told(nowMs, party, reason));
         }
 
-        log.Write($"A call from {party} failed: {reason}");
+        log.CallFailed(party, reason);
     }
 
     private readonly record struct Told(long AtMs, string Party, string Reason);

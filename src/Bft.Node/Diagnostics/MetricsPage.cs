@@ -7,7 +7,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>What a witness counts, as monitoring systems read it (Prometheus text exposition format 0.0.4). It names no key, topic or address.</summary>
-internal sealed class MetricsPage(StatusReport report, RecordCounts recorded, ConnectionLimiter limiter)
+internal sealed class MetricsPage(StatusReport report, RecordCounts recorded, ConnectionLimiter limiter, LogQueue log)
 {
     public const string ContentType = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -23,6 +23,10 @@ internal sealed class MetricsPage(StatusReport report, RecordCounts recorded, Co
         lines.Add("bft_connections", "gauge",
             "Open incoming connections from clients, peers and unauthenticated callers.",
             limiter.ConnectionCount);
+        lines.Add("bft_reload_failed", "gauge",
+            "1 from a failed reload of cluster.yaml until one succeeds, otherwise 0.", status.HasReloadFailed ? 1 : 0);
+        lines.Add("bft_log_dropped_lines_total", "counter",
+            "Log lines that were dropped because the log was blocked or could not be written.", log.Dropped);
         lines.Add("bft_streams", "gauge", "Streams stored on this witness.", status.StreamCount);
         lines.Add("bft_offenders", "gauge",
             "Witnesses and publishers that are proven faulty. See bft evidence.", status.EvidenceCount);
@@ -63,6 +67,7 @@ internal sealed class MetricsPage(StatusReport report, RecordCounts recorded, Co
         WitnessState.Recovering => "recovering",
         WitnessState.Serving => "serving",
         WitnessState.NotAcking => "not_acking",
+        WitnessState.Stalled => "stalled",
         _ => throw new UnreachableException(),
     };
 

@@ -5,13 +5,14 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Serves the metrics over HTTP, in plain text and to everybody who reaches the address: it is the operator's, and off unless one is given.</summary>
 internal static class MetricsServer
 {
+    public const int SocketsMax = ConnectionsMax + 1;
+
     private const int ConnectionsMax = 16;
     private const int HeaderBytesMax = 8 * 1024;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
@@ -25,8 +26,7 @@ internal static class MetricsServer
             return null;
         }
 
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.Logging.ClearProviders();
+        WebApplicationBuilder builder = WebHosts.CreateBuilder();
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
@@ -36,6 +36,7 @@ internal static class MetricsServer
             kestrel.Limits.RequestHeadersTimeout = Patience;
             kestrel.Listen(address, listen => listen.Protocols = HttpProtocols.Http1);
         });
+        BoundedTransport.AddTo(builder.Services, SocketsMax);
         WebApplication server = builder.Build();
         server.Run(context => AnswerAsync(context, page));
         try

@@ -8,7 +8,9 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>What a witness says about itself, to anyone (info) and to known clients (status).</summary>
-internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, Run run, BatchStore store, WitnessDriver driver, PeerLinks peers)
+internal sealed class StatusReport(
+    NodeIdentity identity, string dataDirectory, Run run, BatchStore store, WitnessDriver driver, PeerLinks peers,
+    StallDetector stalls, ConfigurationReload reload)
 {
     private const long LowSpace = 256L * 1024 * 1024; // free bytes from which on it is told
     internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
@@ -25,19 +27,28 @@ internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, 
     /// <summary>What the disk has left for this user; 0 when the data directory is gone. Unit: bytes.</summary>
     public long FreeBytes => Measured(() => new DriveInfo(dataDirectory).AvailableFreeSpace);
 
-    public StatusFrame Now()
+    public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
+
+    /// <summary>The status with the streams that this key may learn about.</summary>
+    public StatusFrame For(PublicKey key)
     {
-        StreamStatus[] streams = [.. store.Streams.Take(FrameLimits.StatusStreamsMax).Select(StatusOf)];
-        StatusFrame summary = Summary();
-        return summary with { Streams = streams, IsStreamsTruncated = summary.StreamCount > streams.Length };
+        TopicVisibility visibility = new(identity.Cluster, key);
+        StreamStatus[] streams =
+            [.. store.Streams.Where(log => visibility.MaySee(log.Header)).Take(FrameLimits.StatusStreamsMax + 1).Select(StatusOf)];
+        return Summary() with
+        {
+            Streams = [.. streams.Take(FrameLimits.StatusStreamsMax)],
+            IsStreamsTruncated = streams.Length > FrameLimits.StatusStreamsMax,
+        };
     }
 
     /// <summary>Without the streams.</summary>
     public StatusFrame Summary()
     {
-        WitnessState state = driver.State;
-        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes))
+        (WitnessState state, bool hasReloadFailed) = (State, reload.HasFailed);
+        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed))
         {
+            HasReloadFailed = hasReloadFailed,
             Run = run,
             Mark = driver.DurableMark,
             StartedUnixMs = _startedUnixMs,
@@ -52,7 +63,7 @@ internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, 
     }
 
     /// <summary>What an operator should know, as a sentence without its full stop; nothing when all is well.</summary>
-    internal static string TextOf(WitnessState state, long freeBytes) => string.Join(". ", ((string[])
+    internal static string TextOf(WitnessState state, long freeBytes, bool hasReloadFailed = false) => string.Join(". ", ((string[])
     [
         state switch
         {
@@ -60,8 +71,16 @@ internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, 
                 + "start-up rollback check. If this lasts, check that the other witnesses are running and reachable",
             WitnessState.NotAcking =>
                 $"The witness has lost data and acknowledges no batches for two days. See {DataLossHelp}",
+            WitnessState.Stalled => "The witness is making no progress and acknowledges no batches. Check whether its disk "
+                + "still completes writes",
             _ => "",
         },
+
+        // The reason may quote cluster.yaml, so only the log has it.
+        hasReloadFailed
+            ? "The last reload failed, so the previous cluster.yaml still applies and removed clients are still admitted. "
+                + "The witness's log has the reason"
+            : "",
         freeBytes < LowSpace
             ? $"Only {freeBytes >> 20} MiB of disk space is left. The witness stops when the disk is full"
             : "",
@@ -77,7 +96,7 @@ internal sealed class StatusReport(NodeIdentity identity, string dataDirectory, 
         {
             return bytes();
         }
-        catch (IOException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             return 0;
         }

@@ -68,6 +68,12 @@ public sealed record EdgeLimits
     /// <value>The default is 128.</value>
     public int StrangersMax { get; init; } = 128;
 
+    /// <summary>The most accepted sockets. The extra eighth covers connections that are closing.</summary>
+    internal int SocketsMax => ConnectionsMax + StrangersMax + Math.Max(1, ConnectionsMax / 8);
+
+    /// <summary>The most bytes of all frames that wait for admission. A witness derives it from its heap's limit.</summary>
+    internal long WaitingBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>
     /// How long a connection may stay open without a session. A caller that only watches the health service must
     /// reconnect after this time.

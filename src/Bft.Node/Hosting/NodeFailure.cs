@@ -61,10 +61,19 @@ public sealed class NodeFailure : Exception
         KeyFileException => new NodeFailure(NodeExitCode.Key, cause.Message, cause),
         ForeignJournalException or JournalMismatchException => new NodeFailure(NodeExitCode.ForeignData, cause.Message, cause),
         JournalDamageException => new NodeFailure(NodeExitCode.JournalDamaged, cause.Message, cause),
+        DiskException { Errno: 23 or 24 } => new NodeFailure( // ENFILE, EMFILE
+            NodeExitCode.Disk, $"{cause.Message} The witness has stopped, because it could open no more files. Raise the "
+                + "limit (LimitNOFILE under systemd, or ulimit -n), then start it again.", cause),
+        DiskException { Errno: 1 or 13 or 30 } => new NodeFailure( // EPERM, EACCES, EROFS
+            NodeExitCode.Disk, $"{cause.Message} The witness must be able to write the data directory and every file in "
+                + "it. Check their owner and mode, and that the disk is not mounted read-only.", cause),
         DiskException or JournalPoisonedException => new NodeFailure(
             NodeExitCode.Disk, $"{cause.Message} The witness has stopped. Free space or repair the disk, then start it "
                 + "again; it will rewrite any incomplete records.", cause),
         CryptoLibraryException => new NodeFailure(NodeExitCode.Crypto, cause.Message, cause),
+        OutOfMemoryException => new NodeFailure(NodeExitCode.Defect,
+            "The witness ran out of memory or threads. Raise its limits (MemoryMax and TasksMax under systemd), or set "
+            + "retention limits so that its index stays smaller, then start it again.", cause),
         _ => new NodeFailure(NodeExitCode.Defect,
             $"The witness stopped because of an internal error. Please report this bug: {cause}", cause),
     };

@@ -9,6 +9,7 @@ using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
 
 namespace Bft.Node;
@@ -29,10 +30,11 @@ public static class NodeHost
         using SighupHandler sighup = new();
         try
         {
+            options = options.WithFullPaths();
+            SystemLimits system = options.SystemLimits();
+            DescriptorBudget.ThrowIfHopeless(options, system);
             Ed25519.EnsureStrict();
-            using NodeIdentity identity = NodeIdentity.Load(options);
-            using DirectoryLock directory = Take(options.DataDirectory);
-            await RunAsync(options with { Edge = options.Edge.With(identity.Cluster.Edge) }, identity, directory, sighup, cancellationToken);
+            await RunAsync(options, system, sighup, cancellationToken);
         }
         catch (Exception e)
         {
@@ -40,18 +42,44 @@ public static class NodeHost
         }
     }
 
-    private static async Task RunAsync(NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, CancellationToken cancellationToken)
+    private static async Task RunAsync(NodeOptions options, SystemLimits system, SighupHandler sighup, CancellationToken cancellationToken)
     {
-        NodeLog log = new(options.Log, identity.Index);
+        using NodeIdentity identity = NodeIdentity.Load(options);
+        NodeLog LogTo(TextWriter output) => new(output, identity.Index, options.LogFormat, options.LogLevel);
+        await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
+        ILogger log = LogTo(lines);
+        ConfigurationReload.LogWarnings(identity.Cluster, log);
+
+        int peers = identity.Cluster.Witnesses.Count - 1;
+        NodeOptions fitted = options with { Edge = options.Edge.With(identity.Cluster.Edge) };
+        fitted = MemoryBudget.Fit(fitted, system.HeapBytes, identity.Cluster.Limits, peers, log);
+        fitted = DescriptorBudget.Fit(fitted, system, peers, log);
+        using DirectoryLock directory = Take(options.DataDirectory);
+        await ServeAsync(fitted, identity, directory, sighup, lines, log, cancellationToken);
+    }
+
+    private static async Task ServeAsync(
+        NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, LogQueue lines, ILogger log,
+        CancellationToken cancellationToken)
+    {
         using NodeLifetime lifetime = new(log);
         BatchStore store = new();
         WitnessRole role = new(identity.Committee, identity.Index, identity.Signer, options.Limits);
         long begun = Stopwatch.GetTimestamp();
-        JournalOptions journalOptions = new() { NewId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes)), SegmentBytes = options.Edge.JournalSegmentBytes };
+        JournalOptions journalOptions = new()
+        {
+            NewId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes)),
+            SegmentBytes = options.Edge.JournalSegmentBytes,
+            OpenSegmentsMax = options.OpenSegmentsMax,
+        };
         IDisk disk = options.Disk(options.DataDirectory);
         using WitnessJournal journal = WitnessJournal.Open(
             disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, RetentionPolicies.In(identity));
-        double replayed = Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
+        long loadMs = (long)Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
+        if (journal.Journal.WasScanned)
+        {
+            log.CheckpointsDamaged();
+        }
 
         CoreMailbox mailbox = new();
         ByteBudget input = new(options.Edge.InputBytesMax);
@@ -59,7 +87,7 @@ public static class NodeHost
         PublisherCalls publishers = new(options.Edge);
         TopicSignals topics = new();
         SlowReaders slowReaders = new(options.Edge);
-        PeerDialer dialer = new(identity, options.Edge, log);
+        PeerDialer dialer = new(identity, options.Edge, log, options.Proxy);
         PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
         PeerFetches fetches = new(dialer, mailbox, input, options.Edge);
         using CatchUp catchUp = new(identity, dialer, fetches, mailbox, options.Edge, log, lifetime.Stopping);
@@ -69,9 +97,11 @@ public static class NodeHost
         ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval);
         WitnessCore core = new(driver, mailbox);
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
-        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers);
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
         ConnectionLimiter limiter = new(options.Edge, log);
+        StallDetector stalls = new(() => core.Progress, log);
+        ConfigurationReload reload = new(options, identity, lifetime, limiter, log);
+        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,
@@ -81,7 +111,7 @@ public static class NodeHost
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
 
         HealthService health = app.Services.GetRequiredService<HealthService>();
-        sighup.Serve(new ConfigurationReload(options, identity, lifetime, limiter, log).Run);
+        sighup.Serve(reload.Run);
         core.Start(run, isMemoryLost: options.IsDataLost && journal.Journal.DurableMark == 0);
         Task inPlace = lifetime.EverySecondAsync(_ => ThrowIfGone(directory, options.DataDirectory));
         Task background = Task.WhenAll(((Task[])
@@ -93,24 +123,24 @@ public static class NodeHost
             lifetime.EverySecondAsync(limiter.Sweep),
             lifetime.EverySecondAsync(slowReaders.Relieve),
             lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),
-            lifetime.EverySecondAsync(_ => ShowHealth(health, driver)),
+            lifetime.EverySecondAsync(_ =>
+            {
+                stalls.OnSecond();
+                ShowHealth(health, status.State);
+            }),
         ]).Select(lifetime.SeenAsync));
         try
         {
             await app.StartAsync(cancellationToken);
-            ShowHealth(health, driver);
-            await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, new MetricsPage(status, driver.Recorded, limiter));
+            ShowHealth(health, status.State);
+            await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, new MetricsPage(status, driver.Recorded, limiter, lines));
             string onSocket = identity.Self.Socket is { } socket ? $" and, without TLS, on unix:{socket}" : "";
-            string scanned = journal.Journal.WasScanned
-                ? ". Both copies of the checkpoint are damaged, so the whole journal was read."
-                : "";
-            log.Write($"ready on https://{identity.Listen}{onSocket} (cluster {identity.Committee.Cluster}, commit "
-                + $"{journal.Journal.DurableMark}, loaded {store.StreamCount} streams in {replayed:0} ms){scanned}");
+            log.Ready($"https://{identity.Listen}{onSocket}", identity.Committee.Cluster, journal.Journal.DurableMark, store.StreamCount, loadMs);
             await await Task.WhenAny(core.Ended, inPlace, Task.Delay(Timeout.Infinite, cancellationToken));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            log.Write("Stopping.");
+            log.Stopping();
         }
         finally
         {
@@ -122,7 +152,7 @@ public static class NodeHost
             await background.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        log.Write($"Stopped at commit {journal.Journal.DurableMark}.");
+        log.Stopped(journal.Journal.DurableMark);
     }
 
     private static DirectoryLock Take(string directory)
@@ -134,7 +164,7 @@ public static class NodeHost
                     $"The data directory {directory} is in use by another process. Stop that process first: two "
                     + "witnesses with the same key could sign conflicting acknowledgements.");
         }
-        catch (DiskException refused) when (refused.IsWrongPlace)
+        catch (DiskException refused) when (refused.IsWrongPlace || File.Exists(directory))
         {
             throw new NodeFailure(NodeExitCode.Settings,
                 $"The data directory cannot be used: {refused.Message} Choose another one with --data, or give this user "
@@ -154,10 +184,10 @@ public static class NodeHost
         }
     }
 
-    /// <summary>Probes ask for the server as a whole, which answers calls, or for the witness, which also acks: not while it recovers, or has lost its memory (W9).</summary>
-    private static void ShowHealth(HealthService health, WitnessDriver driver)
+    /// <summary>The server as a whole is healthy unless it has stalled. The witness service is healthy only while it acks (W9).</summary>
+    private static void ShowHealth(HealthService health, WitnessState state)
     {
-        health.SetStatus("", ServingStatus.Serving);
-        health.SetStatus(WitnessServiceBase.Name, driver.State == WitnessState.Serving ? ServingStatus.Serving : ServingStatus.NotServing);
+        health.SetStatus("", state == WitnessState.Stalled ? ServingStatus.NotServing : ServingStatus.Serving);
+        health.SetStatus(WitnessServiceBase.Name, state == WitnessState.Serving ? ServingStatus.Serving : ServingStatus.NotServing);
     }
 }

@@ -1,13 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Storage;
-using Bft.Wire.Dialing;
 
 namespace Bft.Node;
 
@@ -17,7 +13,7 @@ internal sealed class NodeIdentity : IDisposable
 {
     private volatile Replaceable _current;
 
-    private NodeIdentity(ClusterFile cluster, WitnessIndex index, Ed25519Signer signer, X509Certificate2 certificate, IPEndPoint listen)
+    private NodeIdentity(ClusterFile cluster, WitnessIndex index, Ed25519Signer signer, TlsCertificate certificate, IPEndPoint listen)
     {
         _current = new Replaceable(cluster, certificate);
         Committee = cluster.Committee;
@@ -37,7 +33,7 @@ internal sealed class NodeIdentity : IDisposable
 
     public Ed25519Signer Signer { get; }
 
-    public X509Certificate2 Certificate => _current.Certificate;
+    public TlsCertificate Certificate => _current.Certificate;
 
     public IPEndPoint Listen { get; }
 
@@ -45,7 +41,7 @@ internal sealed class NodeIdentity : IDisposable
     public static NodeIdentity Load(NodeOptions options)
     {
         ClusterFile cluster = ClusterFile.Load(options.ClusterFile);
-        using SecretBytes seed = KeyFile.Load(options.KeyFile);
+        using SecretBytes seed = KeyFile.Load(options.KeyFile, options.KeyPermissions);
         Ed25519Signer signer = new(seed.Span);
         try
         {
@@ -54,7 +50,7 @@ internal sealed class NodeIdentity : IDisposable
                     $"{options.KeyFile}: the public key {signer.PublicKey} does not belong to any witness in "
                     + $"{options.ClusterFile}. Check that the key and the cluster file are from the same cluster.");
             WitnessEntry self = cluster.Witnesses[index.Value];
-            return new NodeIdentity(cluster, index, signer, LoadCertificate(options, self), options.Listen ?? ListenAt(self));
+            return new NodeIdentity(cluster, index, signer, TlsCertificate.Load(options, self), options.Listen ?? ListenAt(self));
         }
         catch
         {
@@ -78,42 +74,13 @@ internal sealed class NodeIdentity : IDisposable
         }
 
         // The certificate before stays undisposed: handshakes under way use it.
-        _current = new Replaceable(cluster, LoadCertificate(options, cluster.Witnesses[Index.Value]));
+        _current = new Replaceable(cluster, TlsCertificate.Load(options, cluster.Witnesses[Index.Value]));
     }
 
     public void Dispose()
     {
         Signer.Dispose();
         Certificate.Dispose();
-    }
-
-    private static X509Certificate2 LoadCertificate(NodeOptions options, WitnessEntry self)
-    {
-        string directory = Path.GetDirectoryName(Path.GetFullPath(options.KeyFile))!;
-        string certificatePath = options.TlsCertificateFile ?? Path.Combine(directory, "tls.crt");
-        string keyPath = options.TlsKeyFile ?? Path.Combine(directory, "tls.key");
-        using SecretBytes key = KeyFile.ReadProtected(keyPath);
-        char[] keyText = new char[Encoding.ASCII.GetCharCount(key.Span)];
-        try
-        {
-            Encoding.ASCII.GetChars(key.Span, keyText);
-            X509Certificate2 certificate = X509Certificate2.CreateFromPem(File.ReadAllText(certificatePath), keyText);
-            return self.Accepts(PinnedChannel.PinOf(certificate))
-                ? certificate
-                : throw new NodeFailure(NodeExitCode.Key,
-                    $"{certificatePath}: cluster.yaml pins {self.Pin}{(self.NextPin is { } next ? $" and {next}" : "")} "
-                    + $"for witness {self.Index}, but this certificate has the pin {PinnedChannel.PinOf(certificate)}. "
-                    + "Use the matching certificate, or update the pin in every copy of cluster.yaml.");
-        }
-        catch (Exception cause) when (cause is CryptographicException or ArgumentException or IOException or UnauthorizedAccessException)
-        {
-            throw new NodeFailure(NodeExitCode.Key,
-                $"Cannot load the TLS certificate from {certificatePath} and {keyPath}: {cause.Message}", cause);
-        }
-        finally
-        {
-            Array.Clear(keyText);
-        }
     }
 
     private static IPEndPoint ListenAt(WitnessEntry self)
@@ -125,5 +92,5 @@ internal sealed class NodeIdentity : IDisposable
         return new IPEndPoint(ip, address.Port);
     }
 
-    private sealed record Replaceable(ClusterFile Cluster, X509Certificate2 Certificate);
+    private sealed record Replaceable(ClusterFile Cluster, TlsCertificate Certificate);
 }

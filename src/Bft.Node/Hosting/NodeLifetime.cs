@@ -1,10 +1,11 @@
 using Bft.Storage;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Whether the process is to stop, and why.</summary>
-internal sealed class NodeLifetime(NodeLog log) : IDisposable
+internal sealed class NodeLifetime(ILogger log) : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private volatile CancellationTokenSource _calls = new();
@@ -33,14 +34,14 @@ internal sealed class NodeLifetime(NodeLog log) : IDisposable
         }
         catch (StoreDamageException damage)
         {
-            log.Write(damage.Message);
+            log.DamageRead(damage.Message);
             throw new RpcException(new Status(StatusCode.DataLoss,
                 "A stored record is damaged on this witness. Use another witness."));
         }
 #pragma warning disable CA1031 // A defect that one call runs into ends that call, and is seen.
         catch (Exception defect) when (defect is not RpcException and not OperationCanceledException)
         {
-            log.Write($"A call failed because of an internal error. Please report this bug: {defect}");
+            log.CallDefect(defect);
             throw new RpcException(new Status(StatusCode.Internal,
                 "The call failed because of an internal error in the witness. Its log has the details."));
         }
@@ -57,8 +58,7 @@ internal sealed class NodeLifetime(NodeLog log) : IDisposable
 #pragma warning disable CA1031 // Whatever it is, calls are answered on.
         catch (Exception defect) when (defect is not OperationCanceledException and not NodeFailure && !Stopping.IsCancellationRequested)
         {
-            log.Write("A background task stopped because of an internal error. Restart the witness and report this bug: "
-                + $"{defect}");
+            log.TaskDefect(defect);
         }
 #pragma warning restore CA1031
     }

@@ -1,6 +1,7 @@
 using System.Net;
 using Bft.Protocol;
 using Bft.Storage;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
@@ -35,6 +36,14 @@ public sealed record NodeOptions
     /// <value>The default is <c>tls.key</c> in the directory of the key file.</value>
     public string? TlsKeyFile { get; init; }
 
+    /// <summary>How strictly the owner and mode of the signing key and the TLS key are checked.</summary>
+    /// <value>The default is <see cref="KeyPermissions.Strict"/>.</value>
+    public KeyPermissions KeyPermissions { get; init; }
+
+    /// <summary>The HTTP CONNECT proxy through which the witness dials its peers.</summary>
+    /// <value>The default is null, which uses no proxy, whatever the environment says.</value>
+    public Uri? Proxy { get; init; }
+
     /// <summary>The address and port to listen on.</summary>
     /// <value>
     /// The default follows the witness's address in cluster.yaml: that IP address and port, loopback for
@@ -66,7 +75,48 @@ public sealed record NodeOptions
     /// <summary>The disk under the data directory; tests put one there that fails or waits. <value>Default: the real one.</value></summary>
     internal Func<string, IDisk> Disk { get; init; } = FileDisk.At;
 
+    /// <summary>The most journal segments that are open for reading.</summary>
+    internal int OpenSegmentsMax { get; init; } = JournalOptions.OpenSegmentsByDefault;
+
+    /// <summary>Reads what the system grants the process. Tests replace it.</summary>
+    internal Func<SystemLimits> SystemLimits { get; init; } = Node.SystemLimits.Read;
+
     /// <summary>Receives the log, one line per event. The log never contains secrets.</summary>
+    /// <remarks>It is called on a thread of its own. While it blocks or throws, the witness drops lines and runs on.</remarks>
     /// <value>The default is standard output.</value>
     public TextWriter Log { get; init; } = Console.Out;
+
+    /// <summary>The format of the log's lines.</summary>
+    /// <value>The default is <see cref="LogFormat.Text"/>.</value>
+    public LogFormat LogFormat { get; init; }
+
+    /// <summary>The lowest level of the events that are logged.</summary>
+    /// <value>The default is <see cref="LogLevel.Information"/>, which logs all events.</value>
+    public LogLevel LogLevel { get; init; } = LogLevel.Information;
+
+    /// <summary>Returns options that keep their meaning when the working directory is moved or deleted.</summary>
+    /// <exception cref="NodeFailure">A path is empty, or is relative to a working directory that no longer exists.</exception>
+    internal NodeOptions WithFullPaths() => this with
+    {
+        ClusterFile = FullPathOf(ClusterFile, "cluster.yaml"),
+        KeyFile = FullPathOf(KeyFile, "the key"),
+        DataDirectory = FullPathOf(DataDirectory, "the data directory"),
+        TlsCertificateFile = TlsCertificateFile is null ? null : FullPathOf(TlsCertificateFile, "the TLS certificate"),
+        TlsKeyFile = TlsKeyFile is null ? null : FullPathOf(TlsKeyFile, "the TLS key"),
+    };
+
+    private static string FullPathOf(string path, string what)
+    {
+        try
+        {
+            return Path.GetFullPath(path);
+        }
+        catch (Exception error) when (error is ArgumentException or IOException or UnauthorizedAccessException)
+        {
+            throw new NodeFailure(NodeExitCode.Settings, error is ArgumentException
+                ? $"The path of {what} is empty or invalid."
+                : $"The working directory no longer exists, so the relative path of {what}, '{path}', cannot be used. "
+                    + "Give an absolute path.", error);
+        }
+    }
 }

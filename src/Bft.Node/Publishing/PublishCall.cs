@@ -5,7 +5,9 @@ using Grpc.Core;
 namespace Bft.Node;
 
 /// <summary>Reads one publish call. Each frame waits for admission, is validated, and then goes to the core.</summary>
-internal sealed class PublishCall(Session session, Committee committee, AdmissionQueue admissions, PublishValidator validator, CoreMailbox core, Outbox<IPublishReply> outbox)
+internal sealed class PublishCall(
+    Session session, Committee committee, AdmissionQueue admissions, PublishValidator validator, CoreMailbox core,
+    Outbox<IPublishReply> outbox, WaitingMemory memory)
 {
     private readonly Queue<Asked> _waiting = new(); // bound: AdmissionQueue.MayAskAhead
     private AdmissionQueue.Admission? _last;
@@ -21,7 +23,7 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
         {
             while (true)
             {
-                if (reading is null && !isRead && (_waiting.Count == 0 || admissions.MayAskAhead(session.Client, _waitingBytes - _waiting.Max(asked => asked.Admission.Cost.Bytes))))
+                if (reading is null && !isRead && (_waiting.Count == 0 || MayReadAhead()))
                 {
                     reading = ReadAsync(requests, over.Token);
                 }
@@ -34,6 +36,7 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
                     {
                         _waiting.Dequeue();
                         _waitingBytes -= first.Admission.Cost.Bytes;
+                        memory.Release(first.Admission.Cost.MemoryBytes);
                         Take(first);
                         continue;
                     }
@@ -64,6 +67,9 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
         }
     }
 
+    private bool MayReadAhead() =>
+        memory.HasRoom && admissions.MayAskAhead(session.Client, _waitingBytes - _waiting.Max(asked => asked.Admission.Cost.Bytes));
+
     /// <returns>Null at the end.</returns>
     private async Task<Asked?> ReadAsync(IAsyncStreamReader<IPublishRequest> requests, CancellationToken cancellationToken)
     {
@@ -73,7 +79,18 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
         }
 
         IPublishRequest frame = requests.Current;
-        _last = await admissions.AskAsync(session.Client, PublishCost.Of(frame, committee), _last, cancellationToken);
+        PublishCost cost = PublishCost.Of(frame, committee);
+        memory.Take(cost.MemoryBytes);
+        try
+        {
+            _last = await admissions.AskAsync(session.Client, cost, _last, cancellationToken);
+        }
+        catch
+        {
+            memory.Release(cost.MemoryBytes);
+            throw;
+        }
+
         return new Asked(frame, _last);
     }
 
@@ -115,7 +132,7 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
     {
         while (_waiting.TryDequeue(out Asked asked))
         {
-            asked.Admission.Dispose();
+            Drop(asked);
         }
 
         if (reading is not null)
@@ -123,9 +140,15 @@ internal sealed class PublishCall(Session session, Committee committee, Admissio
             await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (reading is { IsCompletedSuccessfully: true, Result: { } late })
             {
-                late.Admission.Dispose();
+                Drop(late);
             }
         }
+    }
+
+    private void Drop(Asked asked)
+    {
+        memory.Release(asked.Admission.Cost.MemoryBytes);
+        asked.Admission.Dispose();
     }
 
     private readonly record struct Asked(IPublishRequest Frame, AdmissionQueue.Admission Admission);

@@ -24,6 +24,9 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
 
     private const int OwnBodiesBytes = PublishValidator.OwnBodiesBytes; // the answer, or one batch
 
+    /// <summary>About what the frame takes while it waits for admission. Its answer does not exist yet.</summary>
+    public long MemoryBytes => Bytes - Answer;
+
     public static PublishCost Of(IPublishRequest frame, Committee committee) => frame switch
     {
         BatchFrame { Batch: var batch } => new PublishCost(

@@ -121,7 +121,9 @@ internal sealed class PublishValidator(
                 : doubt != RejectReason.None ? ValidatedFrame.Faulty(
                     $"The certificate fails verification: {RejectSentence.Of(doubt)}.")
                 : log is null || !log.TryReadTip(out VerifiedCertificate? tip) ? default
-                : ValidatedFrame.Answer(new TipFrame(tip.Certificate.Bytes), FrameBytes.Overhead + tip.Certificate.Bytes.Length);
+
+                // A key that may not read the topic gets its own certificate back, and does not learn how far the stream is.
+                : TipAnswer(new TopicVisibility(cluster, client).MaySee(log.Header) ? tip.Certificate.Bytes : frame.Certificate.ToArray());
         }
 
         if (isOwn && store.IsCertified(parsed.Batch))
@@ -151,6 +153,9 @@ internal sealed class PublishValidator(
 
         return ValidatedFrame.Of(new CertificateInput(certificate, statements));
     }
+
+    private static ValidatedFrame TipAnswer(ReadOnlyMemory<byte> certificate) =>
+        ValidatedFrame.Answer(new TipFrame(certificate), FrameBytes.Overhead + certificate.Length);
 
     private static ValidatedFrame Refuse(SignedBatch signed, Refusal refusal, string? offence = null)
     {

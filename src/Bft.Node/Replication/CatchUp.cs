@@ -5,11 +5,12 @@ using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Dialing;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Fetches from peers what is missing here (W5, W6, W8, S1). What, from which peer, how many at a time and when no longer: the core decides.</summary>
-internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetches fetches, CoreMailbox core, EdgeLimits limits, NodeLog log, CancellationToken stopping) : IDisposable
+internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetches fetches, CoreMailbox core, EdgeLimits limits, ILogger log, CancellationToken stopping) : IDisposable
 {
     private readonly ConcurrentDictionary<FetchOrder, CancellationTokenSource> _running = []; // bound: the core's fetches at a time
     private readonly ConcurrentDictionary<WitnessIndex, PeerChannel> _channels = []; // one to a peer, dialled by its first fetch; bound: the committee
@@ -65,8 +66,7 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
         {
             if (!token.IsCancellationRequested)
             {
-                log.Write($"Failed to fetch stream {order.Stream.ToString()[..8]} from peer {order.Peer}, starting at "
-                    + $"batch {order.From}: {CallFailures.Describe(e)}");
+                log.FetchFailed(order.Stream.ToString()[..8], order.Peer.Value, order.From.Value, CallFailures.Describe(e));
                 Disconnect(order.Peer);
             }
         }

@@ -6,11 +6,12 @@ using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Dials other witnesses, by TLS or over their sockets on this host, and says hello with this witness's key.</summary>
-internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeLog log)
+internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogger log, Uri? proxy = null)
 {
     private readonly LocalSocket?[] _sockets = new LocalSocket?[identity.Cluster.Witnesses.Count];
 
@@ -18,8 +19,11 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
     public PeerChannel ChannelTo(WitnessIndex peer)
     {
         WitnessEntry entry = identity.Cluster.Witnesses[peer.Value];
-        return new PeerChannel(identity, entry, SocketOf(entry), limits);
+        return new PeerChannel(identity, entry, SocketOf(entry), limits, proxy);
     }
+
+    /// <summary>The peer's host and port, as cluster.yaml has them now.</summary>
+    public string AddressOf(WitnessIndex peer) => identity.Cluster.Witnesses[peer.Value].Address.Authority;
 
     /// <summary>Opens the session on a call to a peer.</summary>
     /// <exception cref="RpcException">The peer refused, or is not there.</exception>
@@ -37,8 +41,7 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         // Witnesses that start together find one another's addresses sooner or later than their sockets.
         if (!channel.IsLocal && SocketOf(identity.Cluster.Witnesses[channel.Peer.Value]) is { Path: var path })
         {
-            throw new RpcException(new Status(StatusCode.Unavailable,
-                $"The peer's socket {path} is now available; reconnecting through it."));
+            throw new SocketAvailableException(path);
         }
     }
 
@@ -49,8 +52,7 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         ref LocalSocket? socket = ref _sockets[peer.Index.Value];
         if (socket?.Path != peer.Socket)
         {
-            socket = peer.Socket is { } path ? new LocalSocket(path, why => log.Write(
-                $"Connecting to peer {peer.Index} over TLS, because its socket {path} cannot be used: {why}")) : null;
+            socket = peer.Socket is { } path ? new LocalSocket(path, why => log.PeerSocketUnusable(peer.Index.Value, path, why)) : null;
         }
 
         return socket?.IsThere() == true ? socket : null;
@@ -60,10 +62,25 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, NodeL
         where TReply : class, IFrame
         where TFrame : class
     {
-        bool any = await replies.MoveNext(CancellationToken.None).WaitAsync(limits.HelloTimeout);
+        bool any;
+        try
+        {
+            any = await replies.MoveNext(CancellationToken.None).WaitAsync(limits.HelloTimeout);
+        }
+        catch (TimeoutException late)
+        {
+            throw new TimeoutException(
+                $"Timed out after {limits.HelloTimeout.TotalSeconds:0.#} s waiting for the peer to answer. Check its "
+                + "address, and the firewalls on the way.", late);
+        }
+
         return any && replies.Current is IFrame and TFrame frame
             ? frame
             : throw new RpcException(new Status(StatusCode.Internal,
                 $"The peer did not send the expected {typeof(TFrame).Name} while opening the session."));
     }
+
+    /// <summary>The peer was reached over TLS, but should be dialled again through its socket.</summary>
+    internal sealed class SocketAvailableException(string path)
+        : RpcException(new Status(StatusCode.Unavailable, $"The peer's socket {path} is now available; reconnecting through it."));
 }

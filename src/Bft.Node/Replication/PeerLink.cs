@@ -5,13 +5,14 @@ using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 using Polly;
 using Polly.Retry;
 
 namespace Bft.Node;
 
 /// <summary>The call on which this witness tells one peer what it acks and stores (W7, W8); dialled again for ever.</summary>
-internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits limits, CoreMailbox core, NodeLog log)
+internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits limits, CoreMailbox core, ILogger log)
 {
     private static readonly ResiliencePipeline Redial = new ResiliencePipelineBuilder()
         .AddRetry(new RetryStrategyOptions
@@ -35,6 +36,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
     private const int ReasonLengthMax = 512;
 
+    private readonly DialFailures _failures = new(peer.Value, log);
     private volatile Outbox<IExchangeRequest>? _outbox;
     private long _heardAt;
     private long _recorded; // batches that the peer has earned by
@@ -85,7 +87,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
                 // Ended after it had been open: dial again at once, with a fresh back-off. One that we end ourselves is no loss.
                 if (!cancellationToken.IsCancellationRequested)
                 {
-                    log.Write($"Lost the connection to peer {Peer}: {Reason(e)}");
+                    log.PeerLost(Peer.Value, Reason(e));
                 }
             }
 
@@ -98,11 +100,11 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         }
     }
 
-    /// <summary>One line, however long and odd the peer's words are.</summary>
+    /// <summary>The peer may have chosen the words, so their length is limited.</summary>
     private static string Reason(Exception e)
     {
-        string reason = CallFailures.Describe(e);
-        return string.Concat(reason.Take(ReasonLengthMax).Select(letter => char.IsControl(letter) ? ' ' : letter));
+        string reason = PlainText.Escape(CallFailures.Describe(e));
+        return reason.Length <= ReasonLengthMax ? reason : reason[..ReasonLengthMax];
     }
 
     private async Task ExchangeAsync(CancellationToken cancellationToken)
@@ -111,7 +113,18 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         using PeerChannel channel = dialer.ChannelTo(Peer);
         PeerClient client = new(channel.Calls);
         using AsyncDuplexStreamingCall<IExchangeRequest, IExchangeReply> call = client.Exchange(new CallOptions(cancellationToken: cancellationToken));
-        await dialer.OpenAsync(call, channel);
+        try
+        {
+            await dialer.OpenAsync(call, channel);
+        }
+        catch (Exception e) when (e is (RpcException and not PeerDialer.SocketAvailableException) or TimeoutException
+            && !cancellationToken.IsCancellationRequested)
+        {
+            _failures.OnFailed(dialer.AddressOf(Peer), Reason(e), Environment.TickCount64);
+            throw;
+        }
+
+        _failures.OnConnected();
         Outbox<IExchangeRequest> outbox = new(limits.OutboxBytesMax);
         using CancellationTokenRegistration stop = cancellationToken.UnsafeRegister(static outbox => ((Outbox<IExchangeRequest>)outbox!).Close(), outbox);
         _outbox = outbox;
@@ -119,7 +132,15 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         {
             Heard();
             _openedAt = Environment.TickCount64;
-            log.Write($"Connected to peer {Peer}{(channel.IsLocal ? " through its Unix socket" : "")}.");
+            if (channel.IsLocal)
+            {
+                log.PeerConnectedLocally(Peer.Value);
+            }
+            else
+            {
+                log.PeerConnected(Peer.Value);
+            }
+
             core.Post(new PeerConnectedInput(Peer));
             Task ended = ReadToEndAsync(call.ResponseStream, outbox);
             await outbox.WriteAllAsync(call.RequestStream, new HeartbeatFrame(), limits.HeartbeatInterval);

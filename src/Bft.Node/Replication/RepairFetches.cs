@@ -3,11 +3,12 @@ using Bft.Protocol.Verification;
 using Bft.Storage;
 using Bft.Wire.Dialing;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Fetches from peers what is damaged here, one order at a time.</summary>
-internal sealed class RepairFetches(NodeIdentity identity, BatchStore store, PeerDialer dialer, PeerFetches fetches, CoreMailbox core, NodeLog log, CancellationToken stopping)
+internal sealed class RepairFetches(NodeIdentity identity, BatchStore store, PeerDialer dialer, PeerFetches fetches, CoreMailbox core, ILogger log, CancellationToken stopping)
 {
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
     private CancellationTokenSource? _running; // whoever takes it out disposes it
@@ -44,8 +45,7 @@ internal sealed class RepairFetches(NodeIdentity identity, BatchStore store, Pee
         {
             if (!stopping.IsCancellationRequested)
             {
-                log.Write($"Failed to repair stream {order.Stream.ToString()[..8]} from peer {order.Peer}, starting at "
-                    + $"batch {order.From}: {CallFailures.Describe(e)}");
+                log.RepairFailed(order.Stream.ToString()[..8], order.Peer.Value, order.From.Value, CallFailures.Describe(e));
             }
         }
         finally

@@ -45,11 +45,13 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
     /// <summary>A segment reads back wrong.</summary>
     public void OnScrubbed(Scrubbed found)
     {
-        outputs.Log($"Found damage in {found.Segment:D16}.journal: {found.Fault} Unreadable records to fetch from peers: "
-            + $"{store.Damages.Count}. Check the disk."
-            + (journal.OnDamaged(found.Segment)
-                ? " Writing a checkpoint, so that the next start does not need this file."
-                : ""));
+        string file = $"{found.Segment:D16}.journal";
+        outputs.Log.DamageFound(file, found.Fault, store.Damages.Count);
+        if (journal.OnDamaged(found.Segment))
+        {
+            outputs.Log.DamagedFileReplaced(file);
+        }
+
         _failures = 0;
         _wait = 0;
     }
@@ -121,8 +123,8 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
 
         if (_mended > 0)
         {
-            outputs.Log($"Repaired {(order.IsCertificate ? "a certificate" : $"{_mended} batches")} of stream "
-                + $"{order.Stream.ToString()[..8]} from peer {order.Peer}, starting at batch {order.From}.");
+            string what = order.IsCertificate ? "a certificate" : $"{_mended} batches";
+            outputs.Log.Repaired(what, order.Stream.ToString()[..8], order.Peer.Value, order.From.Value);
         }
 
         _running = null;

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
@@ -13,7 +14,7 @@ namespace Bft.Node;
 /// keeps its open sessions and may still open a few connections per second, because a correct client may share that
 /// address.
 /// </remarks>
-internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
+internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
 {
     /// <summary>Connections that a peer always has room for: it needs two, and some more while they are dialled again.</summary>
     private const int PeerConnections = 8;
@@ -109,7 +110,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
     {
         if (Identities.Offend(owner, weight, Environment.TickCount64) is { } length)
         {
-            Log($"Banned key {owner} from opening sessions for {length.TotalSeconds:0} s, because it {why}.");
+            LogLimited(() => log.KeyBanned(owner, (long)Math.Round(length.TotalSeconds), why));
         }
     }
 
@@ -248,8 +249,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
 
         if (heaviest is not null && Dismiss(heaviest, "The connection has too much unread request data."))
         {
-            Log($"Unread requests exceed {limits.UnreadBytesMax >> 20} MiB; closed a connection of "
-                + $"{heaviest.Owner?.ToString() ?? heaviest.Address.ToString()}, which has the most.");
+            LogLimited(() => log.UnreadLimitReached(limits.UnreadBytesMax >> 20, heaviest.Owner?.ToString() ?? heaviest.Address.ToString()));
         }
     }
 
@@ -261,8 +261,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
         }
         else if (Addresses.Offend(address, weight, Environment.TickCount64) is { } length)
         {
-            Log($"Limited address {address} to {limits.BannedEntriesPerSecond} new connections per second for "
-                + $"{length.TotalSeconds:0} s, because it {why}.");
+            LogLimited(() => log.AddressLimited(address.ToString(), limits.BannedEntriesPerSecond, (long)Math.Round(length.TotalSeconds), why));
         }
     }
 
@@ -421,7 +420,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
     }
 
     /// <summary>One line a second at most: what strangers make happen must not fill a disk.</summary>
-    private void Log(string line)
+    private void LogLimited(Action write)
     {
         long now = Environment.TickCount64;
         int unlogged;
@@ -438,7 +437,11 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, NodeLog log)
             _unlogged = 0;
         }
 
-        log.Write(unlogged == 0 ? line : $"{line} ({unlogged} similar lines were suppressed.)");
+        write();
+        if (unlogged > 0)
+        {
+            log.SimilarLinesSuppressed(unlogged);
+        }
     }
 
     private sealed class AddressCounters

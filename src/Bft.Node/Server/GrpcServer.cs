@@ -1,17 +1,14 @@
 using System.IO.Pipelines;
-using System.Security.Authentication;
-using System.Security.Cryptography.X509Certificates;
 using Bft.Wire;
-using Bft.Wire.Dialing;
 using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
@@ -26,8 +23,7 @@ internal static class GrpcServer
 
     public static WebApplication Build(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter, WitnessService witness, PeerService peer)
     {
-        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.Logging.ClearProviders();
+        WebApplicationBuilder builder = WebHosts.CreateBuilder();
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => Configure(kestrel, identity, limits, limiter));
         builder.WebHost.UseSockets(sockets =>
         {
@@ -37,6 +33,7 @@ internal static class GrpcServer
             sockets.WaitForDataBeforeAllocatingBuffer = false;
             sockets.CreateBoundListenSocket = WitnessSocket.Bind;
         });
+        BoundedTransport.AddTo(builder.Services, limits.SocketsMax);
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = limits.StopTimeout / 2);
         builder.Services.AddGrpc(grpc =>
         {
@@ -65,8 +62,8 @@ internal static class GrpcServer
     {
         kestrel.AddServerHeader = false;
 
-        // The connection limiter chooses which connections to close. The extra eighth covers those that are closing.
-        kestrel.Limits.MaxConcurrentConnections = limits.ConnectionsMax + limits.StrangersMax + Math.Max(1, limits.ConnectionsMax / 8);
+        // The connection limiter chooses which connections to close, and the transport bounds the open sockets.
+        kestrel.Limits.MaxConcurrentConnections = limits.SocketsMax;
         kestrel.Limits.MaxConcurrentUpgradedConnections = 0;
         kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytesMax;
         kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;
@@ -105,16 +102,15 @@ internal static class GrpcServer
 
             // The limiter runs before TLS, so that an unfinished handshake counts as an unauthenticated connection.
             listen.Use(next => connection => limiter.ServeAsync(connection, next));
-            listen.UseHttps(https =>
+            listen.UseHttps(new TlsHandshakeCallbackOptions
             {
-                https.ServerCertificateSelector = (connection, _) =>
+                HandshakeTimeout = limits.HelloTimeout,
+                OnConnection = handshake =>
                 {
-                    X509Certificate2 certificate = identity.Certificate;
-                    connection!.Features.GetRequiredFeature<ConnectionState>().Pin = PinnedChannel.PinOf(certificate);
-                    return certificate;
-                };
-                https.SslProtocols = SslProtocols.Tls13;
-                https.HandshakeTimeout = limits.HelloTimeout;
+                    TlsCertificate certificate = identity.Certificate;
+                    handshake.Connection.Features.GetRequiredFeature<ConnectionState>().Pin = certificate.Pin;
+                    return ValueTask.FromResult(certificate.ServerOptions());
+                },
             });
             listen.Use(next => connection =>
             {

@@ -16,6 +16,7 @@ internal sealed class WitnessService(
     private static readonly TimeSpan LastAnswersTime = TimeSpan.FromSeconds(1);
 
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
+    private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
 
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
 
@@ -42,7 +43,8 @@ internal sealed class WitnessService(
                 Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 TaskCompletionSource<IReadOnlyList<VerifiedEvidence>> held = new(TaskCreationOptions.RunContinuationsAsynchronously);
                 core.Post(new EvidenceListInput(held));
-                foreach (VerifiedEvidence evidence in await held.Task.WaitAsync(over))
+                TopicVisibility visibility = new(identity.Cluster, session.Client);
+                foreach (VerifiedEvidence evidence in (await held.Task.WaitAsync(over)).Where(visibility.MaySee))
                 {
                     await responseStream.WriteAsync(new EvidenceFrame(evidence.Evidence.Encode()), over);
                 }
@@ -54,7 +56,7 @@ internal sealed class WitnessService(
             async over =>
             {
                 Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                await responseStream.WriteAsync(status.Now(), over);
+                await responseStream.WriteAsync(status.For(session.Client), over);
             },
             context.CancellationToken);
 
@@ -68,7 +70,7 @@ internal sealed class WitnessService(
         Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
         PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post);
-        PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox);
+        PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, _waiting);
         validator.AckFilter.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
         publishers.Add(session.Client, outbox, validator.AckFilter);
         Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);

@@ -18,6 +18,9 @@ public enum WitnessState
 
     /// <summary>Lost its memory (W9): serves, and acks nothing for two days.</summary>
     NotAcking = 3,
+
+    /// <summary>It answers, but has made no progress for several seconds. Usually its disk does not complete a write.</summary>
+    Stalled = 4,
 }
 
 /// <summary>Another witness, as this one sees it.</summary>
@@ -76,11 +79,14 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>At most <see cref="FrameLimits.StatusPeersMax"/>.</summary>
     public IReadOnlyList<PeerStatus> Peers { get; init; } = [];
 
-    /// <summary>At most <see cref="FrameLimits.StatusStreamsMax"/>.</summary>
+    /// <summary>Those that the asking key may read or has published. At most <see cref="FrameLimits.StatusStreamsMax"/>.</summary>
     public IReadOnlyList<StreamStatus> Streams { get; init; } = [];
 
-    /// <summary>There are more streams than are listed.</summary>
+    /// <summary>The key may see more streams than are listed.</summary>
     public bool IsStreamsTruncated { get; init; }
+
+    /// <summary>The last reload of cluster.yaml failed, so the witness still applies the previous one.</summary>
+    public bool HasReloadFailed { get; init; }
 
     FrameKind IFrame.Kind => FrameKind.Status;
 
@@ -113,6 +119,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         writer.Number(24, (ulong)Work.Flushes);
         writer.Number(25, (ulong)Work.PauseMicroseconds);
         writer.Number(26, (ulong)Work.AllocatedBytes);
+        writer.Flag(27, HasReloadFailed);
     }
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -120,7 +127,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         ReadOnlySequence<byte> text = default;
         int state = 0, witness = 0;
         ulong run = 0, mark = 0, started = 0, journal = 0, evidence = 0, streamCount = 0, damaged = 0, repaired = 0, signatures = 0, verifications = 0, flushes = 0, pause = 0, allocated = 0;
-        bool truncated = false;
+        bool truncated = false, reloadFailed = false;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
@@ -129,7 +136,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 || reader.Number(9, ref streamCount) || reader.Flag(12, ref truncated)
                 || reader.Number(20, ref damaged) || reader.Number(21, ref repaired)
                 || reader.Number(22, ref signatures) || reader.Number(23, ref verifications) || reader.Number(24, ref flushes) || reader.Number(25, ref pause)
-                || reader.Number(26, ref allocated);
+                || reader.Number(26, ref allocated) || reader.Flag(27, ref reloadFailed);
         }
 
         return reader.IsWhole
@@ -153,6 +160,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 Peers = peers,
                 Streams = streams,
                 IsStreamsTruncated = truncated,
+                HasReloadFailed = reloadFailed,
             }
             : null;
     }

@@ -24,6 +24,7 @@ public sealed class StatusViewTests
         StatusFrame status = new(new WitnessIndex(2), WitnessState.NotAcking, "why")
         {
             Run = new Run(1),
+            HasReloadFailed = true,
             Mark = new Mark(2),
             StartedUnixMs = 3,
             JournalBytes = 4,
@@ -42,7 +43,7 @@ public sealed class StatusViewTests
 
         Assert.Equal(
             $$"""
-            {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","text":"why","run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
+            {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","text":"why","reloadFailed":true,"run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
             {"event":"cluster","cluster":"{{file.Genesis.Cluster}}","name":"test","witnesses":1,"answering":1,"serving":0,"quorum":3}
 
             """,
@@ -67,6 +68,28 @@ public sealed class StatusViewTests
 
         Assert.Contains(line, written.ToString(), StringComparison.Ordinal);
         Assert.Equal(code, (int)view.Code);
+    }
+
+    [Fact]
+    public void A_stalled_witness_does_not_count_and_its_words_are_escaped()
+    {
+        const string Hostile = "a\n\u001b[2J\u202e";
+        using TestCluster cluster = new();
+        using StringWriter written = new();
+        IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(written), Ansi = AnsiSupport.No });
+        console.Profile.Width = 200;
+        StatusView view = new(cluster.Folder.Load(),
+        [
+            new WitnessHealth(new WitnessIndex(0), null, Hostile, default),
+            .. Enumerable.Range(1, 3).Select(index => new WitnessHealth(
+                new WitnessIndex(index), new StatusFrame(new WitnessIndex(index), WitnessState.Stalled, Hostile), null, default)),
+        ]);
+
+        view.Show(console);
+
+        Assert.Equal(ExitCode.UnderQuorum, view.Code);
+        Assert.Contains(" stalled ", written.ToString(), StringComparison.Ordinal);
+        Assert.Equal(4, written.ToString().Split(@"a\x0a\x1b[2J\u202e").Length - 1);
     }
 
     [Theory]

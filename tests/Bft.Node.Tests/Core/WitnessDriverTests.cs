@@ -52,6 +52,19 @@ public sealed class WitnessDriverTests : IDisposable
     }
 
     [Fact]
+    public void S2_a_clean_stop_records_how_long_the_witness_has_run()
+    {
+        _driver.Tick(_now + 5000);
+        Assert.Equal(0, _journal.Journal.PendingBytes);
+
+        _driver.Seal(isProof: true);
+
+        // A clock that the last commit lacked would be appended now.
+        _journal.RecordClock();
+        Assert.Equal(0, _journal.Journal.PendingBytes);
+    }
+
+    [Fact]
     public void W1_an_ack_leaves_when_the_commit_of_its_record_was_performed_and_not_before()
     {
         _driver.Apply(new BatchInput(_stream.Append()));

@@ -20,7 +20,7 @@ public sealed class FailedCallsTests : IDisposable
     {
         _calls.Tell(Key(1), default, "why", 0);
         _calls.Tell(Key(1), default, "why", FailedCalls.MemoryMs - 1);
-        Assert.Equal($"witness 0 A call from {Key(1)} failed: why{Environment.NewLine}", _log.ToString());
+        Assert.Equal($"witness 0 warning[400]: A call from {Key(1)} failed: why{Environment.NewLine}", _log.ToString());
 
         _calls.Tell(Key(1), default, "why", FailedCalls.MemoryMs);
         Assert.Equal(2, Lines);

@@ -1,5 +1,6 @@
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
+using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
 using Grpc.Health.V1;
@@ -65,6 +66,35 @@ public sealed class HealthTests
         await cluster.StartAsync(3);
         await cluster[1].WhenLogged("Start-up check passed");
         await WaitForAsync(ServingStatus.Serving, () => StatusOfAsync(client, WitnessServiceBase.Name));
+    }
+
+    /// <summary>The core flushes a small commit itself, and hands a large one to the journal's thread.</summary>
+    [Fact]
+    public Task A_witness_whose_flush_hangs_is_stalled_until_the_flush_returns() =>
+        Task.WhenAll(StallAsync(messageBytes: 10), StallAsync(messageBytes: 200_000));
+
+    private static async Task StallAsync(int messageBytes)
+    {
+        await using LocalCluster cluster = new();
+        Directory.CreateDirectory(cluster.DataDirectory(0));
+        using TestDisk disk = new(cluster.DataDirectory(0));
+        RunningWitness witness = await cluster.StartAsync(0, options => options with { Disk = _ => disk });
+        using TestConnection connection = new(cluster, 0);
+        HealthClient client = new(connection.Channel);
+        using TestPublisher publisher = await new TestPublisher(cluster).ConnectAsync(0);
+
+        disk.Hold();
+        await publisher.SendAsync(publisher.Append(new string('x', messageBytes)));
+        await WaitForAsync(ServingStatus.NotServing, () => StatusOfAsync(client, ""));
+        WitnessState stalled = (await connection.StatusAsync(cluster.Reader)).State;
+        disk.Release();
+
+        Assert.Equal(WitnessState.Stalled, stalled);
+        await WaitForAsync(ServingStatus.Serving, () => StatusOfAsync(client, ""));
+        Assert.Equal(WitnessState.Recovering, (await connection.StatusAsync(cluster.Reader)).State);
+        await witness.WhenLogged("has made no progress");
+        await witness.WhenLogged("making progress again");
+        await cluster.StopAsync(0);
     }
 
     private static async Task<ServingStatus> StatusOfAsync(HealthClient client, string service) => (await client.CheckAsync(new HealthCheckRequest { Service = service })).Status;

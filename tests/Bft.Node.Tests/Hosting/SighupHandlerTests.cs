@@ -1,5 +1,8 @@
 using System.Diagnostics;
+using System.Net;
+using Bft.Cli.Processes;
 using Bft.Node.Tests.Support;
+using Bft.Wire.Frames;
 
 namespace Bft.Node.Tests.Hosting;
 
@@ -38,6 +41,33 @@ public sealed class SighupHandlerTests
         await SignalAsync();
 
         await witness.WhenLogged("Restart the witness to apply the changes to: the edge section, this witness's address, this witness's socket");
+    }
+
+    [Fact]
+    public async Task A_failed_reload_shows_in_the_status_and_a_metric_until_one_succeeds()
+    {
+        await using LocalCluster cluster = new();
+        IPEndPoint metrics = new(IPAddress.Loopback, FreePorts.Take(1)[0]);
+        RunningWitness witness = await cluster.StartAsync(0, options => options with { Metrics = metrics });
+        using TestConnection connection = new(cluster, 0);
+        string yaml = await File.ReadAllTextAsync(cluster.ClusterPath);
+
+        await File.WriteAllTextAsync(cluster.ClusterPath, yaml + "surprise: 1\n");
+        await SignalAsync();
+        await witness.WhenLogged("Reload failed");
+        Assert.Equal((true, true, 1), await ShownAsync());
+
+        await File.WriteAllTextAsync(cluster.ClusterPath, yaml);
+        await SignalAsync();
+        await witness.WhenLogged("Reloaded ");
+        Assert.Equal((false, false, 0), await ShownAsync());
+
+        async Task<(bool Flag, bool Text, double? Metric)> ShownAsync()
+        {
+            StatusFrame status = await connection.StatusAsync(cluster.Reader);
+            bool isInText = status.Text.Contains("reload failed", StringComparison.Ordinal);
+            return (status.HasReloadFailed, isInText, await Scraped.ValueAsync(metrics, "bft_reload_failed"));
+        }
     }
 
     private static async Task SignalAsync()

@@ -18,6 +18,7 @@ public sealed class AdmissionQueueTests
     private const long BytesMax = 100; // what one call asks for here is the bound itself, so two are served at a time
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private readonly PublicKey[] _keys = [.. Enumerable.Range(1, 6).Select(KeyOf)];
+    private WaitingMemory _memory = new(long.MaxValue);
     private ClusterFile _cluster;
     private readonly AdmissionQueue _gate;
 
@@ -353,6 +354,27 @@ public sealed class AdmissionQueueTests
     }
 
     [Fact]
+    public async Task A_large_batch_that_does_not_fit_the_memory_ends_its_call_until_there_is_room_again()
+    {
+        const int MiB = 1024 * 1024;
+        _memory = new WaitingMemory(3 * MiB);
+        using IDisposable first = await EnterAsync(0), second = await EnterAsync(0);
+        using CancellationTokenSource over = new(), later = new();
+        Task waiting = ReadAsync(1, over.Token, Batch(2 * MiB));
+
+        RpcException ended = await Assert.ThrowsAsync<RpcException>(() => ReadAsync(2, later.Token, Batch(2 * MiB)));
+        Assert.Equal(StatusCode.Unavailable, ended.StatusCode);
+
+        await over.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
+        Task again = ReadAsync(2, later.Token, Batch(2 * MiB));
+        await later.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => again);
+
+        static BatchFrame Batch(int bytes) => new(new SignedBatch(new byte[1], default, new byte[bytes]));
+    }
+
+    [Fact]
     public async Task Whoever_has_much_waiting_on_many_calls_takes_no_other_identity_its_second_full_batch()
     {
         const int MiB = 1024 * 1024;
@@ -395,7 +417,7 @@ public sealed class AdmissionQueueTests
         BatchVerifier batches = new(_cluster.Committee.Cluster, _cluster.Limits, Ed25519.Instance);
         PublishValidator validator = new(_cluster, new BatchStore(), batches, Ed25519.Instance, _keys[client], new PendingWriteBacks(), outbox.Post);
         ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
-        return new PublishCall(new Session(_keys[client], null, limiter), _cluster.Committee, _gate, validator, new CoreMailbox(), outbox).ReadAllAsync(frames, cancellationToken);
+        return new PublishCall(new Session(_keys[client], null, limiter), _cluster.Committee, _gate, validator, new CoreMailbox(), outbox, _memory).ReadAllAsync(frames, cancellationToken);
     }
 
     private Task<IDisposable> EnterAsync(int client, long bytes = BytesMax, CancellationToken cancellationToken = default) =>

@@ -48,7 +48,7 @@ public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
 
         Assert.Equal(StatusCode.ResourceExhausted, end.StatusCode);
         Assert.InRange(refused, 9, 12); // ten are too many; offences fade by half in a minute
-        Assert.Contains($"Banned key {_cluster.Publisher.PublicKey} from opening sessions", _cluster[0].Log, StringComparison.Ordinal);
+        await _cluster[0].WhenLogged($"Banned key {_cluster.Publisher.PublicKey} from opening sessions");
         using TestConnection connection = new(_cluster, 0);
         await connection.StatusAsync(_cluster.Reader); // behind the same address
         await publisher.Calls[1].WriteAsync(new BatchFrame(publisher.Batches[0]));

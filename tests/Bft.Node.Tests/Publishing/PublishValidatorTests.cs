@@ -109,6 +109,25 @@ public sealed class PublishValidatorTests : IDisposable
         Assert.IsType<TipFrame>(known.Reply);
     }
 
+    [Theory]
+    [InlineData("second", 1)]
+    [InlineData("first", 0)]
+    public void Only_a_reader_learns_the_tip_of_another_publisher_by_showing_an_old_certificate(string reader, int answered)
+    {
+        using StoringWitness witness = new(_cluster, new SimulatedDisk());
+        VerifiedBatch[] batches = _first.AppendMany(2);
+        witness.OnBatch(batches);
+        Array.ForEach(batches, batch => witness.Certify(_cluster, batch));
+        ClusterFile file = PolicyFile.Of(_cluster, $"  orders:\n    publish: [\"*\"]\n    read: [{reader}]\n", [.. _file.Clients]);
+        PublishValidator validator = new(
+            file, witness.Store, _cluster.Batches, Ed25519.Instance, _second.Signer.PublicKey, new PendingWriteBacks(), (_, _) => { });
+
+        TipFrame tip = Assert.IsType<TipFrame>(HandOver(validator, batches[0]).Reply);
+
+        Assert.True(QuorumCertificate.TryParse(tip.Certificate.Span, out QuorumCertificate? certificate));
+        Assert.Equal(batches[answered].Reference, certificate.Batch);
+    }
+
     [Fact]
     public void A_call_that_is_too_far_behind_to_hear_the_tip_is_told_it_once()
     {

@@ -25,7 +25,7 @@ public sealed class RepairTests
         StatusFrame status = await StatusAsync(cluster, status => status is { DamagedCount: 0, RepairedCount: >= Batches / 2 });
         Assert.Equal(WitnessState.Serving, status.State);
         await UntilReadAsync(cluster, publisher);
-        Assert.Contains("Repaired ", cluster[0].Log, StringComparison.Ordinal);
+        await cluster[0].WhenLogged("Repaired ");
 
         await cluster.StopAsync(0);
         await cluster.StartAsync(0, SmallSegments);

@@ -189,7 +189,7 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
             await Assert.ThrowsAsync<RpcException>(() => liar.OpenAsync(liar.Witness.Status(new CallOptions()), _cluster.Publisher, statement => statement with { Nonce = default }));
         }
 
-        Assert.Contains("tried to authenticate with invalid signatures", _cluster[0].Log, StringComparison.Ordinal);
+        await _cluster[0].WhenLogged("tried to authenticate with invalid signatures");
         await own.StatusAsync(_cluster.Publisher);
     }
 

@@ -3,6 +3,7 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Frames;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Node.Tests.Support;
 
@@ -48,6 +49,8 @@ internal class NoOutputs : IWitnessOutputs
     public virtual void Answer(StoredSlotOffer offer)
     {
     }
+
+    ILogger IWitnessOutputs.Log => new MessageLogger(Log);
 
     public virtual void Log(string line)
     {

@@ -1,0 +1,153 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>Every event that a witness logs. No event contains a secret.</summary>
+/// <remarks>
+/// Operators filter and alert by the ids, names and values, so never change or reuse one. docs/operations.md lists them.
+/// </remarks>
+internal static partial class LogEvents
+{
+    [LoggerMessage(100, LogLevel.Information,
+        "ready on {Addresses} (cluster {Cluster}, commit {Commit}, loaded {Streams} streams in {LoadMs} ms)")]
+    public static partial void Ready(
+        this ILogger log, string addresses, ClusterId cluster, ulong commit, long streams, long loadMs);
+
+    [LoggerMessage(101, LogLevel.Information, "Stopping.")]
+    public static partial void Stopping(this ILogger log);
+
+    [LoggerMessage(102, LogLevel.Information, "Stopped at commit {Commit}.")]
+    public static partial void Stopped(this ILogger log, ulong commit);
+
+    [LoggerMessage(103, LogLevel.Critical, "{Reason} (exit code {ExitCode})")]
+    public static partial void Failed(this ILogger log, string reason, int exitCode);
+
+    [LoggerMessage(104, LogLevel.Information, "Start-up check passed; now acknowledging batches.")]
+    public static partial void Acknowledging(this ILogger log);
+
+    [LoggerMessage(105, LogLevel.Error,
+        "DATA LOSS: this witness has signed acknowledgements that are missing from its data directory. It still "
+        + "serves stored batches, but will not acknowledge batches in streams that start before {Until} UTC. See "
+        + "" + StatusReport.DataLossHelp + ".")]
+    public static partial void DataLoss(this ILogger log, string until);
+
+    [LoggerMessage(106, LogLevel.Information,
+        "The waiting period after the data loss is over; now acknowledging batches in new streams.")]
+    public static partial void DataLossOver(this ILogger log);
+
+    [LoggerMessage(107, LogLevel.Error,
+        "The witness has made no progress for {Seconds} s and acknowledges no batches. Check whether its disk "
+        + "still completes writes.")]
+    public static partial void Stalled(this ILogger log, int seconds);
+
+    [LoggerMessage(108, LogLevel.Information, "The witness is making progress again after {Seconds} s.")]
+    public static partial void ProgressResumed(this ILogger log, int seconds);
+
+    [LoggerMessage(109, LogLevel.Warning, "Dropped {Count} log lines, because the log could not be written.")]
+    public static partial void LogLinesDropped(this ILogger log, long count);
+
+    [LoggerMessage(110, LogLevel.Error, "A call failed because of an internal error. Please report this bug:")]
+    public static partial void CallDefect(this ILogger log, Exception defect);
+
+    [LoggerMessage(111, LogLevel.Error,
+        "A background task stopped because of an internal error. Restart the witness and report this bug:")]
+    public static partial void TaskDefect(this ILogger log, Exception defect);
+
+    [LoggerMessage(200, LogLevel.Information,
+        "Reloaded {File} and the TLS certificate (clients: {Clients}, topic policies: {Policies}). Clients and "
+        + "peers will reconnect.")]
+    public static partial void Reloaded(this ILogger log, string file, int clients, int policies);
+
+    [LoggerMessage(201, LogLevel.Error,
+        "Reload failed; keeping the previous cluster.yaml and TLS certificate: {Reason}")]
+    public static partial void ReloadFailed(this ILogger log, string reason);
+
+    [LoggerMessage(202, LogLevel.Warning, "Restart the witness to apply the changes to: {Changes}.")]
+    public static partial void RestartNeeded(this ILogger log, string changes);
+
+    [LoggerMessage(203, LogLevel.Warning, "{Warning}")]
+    public static partial void ClusterFileWarning(this ILogger log, string warning);
+
+    [LoggerMessage(204, LogLevel.Warning,
+        "The process may open only {Descriptors} files, so the witness lowered its limits to {Connections} "
+        + "authenticated connections, {Unauthenticated} unauthenticated connections and {Segments} open journal "
+        + "segments. Raise the limit to {Wanted} (LimitNOFILE under systemd, or ulimit -n).")]
+    public static partial void DescriptorLimitsLowered(
+        this ILogger log, long descriptors, int connections, int unauthenticated, int segments, long wanted);
+
+    [LoggerMessage(205, LogLevel.Warning,
+        "The heap may use only {HeapMiB} MiB, so the witness lowered its limits: {Lowered}. To avoid that, raise "
+        + "the memory limit until the heap may use {WantedMiB} MiB.")]
+    public static partial void MemoryLimitsLowered(this ILogger log, long heapMiB, string lowered, long wantedMiB);
+
+    [LoggerMessage(300, LogLevel.Information, "Connected to peer {Peer}.")]
+    public static partial void PeerConnected(this ILogger log, int peer);
+
+    [LoggerMessage(301, LogLevel.Information, "Connected to peer {Peer} through its Unix socket.")]
+    public static partial void PeerConnectedLocally(this ILogger log, int peer);
+
+    [LoggerMessage(302, LogLevel.Warning, "Lost the connection to peer {Peer}: {Reason}")]
+    public static partial void PeerLost(this ILogger log, int peer, string reason);
+
+    [LoggerMessage(303, LogLevel.Warning, "Cannot reach peer {Peer} at {Address}: {Reason}")]
+    public static partial void PeerUnreachable(this ILogger log, int peer, string address, string reason);
+
+    [LoggerMessage(304, LogLevel.Warning,
+        "Connecting to peer {Peer} over TLS, because its socket {Path} cannot be used: {Reason}")]
+    public static partial void PeerSocketUnusable(this ILogger log, int peer, string path, string reason);
+
+    [LoggerMessage(305, LogLevel.Warning,
+        "Failed to fetch stream {Stream} from peer {Peer}, starting at batch {Batch}: {Reason}")]
+    public static partial void FetchFailed(this ILogger log, string stream, int peer, ulong batch, string reason);
+
+    [LoggerMessage(400, LogLevel.Warning, "A call from {Party} failed: {Reason}")]
+    public static partial void CallFailed(this ILogger log, string party, string reason);
+
+    [LoggerMessage(401, LogLevel.Warning,
+        "Banned key {Key} from opening sessions for {Seconds} s, because it {Reason}.")]
+    public static partial void KeyBanned(this ILogger log, PublicKey key, long seconds, string reason);
+
+    [LoggerMessage(402, LogLevel.Warning,
+        "Limited address {Address} to {PerSecond} new connections per second for {Seconds} s, because it "
+        + "{Reason}.")]
+    public static partial void AddressLimited(
+        this ILogger log, string address, int perSecond, long seconds, string reason);
+
+    [LoggerMessage(403, LogLevel.Warning,
+        "Unread requests exceed {LimitMiB} MiB; closed a connection of {Party}, which has the most.")]
+    public static partial void UnreadLimitReached(this ILogger log, long limitMiB, string party);
+
+    [LoggerMessage(404, LogLevel.Warning, "{Count} similar lines were suppressed.")]
+    public static partial void SimilarLinesSuppressed(this ILogger log, int count);
+
+    [LoggerMessage(405, LogLevel.Error, "Recorded evidence of a faulty party (see bft evidence): {Evidence}")]
+    public static partial void EvidenceRecorded(this ILogger log, VerifiedEvidence evidence);
+
+    [LoggerMessage(500, LogLevel.Information, "Writing a checkpoint of {Bytes} bytes at commit {Commit}.")]
+    public static partial void Checkpoint(this ILogger log, long bytes, ulong commit);
+
+    [LoggerMessage(501, LogLevel.Warning, "Both copies of the checkpoint are damaged, so the whole journal was read.")]
+    public static partial void CheckpointsDamaged(this ILogger log);
+
+    [LoggerMessage(502, LogLevel.Error,
+        "Found damage in {File}: {Fault} Unreadable records to fetch from peers: {Records}. Check the disk.")]
+    public static partial void DamageFound(this ILogger log, string file, string? fault, long records);
+
+    [LoggerMessage(503, LogLevel.Information,
+        "Writing a checkpoint, so that the next start does not need the file {File}.")]
+    public static partial void DamagedFileReplaced(this ILogger log, string file);
+
+    [LoggerMessage(504, LogLevel.Error, "{Fault}")]
+    public static partial void DamageRead(this ILogger log, string fault);
+
+    [LoggerMessage(505, LogLevel.Information,
+        "Repaired {What} of stream {Stream} from peer {Peer}, starting at batch {Batch}.")]
+    public static partial void Repaired(this ILogger log, string what, string stream, int peer, ulong batch);
+
+    [LoggerMessage(506, LogLevel.Warning,
+        "Failed to repair stream {Stream} from peer {Peer}, starting at batch {Batch}: {Reason}")]
+    public static partial void RepairFailed(this ILogger log, string stream, int peer, ulong batch, string reason);
+}

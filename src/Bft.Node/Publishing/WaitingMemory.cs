@@ -1,0 +1,32 @@
+using Grpc.Core;
+
+namespace Bft.Node;
+
+/// <summary>Bounds the memory of the frames that wait for admission, over all publish calls. Thread-safe.</summary>
+/// <remarks>
+/// A frame is already in memory when its size is known, so the only way to free it is to end its call. The publisher
+/// then reconnects and sends it again. Small frames are always accepted, so that large ones cannot keep them out.
+/// </remarks>
+/// <param name="bytesMax">At least the largest message.</param>
+internal sealed class WaitingMemory(long bytesMax)
+{
+    public const int SmallBytesMax = 16 * 1024;
+
+    private long _bytes;
+
+    /// <summary>While this is false, a call that has a frame waiting should not read another.</summary>
+    public bool HasRoom => Volatile.Read(ref _bytes) < bytesMax / 2;
+
+    /// <exception cref="RpcException">The frame does not fit.</exception>
+    public void Take(long bytes)
+    {
+        if (Interlocked.Add(ref _bytes, bytes) > bytesMax && bytes > SmallBytesMax)
+        {
+            Release(bytes);
+            throw new RpcException(new Status(StatusCode.Unavailable,
+                "The witness has no memory for more batches that wait for admission. Open the call again."));
+        }
+    }
+
+    public void Release(long bytes) => Interlocked.Add(ref _bytes, -bytes);
+}
