@@ -43,7 +43,10 @@ internal sealed class StrictYaml(string file)
         node is YamlScalarNode { Value: { Length: > 0 } value } ? value : throw Fault(node, "expected a single, non-empty value here.");
 
     public byte[] Hex(YamlNode node, int length, string what) =>
-        HexText.Parse(Text(node), length) ?? throw Fault(node, $"a {what} must be {2 * length} hexadecimal digits.");
+        HexText.Parse(Text(node), length) ?? throw Fault(
+            node,
+            $"a {what} must be {2 * length} hexadecimal digits."
+            + (TopicPatternCheck.HasQuotes(Text(node)) ? " Its quotation marks count as part of it. Write straight quotes (\")." : ""));
 
     public IList<YamlNode> Sequence(YamlNode node, string what) => node is YamlSequenceNode sequence
         ? sequence.Children
@@ -97,8 +100,10 @@ internal sealed class StrictYaml(string file)
         string[] lines = text.Split('\n');
         int tab = Array.FindIndex(lines, line => Indentation(line).Contains('\t'));
         int noBreak = Array.FindIndex(lines, line => Indentation(line).Contains('\u00a0') || line.Contains(":\u00a0", StringComparison.Ordinal));
+        int fence = Array.FindIndex(lines, line => line.StartsWith("```", StringComparison.Ordinal));
         return tab >= 0 ? new ClusterFileException(file, tab + 1, "this line is indented with a tab. YAML allows only spaces.", error)
             : noBreak >= 0 ? new ClusterFileException(file, noBreak + 1, "this line contains a no-break space. Replace it with a normal space.", error)
+            : fence >= 0 ? new ClusterFileException(file, fence + 1, "this line is a Markdown code fence. Remove it.", error)
             : error.Message.StartsWith(Twice, StringComparison.Ordinal) ? new ClusterFileException(file, (int)error.Start.Line, $"'{error.Message[Twice.Length..]}' appears twice.", error)
             : new ClusterFileException(file, (int)error.Start.Line, $"invalid YAML. Check the indentation and quotes: {error.Message}", error);
 

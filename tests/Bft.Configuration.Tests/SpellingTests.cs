@@ -69,6 +69,8 @@ public sealed class SpellingTests
     [InlineData("\"*\":", "“orders.*”:", "straight quotes")]
     [InlineData("\"*\":", "\"*\":\n    retainBytes: 1,5GB", "write 1500 or 1.5")]
     [InlineData("\"*\":", "\"*\":\n    retainBytes: -1", "remove the line")]
+    [InlineData("pin: \"", "pin: “", "straight quotes")]
+    [InlineData("# A Bft", "```yaml\n# A Bft", "Markdown code fence")]
     [InlineData("batchBytesMax: 4194304", "batchBytesMax: 10GB", "from 64 KiB to 16 MiB")]
     [InlineData("https://127.0.0.1:7001", "127.0.0.1:7000", "appears twice")]
     [InlineData("limits:", "\"\\e[2J\\n\\u202e\": 1\nlimits:", @"unknown key '\x1b[2J\x0a\u202e'")]

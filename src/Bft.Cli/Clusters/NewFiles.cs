@@ -40,7 +40,11 @@ internal sealed class NewFiles : IDisposable
             files.Commit(verify);
             return result;
         }
-        catch (Exception error) when (error is (IOException and not KeyFileException) or UnauthorizedAccessException)
+        catch (KeyFileException error)
+        {
+            throw new CommandException(ExitCode.Usage, PlainText.Escape($"no key was created. {error.Message}"));
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw Refused(root, error);
         }
@@ -49,7 +53,7 @@ internal sealed class NewFiles : IDisposable
     /// <summary>Explains why the system would not create something in a directory.</summary>
     public static CommandException Refused(string directory, Exception error)
     {
-        string advice = File.Exists(directory) ? "It is a file. Give a directory with --out."
+        string advice = FileOnPath(directory) is { } file ? $"{file} is a file. Give a directory with --out."
             : error is UnauthorizedAccessException or DiskException { IsWrongPlace: true }
                 ? "Give a directory with --out that this user may write to."
             : "Check the path and the disk, and run the command again.";
@@ -100,6 +104,9 @@ internal sealed class NewFiles : IDisposable
             _lock.Dispose();
         }
     }
+
+    private static string? FileOnPath(string? path) =>
+        string.IsNullOrEmpty(path) ? null : File.Exists(path) ? path : FileOnPath(Path.GetDirectoryName(path));
 
     private static NewFiles Open(string root)
     {

@@ -12,7 +12,7 @@ internal static class CheckCommand
 {
     private static readonly Argument<string?> File = new("FILE")
     {
-        Description = "Path of cluster.yaml, or of its directory. The same as --cluster.",
+        Description = "Path of cluster.yaml, or of its directory. Default: --cluster, $BFT_CLUSTER, or ./cluster.yaml.",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
@@ -34,9 +34,7 @@ internal static class CheckCommand
 
     private static ExitCode Run(Session session)
     {
-        ClusterFolder folder = session.Get(File) is not { } path ? ClusterFolder.Of(session)
-            : session.Has(Options.Cluster) ? throw new CommandException(ExitCode.Usage, "use only one of FILE and --cluster.")
-            : ClusterFolder.At(path);
+        ClusterFolder folder = FolderOf(session);
         ClusterFile cluster = folder.Load();
         if (session.IsJson)
         {
@@ -44,7 +42,10 @@ internal static class CheckCommand
         }
         else
         {
-            session.Answer(session.IsQuiet ? cluster.Genesis.Cluster.ToString() : Describe(cluster));
+            foreach (string line in session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster))
+            {
+                session.Answer(PlainText.Escape(line));
+            }
         }
 
         return cluster.SuspectPatterns.Count == 0 ? ExitCode.Ok : throw new CommandException(
@@ -54,10 +55,18 @@ internal static class CheckCommand
                 + $"{string.Join(", ", cluster.SuspectPatterns.Select(pattern => $"'{pattern}'"))}. Correct them as the warnings say."));
     }
 
-    private static string Describe(ClusterFile cluster)
+    private static ClusterFolder FolderOf(Session session) => (session.Get(File), session.Has(Options.Cluster)) switch
+    {
+        (null, false) when !ClusterFolder.IsInEnvironment => new ClusterFolder(ClusterFolder.ClusterFileName),
+        (null, _) => ClusterFolder.Of(session),
+        (string path, false) => ClusterFolder.At(path),
+        _ => throw new CommandException(ExitCode.Usage, "use only one of FILE and --cluster."),
+    };
+
+    private static string[] Describe(ClusterFile cluster)
     {
         CommitteeSize size = cluster.Committee.Size;
-        string[] lines =
+        return
         [
             $"Cluster '{cluster.Genesis.Name}' has {size.Count} witnesses. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.",
             .. cluster.Witnesses.Select(witness => $"  witness {witness.Index.Value}  {witness.Key}  {witness.Address.GetLeftPart(UriPartial.Authority)}"),
@@ -65,7 +74,6 @@ internal static class CheckCommand
             $"Topics: {List(cluster.Topics.Select(topic => topic.Pattern))}",
             $"Cluster id: {cluster.Genesis.Cluster}",
         ];
-        return string.Join('\n', lines.Select(PlainText.Escape));
 
         static string List(IEnumerable<string> names) => string.Join(", ", names.DefaultIfEmpty("none"));
     }

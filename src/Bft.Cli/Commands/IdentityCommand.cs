@@ -65,11 +65,12 @@ internal static class IdentityCommand
             return ExitCode.Ok;
         }
 
-        session.Note(
-            $"Created {PlainText.Escape(path)}. Keep it secret: anyone who has it can act as {name}.\n"
-            + "The entry on standard output is public. For a new cluster, give it to `bft init --client-from`.\n"
-            + $"For a running cluster, add it under 'clients' in every copy of cluster.yaml, add {name} to the\n"
-            + "'publish' or 'read' lists of its topics, and send SIGHUP to each witness.");
+        session.Note($"""
+            Created {PlainText.Escape(path)}. Keep it secret: anyone who has it can act as {name}.
+            The entry on standard output is public. For a new cluster, give it to `bft init --client-from`.
+            For a running cluster, add it under 'clients' in every copy of cluster.yaml, add {name} to the
+            'publish' or 'read' lists of its topics, and send SIGHUP to each witness.
+            """);
         session.Answer($"""
               - name: "{name}"
                 key: "{key}"

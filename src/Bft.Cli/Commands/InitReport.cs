@@ -30,12 +30,17 @@ internal static class InitReport
             });
         }
 
-        session.Say(string.Join('\n', Lines(directory, Screen.Quoted(path), file, members).Select(PlainText.Escape)));
+        foreach (string line in Lines(directory, Screen.Quoted(path), file, members))
+        {
+            session.Say(PlainText.Escape(line));
+        }
+
         if (file.Clients.Count == 0)
         {
             session.Note(
-                "The cluster has no client yet. `bft identity NAME --out DIR` creates one and prints its entry. "
-                + "Adding clients does not change the cluster id.");
+                "The cluster has no client yet. `bft identity NAME --out DIR` creates one and prints its entry. Put the "
+                + "entry below 'clients:' in place of the [], and add the name to the lists under 'topics'. "
+                + "This does not change the cluster id.");
         }
     }
 

@@ -115,7 +115,7 @@ public sealed class AssemblyTests : IDisposable
         ClusterMaker.Assemble(new ClusterFolder(_directory["cluster.yaml"]), "test", _witnesses, [], []);
         await File.AppendAllTextAsync(_directory["cluster.yaml"], $"  {topic}\n");
 
-        BftResult result = await RunAsync("$BFT check --cluster cluster.yaml --json --quiet");
+        BftResult result = await RunAsync("$BFT check --json --quiet");
 
         Assert.Equal(isOk ? 0 : 1, result.ExitCode);
         Assert.Equal(isOk, result.Events[0].GetProperty("ok").GetBoolean());
