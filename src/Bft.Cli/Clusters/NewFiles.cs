@@ -123,7 +123,8 @@ internal sealed class NewFiles : IDisposable
 
             if (!OperatingSystem.IsWindows())
             {
-                RequirePrivate(staging);
+                // The list decides which files are deleted, so the directory must be as private as that of a key.
+                KeyFile.ReadProtected(Path.Combine(staging, LockName)).Dispose();
             }
 
             return new NewFiles(root, staging, taken);
@@ -133,14 +134,6 @@ internal sealed class NewFiles : IDisposable
             taken?.Dispose();
             throw;
         }
-    }
-
-    /// <summary>The list decides which files are deleted, so no other user may have written it.</summary>
-    private static void RequirePrivate(string staging)
-    {
-        string probe = Path.Combine(staging, "probe");
-        File.Delete(probe);
-        KeyFile.WriteProtected(probe, []);
     }
 
     /// <summary>Creates a directory and its parents with the usual permissions, and makes their names durable.</summary>
