@@ -92,7 +92,7 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
     /// <param name="isPadded">The first ack stands there so many times more.</param>
     public QuorumCertificate? Certify(BatchRef batch, ref Lot lot, int missing = 0, bool isPadded = false)
     {
-        int wanted = cluster.Committee.Size.Quorum - missing;
+        int wanted = cluster.Plan.Quorum - missing;
         SortedDictionary<int, CertificateEntry> entries = [];
         foreach (ColludingWitness witness in Witnesses)
         {

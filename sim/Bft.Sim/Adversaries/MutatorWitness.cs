@@ -14,6 +14,8 @@ internal class MutatorWitness : WitnessParty
 
     private readonly FrameBender _bender;
     private readonly FalseAnswers _answers;
+    private readonly WitnessForgeries _forgeries;
+    private readonly Stalls _stalls;
     private readonly SortedDictionary<(ChannelKind Kind, bool ToClient), List<byte[]>> _sent = [];
     private int _ppm;
     private int _answersPpm = -1;
@@ -24,6 +26,8 @@ internal class MutatorWitness : WitnessParty
         Forge = new AckForge(cluster.SignerOf(index));
         _bender = new FrameBender(cluster.Committee, Forge);
         _answers = new FalseAnswers(cluster, cluster.SignerOf(index));
+        _forgeries = new WitnessForgeries(cluster, this);
+        _stalls = new Stalls(cluster, this);
     }
 
     protected AckForge Forge { get; }
@@ -61,8 +65,29 @@ internal class MutatorWitness : WitnessParty
         }
     }
 
+    public override void OnAccepted(Connection connection)
+    {
+        base.OnAccepted(connection);
+        _stalls.OnAccepted(connection);
+    }
+
+    protected override void OnTick()
+    {
+        base.OnTick();
+        _stalls.OnTick();
+        if (Cluster.Plan.ForgeryPpm > 0)
+        {
+            _forgeries.OnTick(OpenCalls);
+        }
+    }
+
     protected override void Send(Connection connection, IFrame frame)
     {
+        if (_stalls.Withholds(connection, frame) || _forgeries.TrySend(connection, frame))
+        {
+            return;
+        }
+
         if (!Trickles && frame is AcksFrame or StandingFrame && connection.Kind == ChannelKind.Publish && connection.Server == this && Cluster.IsPublisher(connection.Client.Id)
             && Cluster.Simulation.Choices.Fault(ChoiceStream.Adversary, AnswersEntity + Id, AnswersPpm, out Lot lie) && _answers.Of(frame, Store, ref lie) is var (answer, told))
         {

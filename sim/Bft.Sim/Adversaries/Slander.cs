@@ -23,7 +23,21 @@ internal sealed class Slander(SimulatedCluster cluster, ColludingWitness witness
             _liePpm = cluster.Simulation.Choices.Next(ChoiceStream.Adversary, entity).Of([0, 20_000, 100_000]);
         }
 
-        if (cluster.Simulation.Choices.Fault(ChoiceStream.Adversary, entity, cluster.IsHealed ? _liePpm / 4 : _liePpm, out Lot lot) && Lie(ref lot) is var (frame, what))
+        if (cluster.Simulation.Choices.Fault(
+            ChoiceStream.Adversary, entity, cluster.IsHealed ? _liePpm / 4 : _liePpm, out Lot lot))
+        {
+            Tell(Lie(ref lot), ref lot);
+        }
+
+        if (cluster.Simulation.Choices.Fault(ChoiceStream.Flood, entity, cluster.Plan.FloodPpm / 4, out Lot flood))
+        {
+            Tell(Flood(ref flood), ref flood);
+        }
+    }
+
+    private void Tell((IExchangeRequest Frame, string What)? lie, ref Lot lot)
+    {
+        if (lie is var (frame, what))
         {
             WitnessParty to = lot.Of([.. cluster.Witnesses.Where(party => !party.IsByzantine)]);
             cluster.Simulation.Choices.Record(lot.Id, $"{witness.Name} {what} to {to.Name}");

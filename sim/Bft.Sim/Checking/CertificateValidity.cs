@@ -152,7 +152,7 @@ internal sealed class CertificateValidity : Checker
             : ack.Base > sequence || sequence - ack.Base >= (ulong)Facts.Plan.WindowSlots ? $"whose base {ack.Base} does not fit its slot (C1)"
             : !ack.IsPathSound ? $"of {NameOf(ack.Witness)} whose path leads nowhere"
             : Facts.IsCorrect(ack.Witness) && ack.Witness != party && !Facts.Sightings.IsShown(ack.Root) ? $"that {NameOf(ack.Witness)} never showed"
-            : Facts.Sightings.IsSigned(ack.Root, ack.Signature) == false ? $"that {NameOf(ack.Witness)} did not sign so"
+            : !Facts.Sightings.IsSigned(ack.Root, ack.Signature) ? $"that {NameOf(ack.Witness)} did not sign so"
             : null;
     }
 }

@@ -1,7 +1,10 @@
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
+using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;
@@ -173,6 +176,56 @@ internal abstract class Checker
     {
     }
 
+    /// <summary>A correct party's validator passed what a Byzantine party had sent. The argument is its output.</summary>
+    public virtual void OnAccepted(int party, object? accepted)
+    {
+    }
+
+    /// <summary>A correct witness found a hello's signature valid.</summary>
+    public virtual void OnAdmitted(int witness, HelloFrame hello)
+    {
+    }
+
+    /// <summary>A correct receiver verified a receipt. <paramref name="forgery"/> is null for a genuine one.</summary>
+    public virtual void OnReceipt(int receiver, string? forgery, bool isAccepted)
+    {
+    }
+
+    /// <summary>A correct client, or a witness that fetches, is about to handle a witness's reply.</summary>
+    public virtual void OnTaken(int party, int witness, ChannelKind channel, IFrame frame)
+    {
+    }
+
+    /// <summary>A correct witness sent a client something, in a run whose policies exclude some clients.</summary>
+    public virtual void OnServed(int witness, int client, ChannelKind channel, IFrame frame)
+    {
+    }
+
+    /// <summary>A client told its application that the witnesses refuse it.</summary>
+    public virtual void OnRefused(int client)
+    {
+    }
+
+    /// <summary>A witness that follows the protocol reads its clock. Unit: milliseconds since 1970.</summary>
+    public virtual void OnClock(int witness, long milliseconds)
+    {
+    }
+
+    /// <summary>After each tick of a correct receiver: the number of witnesses whose tips it follows or dials for.</summary>
+    public virtual void OnWatching(int receiver, int witnesses)
+    {
+    }
+
+    /// <summary>A publisher's application submits these messages as one batch.</summary>
+    public virtual void OnSubmitted(int publisher, IReadOnlyList<Message> messages)
+    {
+    }
+
+    /// <summary>A correct receiver decoded a batch for its application.</summary>
+    public virtual void OnDecoded(int receiver, VerifiedBatch batch, IReadOnlyList<DecodedMessage> messages)
+    {
+    }
+
     /// <summary>All that this checker waits for after the chaos has happened.</summary>
     public virtual bool IsSettled => true;
 
@@ -205,6 +258,9 @@ internal abstract class Checker
 /// <summary>An ack that counts, and what counts it: acks are remembered as long as that lives.</summary>
 internal readonly record struct CountedAck(VerifiedAck Ack, object Collector);
 
+/// <summary>What a witness holds in memory, for the checkers to read back.</summary>
+internal sealed record WitnessContents(WitnessRole Role, BatchStore Store);
+
 /// <summary>What checkers may know of a run.</summary>
 internal abstract class RunFacts
 {
@@ -215,8 +271,12 @@ internal abstract class RunFacts
     /// <summary>By index.</summary>
     public abstract IReadOnlyList<Crypto.PublicKey> WitnessKeys { get; }
 
-    /// <summary>Who signed what, for sure; null where a run cannot tell.</summary>
-    public virtual Crypto.ISignatureScheme? Signatures => null;
+    /// <summary>The simulator's own record of who signed what.</summary>
+    public abstract Crypto.ISignatureScheme Signatures { get; }
+
+    public OwnVerifier Verify => field ??= new OwnVerifier(this);
+
+    public virtual AccessRules Access { get; } = new();
 
     /// <summary>What this run's messages say, read once for all checkers.</summary>
     public Sightings Sightings => field ??= new Sightings(this);
@@ -260,8 +320,11 @@ internal abstract class RunFacts
     /// <summary>A witness that is up knows that an incarnation is retired.</summary>
     public virtual bool KnowsRetired(int witness, StreamHeader header) => true;
 
-    /// <summary>W11: K of every witness.</summary>
-    public virtual int LiveIncarnationsMax => Protocol.NodeLimits.Default.LiveIncarnationsMax;
+    /// <summary>What a witness holds now, or null if it is down.</summary>
+    public virtual WitnessContents? ContentsOf(int witness) => null;
+
+    /// <summary>What a witness would replay if its power were cut now. The witness itself is not disturbed.</summary>
+    public virtual WitnessContents? ContentsAfterPowerCut(int witness) => null;
 
     /// <summary>More parties are faulty than the model allows (profile beyond-f): safety checks expect findings.</summary>
     public abstract bool IsBeyondModel { get; }

@@ -24,6 +24,10 @@ internal static class Checkers
         new Accountability(),
         new NoCrash(),
         new FreshAcks(),
+        new Authenticity(),
+        new StoredData(),
+        new Thresholds(),
+        new AccessControl(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

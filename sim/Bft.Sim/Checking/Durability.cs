@@ -104,7 +104,7 @@ internal sealed class Durability : Checker
         }
 
         // Bodies below a floor that it adopted are never stored (S3).
-        for (BatchRef? below = batch; Facts.Plan.RetainBytes == 0 && below is { } stored && stored.Sequence >= tip.From; below = Facts.Sightings.Find(stored.Digest)?.Previous)
+        for (BatchRef? below = batch; !Facts.Plan.HasRetention && below is { } stored && stored.Sequence >= tip.From; below = Facts.Sightings.Find(stored.Digest)?.Previous)
         {
             if (!LogOf(witness).HasBatch(stored))
             {
@@ -141,7 +141,7 @@ internal sealed class Durability : Checker
         }
 
         // Bodies below a floor that it adopted are never stored (S3).
-        if (Facts.Plan.RetainBytes == 0 && seen.Originals.Append(seen.Batch).FirstOrDefault(shown => shown is not null && !LogOf(from).HasBatch(shown.Batch)) is { } early)
+        if (!Facts.Plan.HasRetention && seen.Originals.Append(seen.Batch).FirstOrDefault(shown => shown is not null && !LogOf(from).HasBatch(shown.Batch)) is { } early)
         {
             Fail($"{NameOf(from)} showed the original of {early.Batch} before its record was durable (W1).", from);
         }

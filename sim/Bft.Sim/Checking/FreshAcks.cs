@@ -14,6 +14,7 @@ internal sealed class FreshAcks : Checker
 {
     private const long Millisecond = 1_000_000;
     private const long PatienceMilliseconds = 10_000; // W9
+    private const ulong SilenceMilliseconds = 48 * 3_600_000; // W9
     private const long FreshMilliseconds = 30_000;    // W11
     private const long PauseMilliseconds = 5_000;     // what came meanwhile is taken at the time of the last tick
 
@@ -23,17 +24,18 @@ internal sealed class FreshAcks : Checker
 
     public override void OnReplayed(int witness, ulong mark, bool isDiskLost) => MemoryOf(witness).Restore(mark, isDiskLost);
 
+    public override void OnClock(int witness, long milliseconds) => MemoryOf(witness).OnClock((ulong)milliseconds);
+
     public override void OnRecord(int witness, WitnessRecord record)
     {
         WitnessMemory memory = MemoryOf(witness);
         switch (record)
         {
             case RunRecord { Last: null, Run: var run }:
-                memory.Begin(run.Value, Facts.Now);
+                memory.Begin(run.Value);
                 break;
             case LostMemoryRecord { Until: var until }:
-                memory.Note(new Fact(FactKind.MemoryLost, default));
-                memory.ForgottenUntil = Math.Max(memory.ForgottenUntil, until);
+                OnMemoryLost(witness, memory, until);
                 break;
             case EvidenceRecord { Evidence: { Witness: null, Slot.Stream: var proven } }:
                 memory.Note(new Fact(FactKind.PublisherProven, proven));
@@ -41,7 +43,8 @@ internal sealed class FreshAcks : Checker
             case RetiredRecord { Header: var header }:
                 OnRetired(witness, memory, header);
                 break;
-            case CertificateRecord { Certificate.Batch: var tip }:
+            case CertificateRecord or JumpRecord:
+                BatchRef tip = ((record as JumpRecord)?.Certificate ?? ((CertificateRecord)record).Certificate).Batch;
                 memory.StreamOf(tip.Stream).End = Math.Max(memory.StreamOf(tip.Stream).End, tip.Sequence.Value + 1);
                 break;
             case BatchRecord { Batch: var batch, AckBase: not null }:
@@ -155,8 +158,27 @@ internal sealed class FreshAcks : Checker
         answers = Crypto.Planted.Is("canary-fresh-acks") ? 0 : answers;
 #endif
         return answers < witnesses - ((witnesses - 1) / 3) - 1 ? $"when {answers} of its peers have answered"
-            : answers < witnesses - 1 && Facts.Plan.ClockJumpPpm == 0 && Facts.Now - memory.Since < PatienceMilliseconds * Millisecond ? "before the last of its peers had their time to answer"
+            : answers < witnesses - 1 && memory.LongestWait < PatienceMilliseconds
+                ? "before the last of its peers had their time to answer"
             : null;
+    }
+
+    /// <summary>The silence lasts two days by the witness's clock, or by an earlier clock of its own that was ahead.</summary>
+    private void OnMemoryLost(int witness, WitnessMemory memory, ulong recorded)
+    {
+        const ulong Rounding = 1_000;
+        ulong due = memory.Clock + SilenceMilliseconds;
+        memory.Note(new Fact(FactKind.MemoryLost, default));
+        memory.ForgottenUntil = Math.Max(memory.ForgottenUntil, due);
+        if (Facts.IsCorrect(witness))
+        {
+            Fail($"{NameOf(witness)} declares a loss of data, and its disk has lost nothing (W9).", witness);
+        }
+        else if (recorded < due || recorded > memory.HighestClock + SilenceMilliseconds + Rounding)
+        {
+            Fail($"{NameOf(witness)} stays silent until {recorded} after a loss of data, and not until {due} (W9).",
+                witness);
+        }
     }
 
     private void OnAcked(int witness, WitnessMemory memory, VerifiedBatch batch)
@@ -177,9 +199,9 @@ internal sealed class FreshAcks : Checker
         memory.Headers.TryAdd(reference.Stream, header);
         int live = memory.Headers.Count(known => known.Value.Publisher == header.Publisher && known.Value.Topic == header.Topic
             && memory.Has(new Fact(FactKind.Acked, known.Key)) && !memory.Has(new Fact(FactKind.Retired, known.Key)));
-        if (Facts.IsCorrect(witness) && live > Facts.LiveIncarnationsMax)
+        if (Facts.IsCorrect(witness) && live > Facts.Plan.LiveIncarnations)
         {
-            Fail($"{NameOf(witness)} acks in {live} incarnations of one publisher and topic; {Facts.LiveIncarnationsMax} are the most (W11).", witness);
+            Fail($"{NameOf(witness)} acks in {live} incarnations of one publisher and topic; {Facts.Plan.LiveIncarnations} are the most (W11).", witness);
         }
 
         StreamMemory stream = memory.StreamOf(reference.Stream);
@@ -195,7 +217,7 @@ internal sealed class FreshAcks : Checker
         StreamMemory stream = memory.StreamOf(header.Id);
         memory.Note(new Fact(FactKind.Retired, header.Id));
         memory.Headers.TryAdd(header.Id, header);
-        if (Facts.IsCorrect(witness) && Facts.Plan.ClockJumpPpm == 0 && stream.LastAck is var (sequence, at)
+        if (Facts.IsCorrect(witness) && !Facts.Plan.HasClockJumps && stream.LastAck is var (sequence, at)
             && sequence >= stream.End && Facts.Now - at < (FreshMilliseconds - (Facts.Plan.PausePpm > 0 ? PauseMilliseconds : 0) - Facts.Plan.TickMilliseconds) * Millisecond)
         {
             Fail($"{NameOf(witness)} retires {header.Id}, in which an ack of the last 30 s is not certified (W11).", witness);

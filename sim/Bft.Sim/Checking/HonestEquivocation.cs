@@ -135,7 +135,7 @@ internal sealed class HonestEquivocation : Checker
             Fail($"{NameOf(witness)} acks {batch} after it acked or stored all below slot {Math.Max(climb.RunEnd, climb.CertainTipEnd)}: acks only rise (W1).", witness);
         }
 
-        if (Facts.IsCorrect(witness) && Facts.Plan.RetainBytes == 0 && sequence > Math.Max(climb.End, climb.TipEnd))
+        if (Facts.IsCorrect(witness) && !Facts.Plan.HasRetention && sequence > Math.Max(climb.End, climb.TipEnd))
         {
             Fail($"{NameOf(witness)} acks {batch} and leaves slot {sequence - 1} open (W1).", witness);
         }

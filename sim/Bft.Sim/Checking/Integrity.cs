@@ -1,5 +1,4 @@
-using System.Buffers.Binary;
-using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -10,7 +9,7 @@ namespace Bft.Sim;
 internal sealed class Integrity : Checker
 {
     private readonly Dictionary<BatchRef, ulong> _made = [];
-    private readonly Dictionary<BatchRef, ulong> _sound = [];
+    private readonly HashSet<(int Publisher, ulong Messages)> _submitted = [];
 
     public override string Name => "integrity";
 
@@ -26,7 +25,7 @@ internal sealed class Integrity : Checker
         ReadOnlySpan<byte> body = delivery.Batch.Body.Span;
         ulong hash = FastHash.Of(body);
 #if PLANTED
-        hash ^= Planted.Is("canary-integrity") ? 1UL : 0;
+        hash ^= Crypto.Planted.Is("canary-integrity") ? 1UL : 0;
 #endif
         if (Facts.Sightings.Statement(delivery.Batch.Statement.Statement.Bytes.Span) is not { } statement || statement.Batch != batch)
         {
@@ -47,40 +46,37 @@ internal sealed class Integrity : Checker
         {
             Fail($"{NameOf(receiver)} delivered {batch}, which {NameOf(publisher)} did not make so.", receiver, publisher);
         }
-        else if (!_sound.TryGetValue(batch, out ulong sound) ? !IsBodyOf(statement, body) : sound != hash)
+        else if (Facts.Verify.Body(statement, body) is { } wrong)
         {
-            Fail($"{NameOf(receiver)} delivered {batch} with a body that its statement does not name.", receiver);
-        }
-        else
-        {
-            _sound[batch] = hash;
+            Fail($"{NameOf(receiver)} delivered {wrong}.", receiver);
         }
     }
 
-    /// <summary>Cuts the body where its table says, and hashes the pieces up to the root.</summary>
-    private static bool IsBodyOf(SeenStatement statement, ReadOnlySpan<byte> body)
+    public override void OnSubmitted(int publisher, IReadOnlyList<Message> messages) =>
+        _submitted.Add((publisher, Together(messages.Select(message => (ulong?)OwnBody.Fingerprint(message)))));
+
+    /// <summary>R1: the application gets the messages that were submitted, and an error exactly where none decodes.</summary>
+    public override void OnDecoded(int receiver, VerifiedBatch batch, IReadOnlyList<DecodedMessage> messages)
     {
-        List<Digest> leaves = [];
-        if (body.Length != statement.BodyLength || body.Length < 8)
+        if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is not { } statement)
         {
-            return false;
+            return;
         }
 
-        uint tableLength = BinaryPrimitives.ReadUInt32LittleEndian(body);
-        ByteReader all = new(body);
-        ReadOnlySpan<byte> tableBytes = all.Take(tableLength);
-        leaves.Add(OwnTree.Leaf(tableBytes));
-        ByteReader table = new(tableBytes);
-        table.Take(4);
-        for (uint left = table.U32(); left > 0 && !table.IsBroken && !all.IsBroken; left--)
+        ulong?[] decoded =
+            [.. messages.Select(one => one.Error == DecodeError.None ? OwnBody.Fingerprint(one.Message) : (ulong?)null)];
+        int publisher = Facts.PartyOf(statement.Publisher);
+        if (!decoded.SequenceEqual(OwnBody.Messages(statement, batch.Body.Span)))
         {
-            leaves.Add(OwnTree.Leaf(all.Take(table.U32())));
-            table.Take(4);
-            table.Take(8L * table.U32());
-            table.Take(table.U16());
+            Fail($"{NameOf(receiver)} decoded other messages than {batch.Reference} holds.", receiver);
         }
-
-        return all.IsWhole && table.IsWhole && leaves.Count == statement.ChunkCount
-            && OwnTree.Root(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(leaves)) == statement.BodyRoot;
+        else if (Facts.IsCorrect(publisher) && !_submitted.Contains((publisher, Together(decoded))))
+        {
+            Fail($"{NameOf(receiver)} got messages in {batch.Reference} that {NameOf(publisher)} never submitted.",
+                receiver, publisher);
+        }
     }
+
+    private static ulong Together(IEnumerable<ulong?> messages) =>
+        messages.Aggregate(0UL, (hash, message) => FastHash.Of(BitConverter.GetBytes(message ?? 0), hash));
 }

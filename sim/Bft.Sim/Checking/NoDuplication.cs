@@ -30,7 +30,7 @@ internal sealed class NoDuplication : Checker
     {
         if (Facts.IsCorrect(publisher) && Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { } statement)
         {
-            CheckMark(publisher, statement, PayloadKeys.Of(statement.Publisher, batch.Body.Span));
+            CheckMark(publisher, statement, PayloadKeys.Of(Facts, batch));
             CheckGround(publisher, batch.Reference.Stream);
         }
     }

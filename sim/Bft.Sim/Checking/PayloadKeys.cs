@@ -1,43 +1,23 @@
 using Bft.Crypto;
+using Bft.Protocol.Verification;
 
 namespace Bft.Sim;
 
-/// <summary>Messages by what is in them: a batch that is published again in a new incarnation carries the same ones.</summary>
+/// <summary>Names messages by their content, so that a batch is recognised when a new incarnation repeats it.</summary>
 internal static class PayloadKeys
 {
-    /// <summary>A key for each message of a body, its publisher included; a body that is not what it should be counts as one message.</summary>
-    public static List<UInt128> Of(PublicKey publisher, ReadOnlySpan<byte> body)
+    /// <summary>A key for each message and its publisher. A message that does not decode is named by its body.</summary>
+    public static List<UInt128> Of(RunFacts facts, VerifiedBatch batch)
     {
-        List<UInt128> keys = [];
-        Span<byte> key = stackalloc byte[PublicKey.Length];
-        publisher.CopyTo(key);
-        ulong by = FastHash.Of(key);
-        ByteReader all = new(body);
-        ByteReader table = new(all.Take(new ByteReader(body).U32()));
-        table.Take(4);
-        for (uint chunks = table.U32(); chunks > 0 && !table.IsBroken; chunks--)
+        if (facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is not { } statement)
         {
-            ByteReader chunk = new(all.Take(table.U32()));
-            uint messages = table.U32();
-            table.Take(8L * table.U32());
-            table.Take(table.U16());
-            for (; messages > 0 && !chunk.IsBroken; messages--)
-            {
-                ByteReader record = new(chunk.Take(chunk.Packed()));
-                record.Take(1);
-                record.Take(record.Packed());
-                record.Take(record.Packed());
-                for (int fields = 2 * record.Packed(); fields > 0; fields--)
-                {
-                    record.Take(record.Packed());
-                }
-
-                keys.Add(KeyOf(by, record.Rest()));
-            }
+            return [];
         }
 
-        return all.IsWhole && table.IsWhole ? keys : [KeyOf(by, body)];
+        Span<byte> key = stackalloc byte[PublicKey.Length];
+        statement.Publisher.CopyTo(key);
+        ulong publisher = FastHash.Of(key);
+        return [.. OwnBody.Messages(statement, batch.Body.Span)
+            .Select(message => new UInt128(publisher, message ?? FastHash.Of(batch.Body.Span)))];
     }
-
-    private static UInt128 KeyOf(ulong publisher, ReadOnlySpan<byte> payload) => new(FastHash.Of(payload, publisher), FastHash.Of(payload, ~publisher));
 }

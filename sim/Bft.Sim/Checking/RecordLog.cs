@@ -28,6 +28,8 @@ internal sealed class RecordLog
 
     public void Append(WitnessRecord record)
     {
+        // S3: a jump makes its certificate the stored tip.
+        record = record is JumpRecord jump ? new CertificateRecord(jump.Certificate) : record;
         if (NameOf(record) is { } name && _doubtful.Remove(name))
         {
             // Written once more: the crash that may have kept it did not.

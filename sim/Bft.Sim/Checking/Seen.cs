@@ -18,6 +18,16 @@ internal sealed record SeenStatement(BatchRef Batch, PublicKey Publisher, Topic 
     /// <summary>The publisher says that its messages may have come before (P6).</summary>
     public required bool IsPossibleRepeat { get; init; }
 
+    public required ClusterId Cluster { get; init; }
+
+    /// <summary>P1: only a first batch has no predecessor, and only a first batch links to a lower incarnation.</summary>
+    public required bool HasLegalAncestor { get; init; }
+
+    /// <summary>Without the mark of a possible repeat.</summary>
+    public required int Encoding { get; init; }
+
+    public required int MessageCount { get; init; }
+
     public required Digest BodyRoot { get; init; }
 
     public required int ChunkCount { get; init; }

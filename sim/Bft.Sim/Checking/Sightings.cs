@@ -47,7 +47,7 @@ internal sealed class Sightings(RunFacts facts)
             // A witness's own ack may leave for the first time inside a certificate.
             foreach (SeenAck ack in certificate.Acks)
             {
-                if (ack.Witness == from && !_shown.Contains(ack.Root) && IsSigned(ack.Root, ack.Signature) != false)
+                if (ack.Witness == from && !_shown.Contains(ack.Root) && IsSigned(ack.Root, ack.Signature))
                 {
                     _shown.Add(ack.Root);
                 }
@@ -60,17 +60,17 @@ internal sealed class Sightings(RunFacts facts)
     /// <summary>Whether an ack counts as its witness's own: shown by a correct one, or claimed in the name of one that may claim anything.</summary>
     public bool IsGenuine(in SeenAck ack) => !facts.IsCorrect(ack.Witness) || (ack.IsPathSound && IsShown(ack.Root));
 
-    /// <summary>Whether the witness signed a root; null where the run cannot tell.</summary>
-    public bool? IsSigned(in SeenRoot root, Signature signature)
+    /// <summary>Whether the witness signed a root.</summary>
+    public bool IsSigned(in SeenRoot root, Signature signature)
     {
-        if (facts.Signatures is not { } scheme || root.Witness >= facts.WitnessKeys.Count)
+        if (root.Witness >= facts.WitnessKeys.Count)
         {
-            return null;
+            return false;
         }
 
         Span<byte> bytes = stackalloc byte[105];
         StatementBytes.WriteRoot(bytes, facts.Cluster, root);
-        return scheme.Verify(facts.WitnessKeys[root.Witness], bytes, signature);
+        return facts.Signatures.Verify(facts.WitnessKeys[root.Witness], bytes, signature);
     }
 
     public SeenStatement? Statement(ReadOnlySpan<byte> bytes)

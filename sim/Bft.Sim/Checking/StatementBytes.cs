@@ -27,7 +27,7 @@ internal static class StatementBytes
         ulong linkedAt = reader.U64();
         Digest root = reader.Digest();
         int chunks = (int)Math.Min(reader.U32(), int.MaxValue);
-        reader.U32();
+        int messages = (int)Math.Min(reader.U32(), int.MaxValue);
         uint length = reader.U32();
         byte encoding = reader.U8();
         ReadOnlySpan<byte> topic = reader.Take(reader.U16());
@@ -43,6 +43,11 @@ internal static class StatementBytes
             Link = follows == 2 ? new Slot(StreamOf(cluster, publisher, topic, linked), new Sequence(linkedAt)) : null,
             Incarnation = NumberOf(incarnation),
             IsPossibleRepeat = encoding >= 0x80,
+            Cluster = new ClusterId(new Digest(cluster)),
+            HasLegalAncestor =
+                sequence > 0 ? follows == 1 : follows == 0 || (follows == 2 && NumberOf(linked) < NumberOf(incarnation)),
+            Encoding = encoding & 0x7F,
+            MessageCount = messages,
             BodyRoot = root,
             ChunkCount = chunks,
             BodyLength = length,

@@ -22,7 +22,7 @@ internal sealed class Validity : Checker
     {
         if (!_byBatch.ContainsKey(batch.Reference))
         {
-            Broadcast broadcast = new(publisher, batch.Reference, PayloadKeys.Of(batch.Statement.Statement.Header.Publisher, batch.Body.Span));
+            Broadcast broadcast = new(publisher, batch.Reference, PayloadKeys.Of(Facts, batch));
             _broadcasts.Add(broadcast);
             _byBatch.Add(batch.Reference, broadcast);
         }
@@ -64,7 +64,7 @@ internal sealed class Validity : Checker
             return;
         }
 #endif
-        foreach (UInt128 key in PayloadKeys.Of(delivery.Batch.Statement.Statement.Header.Publisher, delivery.Batch.Body.Span))
+        foreach (UInt128 key in PayloadKeys.Of(Facts, delivery.Batch))
         {
             _delivered.Add((receiver, key));
         }

@@ -11,6 +11,7 @@ internal sealed class WitnessMemory
     private readonly Dictionary<Fact, ulong> _sure = []; // with the commit
     private readonly List<Fact> _open = [];
     private readonly Queue<(ulong Mark, Fact[] Facts)> _sealed = new();
+    private ulong _waitsSince = ulong.MaxValue;
 
     public SortedDictionary<StreamId, StreamHeader> Headers { get; } = [];
 
@@ -18,8 +19,13 @@ internal sealed class WitnessMemory
 
     public ulong Run { get; private set; }
 
-    /// <summary>When the run began. Unit: nanoseconds.</summary>
-    public long Since { get; private set; }
+    /// <summary>What its clock said last. Unit: milliseconds since 1970.</summary>
+    public ulong Clock { get; private set; }
+
+    public ulong HighestClock { get; private set; }
+
+    /// <summary>W9: how far its clock has come in this run from its lowest reading. Unit: milliseconds.</summary>
+    public long LongestWait { get; private set; }
 
     /// <summary>The last commit that the run found on its disk.</summary>
     public ulong Replayed { get; private set; }
@@ -62,9 +68,16 @@ internal sealed class WitnessMemory
         Replayed = mark;
     }
 
-    public void Begin(ulong run, long now)
+    public void OnClock(ulong now)
     {
-        (Run, Since, ShownBy) = (run, now, null);
+        _waitsSince = Math.Min(_waitsSince, now);
+        (Clock, HighestClock) = (now, Math.Max(HighestClock, now));
+        LongestWait = Math.Max(LongestWait, (long)(now - _waitsSince));
+    }
+
+    public void Begin(ulong run)
+    {
+        (Run, ShownBy, LongestWait, _waitsSince) = (run, null, 0, ulong.MaxValue);
         Answered.Clear();
     }
 

@@ -49,6 +49,10 @@ internal static class ExitCodes
         ["accountability"] = "a correct party was accused, or a fork names fewer than f + 1",
         ["no-crash"] = "a correct party threw an exception",
         ["fresh-acks"] = "a witness acked a new batch after data loss, for a faulty publisher or retired incarnation, or before it stored the linked batch",
+        ["authenticity"] = "a correct party accepted, recorded or passed on something forged",
+        ["stored-data"] = "what a witness stores does not verify when it is read back, or something durable is missing",
+        ["thresholds"] = "a party acted before enough witnesses had answered, or went beyond its window",
+        ["access-control"] = "a witness acked or served against its topic policy, or an excluded client was not told",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>

@@ -29,7 +29,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
     /// <summary>Who stands behind an identity for this caller: twins share one.</summary>
     public Func<Party, int, Party> Route { get; set; } = null!;
 
-    /// <summary>From now on only what the calm allows: no loss, short delays. Cuts stay for those who are named.</summary>
+    /// <summary>From now on delays are short, and only the lasting loss goes on. Cuts stay for those who are named.</summary>
     public void Calm() => _isCalm = true;
 
     /// <summary>Cuts a link in one direction.</summary>
@@ -92,6 +92,8 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         return _lastBytes;
     }
 
+    private int LossPpm => _isCalm ? plan.LastingLossPpm : plan.LossPpm;
+
     private void Send(Connection connection, Party from, IFrame frame, byte[] bytes, ulong hash)
     {
         Party to = connection.Other(from);
@@ -116,7 +118,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         // All drawn before any is used: a fault that is taken away leaves the rest as it was.
         bool mayFail = !_isCalm && !simulation.Choices.IsRemoved(lot.Id);
         long delay = DelayOf(ref lot);
-        bool isLost = lot.Chance(plan.LossPpm) && mayFail;
+        bool isLost = lot.Chance(LossPpm) && !simulation.Choices.IsRemoved(lot.Id);
         bool isDoubled = lot.Chance(plan.DuplicatePpm) && mayFail && !connection.IsOrdered;
         bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail;
         if (IsCut(from.Id, to.Id) || isLost)
@@ -258,7 +260,8 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
     private long Delay(int from, int to, out bool isLost)
     {
         Lot lot = simulation.Choices.Next(ChoiceStream.Network, Link(from, to));
-        isLost = IsCut(from, to) || (!_isCalm && !simulation.Choices.IsRemoved(lot.Id) && lot.Chance(plan.LossPpm));
+        isLost = IsCut(from, to)
+            || ((!_isCalm || LossPpm > 0) && !simulation.Choices.IsRemoved(lot.Id) && lot.Chance(LossPpm));
         return 2 * DelayOf(ref lot);
     }
 

@@ -26,6 +26,11 @@ public enum ChoiceStream
     Workload,
 
     Checkpoint,
+
+    Forgery,
+
+    /// <summary>Floods and stalled calls.</summary>
+    Flood,
 }
 
 /// <summary>One choice of a run. An entity is a party, a link, or whatever the stream counts by.</summary>

@@ -22,6 +22,11 @@ internal sealed class FetchTask
 
     public long Since { get; set; }
 
+    /// <summary>The witness's ticks since it began.</summary>
+    public int Ticks { get; set; }
+
+    public bool IsAbandoned { get; set; }
+
     public bool IsComplete => _validator.IsComplete;
 
     public ValidatedFrame Take(IFetchReply reply) => _validator.Take(reply);

@@ -1,4 +1,5 @@
 using Bft.Storage;
+using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
@@ -141,6 +142,24 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
     /// <summary>A client took bytes: there is room for more.</summary>
     public virtual void OnDrained(Connection connection)
     {
+    }
+
+    /// <summary>Tells the checkers of a witness's reply that this party is about to handle.</summary>
+    public void ReportTaken(Connection call, IFrame reply)
+    {
+        foreach (Checker check in Cluster.ChecksOf(this))
+        {
+            check.OnTaken(Id, call.Server.Identity, call.Kind, reply);
+        }
+    }
+
+    /// <summary>Tells the checkers what a validator made of a frame. They see correct parties' frames as they leave.</summary>
+    public void ReportAccepted(Connection call, object? accepted)
+    {
+        if (accepted is not null && call.Other(this).IsByzantine)
+        {
+            Cluster.ChecksOf(this).ForEach(check => check.OnAccepted(Id, accepted));
+        }
     }
 
     protected abstract void OnStart();

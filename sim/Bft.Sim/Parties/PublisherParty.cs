@@ -17,7 +17,8 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
     private readonly Connection?[] _calls = new Connection?[cluster.Plan.Witnesses];
     private readonly long[] _redialAt = new long[cluster.Plan.Witnesses];
     private readonly List<BatchRef> _appended = [];
-    private readonly BodyBuilder _body = new(cluster.Committee.Limits);
+    private readonly BodyBuilder _body =
+        new(cluster.Committee.Limits, cluster.Plan.IsCompressed ? BodyEncoding.Lz4 : BodyEncoding.Identity);
     private PublisherDriver _driver = null!;
     private bool _isFlushing;
     private bool _hasOldJournal;
@@ -53,7 +54,8 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
 
         IsEnded = false;
         _driver = new PublisherDriver(
-            Cluster.Committee, Topic, Cluster.SignerOf(this), Cluster.Scheme, Options, journal, () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
+            Cluster.Committee, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
+            () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
         {
             Decided = OnDecided,
         };
@@ -138,7 +140,13 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
             Cluster.Simulation.Probe("refused for want of room (W11)", Id);
         }
 
-        _driver.OnFrame(witness, reply);
+        ReportTaken(connection, reply);
+        if (_driver.RepliesOf(witness).Verify(reply) is { } verified)
+        {
+            ReportAccepted(connection, verified);
+            _driver.OnReply(witness, verified);
+        }
+
         SealSoon();
     }
 
@@ -207,8 +215,6 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
         Cluster.OnPublisherEnded(this, reason);
     }
 
-    private PublisherPatience Options => PublisherPatience.Default with { ResendFirstTicks = 10, ResendMaxTicks = 60, HandOverTicks = 4, RetiredTicks = Cluster.Plan.RetiredTicks };
-
     private void Broadcast()
     {
         if (Left == 0 || IsEnded || Cluster.Simulation.Now < _nextAt)
@@ -224,9 +230,12 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
             return;
         }
 
-        for (int i = _body.Count; i < Cluster.Plan.MessagesPerBatch; i++)
+        if (_body.IsEmpty)
         {
-            _body.TryAdd(new Message { Payload = Cluster.PayloadOf(this, _made, i) });
+            Message[] messages = [.. Enumerable.Range(0, Cluster.Plan.MessagesPerBatch)
+                .Select(i => Workload.MessageOf(Cluster.Plan, Name, _made, i))];
+            Message[] added = [.. messages.TakeWhile(message => _body.TryAdd(message))];
+            Cluster.Checks.ForEach(check => check.OnSubmitted(Id, added));
         }
 
         if (_driver.WhyMustWait(_body.BodyLength) is null)

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Bft.Client;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -19,7 +20,9 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private readonly Queue<(Connection Connection, byte[]? Bytes)> _unread = new(); // null: there it ends
     private readonly SortedDictionary<int, Connection> _handOvers = [];
     private ReceiverDriver _driver = null!;
+    private ReceiverValidator _validator = null!;
     private CursorStore _cursor = null!;
+    private ReceiptTrials? _receipts;
     private long _takeAt;
     private long _fullSince;
     private bool _wasSlow;
@@ -30,7 +33,10 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     {
         _cursor = CursorStore.Open(Disk, Cluster.JournalIdOf(this), Topic, Cluster.Plan.SegmentBytes);
         _driver = new ReceiverDriver(
-            Cluster.Committee, Cluster.Scheme, Topic, _cursor, Cluster.SubscriptionOptions, Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), this);
+            Cluster.Committee, Cluster.ClientScheme, Topic, _cursor, Cluster.SubscriptionOptions,
+            Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), this);
+        _validator = _driver.NewValidator();
+        _receipts = Cluster.Plan.ForgeryPpm > 0 ? new ReceiptTrials(Cluster, this) : null;
     }
 
     protected override void OnCrash()
@@ -44,10 +50,12 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     {
         _driver.OnTick(SteadyMs);
         Read();
-        long batch = Cluster.Committee.Limits.BatchBytesMax;
+        int watched = _calls.Keys.Count(call => call.Channel == SubscriptionChannel.Tips);
         foreach (Checker check in Cluster.ChecksOf(this))
         {
-            check.OnAmount(Id, "bytes before the application", _driver.Credit.Bytes, (3 * Cluster.SubscriptionOptions.QueueBytesMax) + batch);
+            check.OnAmount(Id, "bytes before the application", _driver.Credit.Bytes,
+                (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax);
+            check.OnWatching(Id, watched);
             check.OnAmount(Id, "statements of a stream", _driver.BufferedSlotsMax, (2 * Cluster.Plan.WindowSlots) - 1);
         }
     }
@@ -101,7 +109,9 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     {
         if (connection.Kind == ChannelKind.Publish)
         {
-            _driver.OnHandOverReply(new WitnessIndex(SimulatedCluster.IndexOf(connection.Server)), FrameCodec.Decode<IPublishReply>(new ReadOnlySequence<byte>(bytes)));
+            IPublishReply reply = FrameCodec.Decode<IPublishReply>(new ReadOnlySequence<byte>(bytes));
+            ReportTaken(connection, reply);
+            _driver.OnHandOverReply(new WitnessIndex(SimulatedCluster.IndexOf(connection.Server)), reply);
             return;
         }
 
@@ -181,6 +191,8 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
         Cluster.Simulation.Note(TraceKind.Delivered, Id, Cluster.Simulation.Trace is null ? "" : FrameText.Of(batch.Reference));
         Cluster.Checks.ForEach(check => check.OnDelivered(Id, covered, isPossibleRepeat));
+        Decode(batch);
+        _receipts?.OnDelivered(covered);
         long cost = ReceiverDriver.CostOf(batch);
         CursorPosition position = new(batch.Sequence.Following, batch.Digest, 0);
         batch.BodyOwner?.Dispose();
@@ -217,7 +229,17 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
     }
 
-    void IReceiverOutputs.Refused(string why) => throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
+    void IReceiverOutputs.Refused(string why)
+    {
+        if (Cluster.Access.MayRead(Id, Topic))
+        {
+            throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
+        }
+
+        Cluster.OnRefused(this);
+        IsGone = true;
+        After(1, () => Cluster.Faults.OnStopped(this, "refused"));
+    }
 
     void IReceiverOutputs.Notify(ClientNotice notice)
     {
@@ -231,6 +253,21 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
 
         Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, $"{notice}"));
+    }
+
+    private void Decode(VerifiedBatch batch)
+    {
+        BodyDescription body = batch.Statement.Statement.Body;
+        DecodedMessage[] messages = DecodedBody.Read(body, batch.Body, Cluster.Committee.Limits);
+        Cluster.ChecksOf(this).ForEach(check => check.OnDecoded(Id, batch, messages));
+        if (Array.Exists(messages, message => message.Error != DecodeError.None))
+        {
+            Cluster.Simulation.Probe("undecodable batch delivered (R1)", Id);
+        }
+        else if (body.Encoding == BodyEncoding.Lz4)
+        {
+            Cluster.Simulation.Probe("compressed batch delivered", Id);
+        }
     }
 
     private bool IsCurrent(Connection connection, Call call) => _calls.GetValueOrDefault((call.Witness.Value, call.Channel)) == connection;
@@ -278,7 +315,10 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         {
             ISubscribeReply frame = FrameCodec.Decode<ISubscribeReply>(new ReadOnlySequence<byte>(bytes));
             _wasSlow |= frame is EndFrame { Reason: EndReason.SlowConsumer };
-            _driver.OnFrame(call.Witness, call.Channel, frame);
+            ReportTaken(connection, frame);
+            ReceivedFrame received = _validator.Read(call.Witness, call.Channel, frame);
+            ReportAccepted(connection, (object?)received.Range ?? received.Proof);
+            _driver.OnReceived(received);
         }
     }
 

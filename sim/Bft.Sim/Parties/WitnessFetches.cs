@@ -1,5 +1,6 @@
 using Bft.Node;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Witnessing;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;
@@ -7,7 +8,12 @@ namespace Bft.Sim;
 /// <summary>What a witness fetches from its peers, with a call for each order.</summary>
 internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witness, Action<CoreInput> apply)
 {
-    private const int PatienceMs = 2_000;
+    // W8: eight fetches at a time, each for five timeouts, and a timeout doubles at most three times.
+    private const int AtOnceMax = 8;
+    private const int TimeoutsMax = 5 * 8;
+
+    /// <summary>The node ends a call that brings no frame at all for this long.</summary>
+    private static readonly double SilenceMs = EdgeLimits.Default.HelloTimeout.TotalMilliseconds;
 
     private readonly List<Connection> _calls = [];
 
@@ -21,6 +27,14 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
     {
         if (_calls.Find(call => ((FetchTask)call.ClientState!).Order.Equals(order)) is { } abandoned)
         {
+            FetchTask fetch = (FetchTask)abandoned.ClientState!;
+            fetch.IsAbandoned = true;
+            if (cluster.Plan.StallPpm > 0 && abandoned.Server.IsByzantine
+                && fetch.Ticks > cluster.Plan.FetchTimeoutTicks / 2)
+            {
+                cluster.Simulation.Probe("stalled fetch abandoned (W8)", witness.Id);
+            }
+
             // Not at once: the core is in the middle of an input.
             witness.After(1_000, () => End(abandoned));
         }
@@ -35,7 +49,9 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
 
         FetchTask fetch = (FetchTask)call.ClientState!;
         fetch.Since = witness.SteadyMs;
+        witness.ReportTaken(call, reply);
         ValidatedFrame validated = fetch.Take(reply);
+        witness.ReportAccepted(call, validated.Input);
         if (validated.Input is { } input)
         {
             apply(input);
@@ -49,9 +65,10 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
 
     public void OnTick()
     {
+        Measure();
         foreach (Connection call in _calls.ToArray())
         {
-            if (witness.SteadyMs - ((FetchTask)call.ClientState!).Since > PatienceMs)
+            if (witness.SteadyMs - ((FetchTask)call.ClientState!).Since > SilenceMs)
             {
                 End(call);
             }
@@ -68,4 +85,22 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
     }
 
     public void Clear() => _calls.Clear();
+
+    private void Measure()
+    {
+        (int running, int oldest) = (0, 0);
+        foreach (Connection call in _calls)
+        {
+            if (call.ClientState is FetchTask { Order: FetchOrder, IsAbandoned: false } fetch)
+            {
+                (running, oldest) = (running + 1, Math.Max(oldest, fetch.Ticks++));
+            }
+        }
+
+        foreach (Checker check in running > 0 ? cluster.ChecksOf(witness) : [])
+        {
+            check.OnAmount(witness.Id, "fetches at a time", running, AtOnceMax);
+            check.OnAmount(witness.Id, "ticks for one fetch", oldest, (TimeoutsMax * cluster.Plan.FetchTimeoutTicks) + 1);
+        }
+    }
 }

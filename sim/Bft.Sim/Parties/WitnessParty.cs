@@ -1,4 +1,5 @@
 using System.Buffers;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
 using Bft.Protocol.Membership;
@@ -74,14 +75,27 @@ internal class WitnessParty : Party, IWitnessOutputs
     /// <summary>S2: it makes a checkpoint as soon as it may.</summary>
     public void WantCheckpoint() => _driver.IsCheckpointWanted = true;
 
+    /// <summary>Its own cluster.yaml.</summary>
+    public ClusterFile File => Cluster.Files[Index.Value];
+
+    public BatchStore NewStore() => new(pageRows: Cluster.Plan.SegmentBytes / 1024);
+
+    /// <summary>Opens the journal on a disk, and restores it into an empty role and store.</summary>
+    public WitnessJournal Replay(SimulatedDisk disk, WitnessContents into)
+    {
+        JournalOptions options = new() { NewId = Cluster.JournalIdOf(this), SegmentBytes = Cluster.Plan.SegmentBytes };
+        RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
+        return WitnessJournal.Open(
+            disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store, _ => retention);
+    }
+
     protected override void OnStart()
     {
         ISignatureScheme scheme = Cluster.Scheme;
-        _store = new BatchStore(pageRows: Cluster.Plan.SegmentBytes / 1024);
+        _store = NewStore();
         _batches = new BatchVerifier(Cluster.Committee.Cluster, Cluster.Committee.Limits, scheme);
         _role = new WitnessRole(Cluster.Committee, Index, Signer, Cluster.NodeLimits);
-        JournalOptions options = new() { NewId = Cluster.JournalIdOf(this), SegmentBytes = Cluster.Plan.SegmentBytes };
-        WitnessJournal journal = WitnessJournal.Open(Disk, options, Cluster.Committee, Index, scheme, _role, _store, _ => Cluster.Retention);
+        WitnessJournal journal = Replay(Disk, new WitnessContents(_role, _store));
         _journal = journal.Journal;
         _scrub = Cluster.Plan.StoreRotPpm > 0 ? new StoreScrub(Disk, journal.Journal, _store) : null;
         Cluster.OnReplayed(this, journal);
@@ -109,6 +123,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         };
         Protocol.Model.Run run = NextRun(_role.Memory);
         _driver.Start(run);
+        _testimony.OnClock();
         _driver.Tick(ClockMs);
         OnStarted(run);
         SealSoon();
@@ -134,6 +149,7 @@ internal class WitnessParty : Party, IWitnessOutputs
 
     protected override void OnTick()
     {
+        _testimony.OnClock();
         _driver.Tick(ClockMs);
         _scrub?.OnTick(found => Apply(new ScrubbedInput(found)));
         _testimony.OnTick();
@@ -160,7 +176,8 @@ internal class WitnessParty : Party, IWitnessOutputs
         {
             case ChannelKind.Publish:
                 connection.ServerState = new PublishValidator(
-                    Cluster.File, _store, _batches, Cluster.Scheme, Cluster.KeyOf(connection.Client), _driver.WriteBacks, (frame, _) => Send(connection, frame));
+                    File, _store, _batches, Cluster.Scheme, Cluster.KeyOf(connection.Client), _driver.WriteBacks,
+                    (frame, _) => Send(connection, frame));
                 _publishers.Add(connection);
                 break;
             case ChannelKind.Exchange:
@@ -210,7 +227,13 @@ internal class WitnessParty : Party, IWitnessOutputs
         switch (connection.Kind)
         {
             case ChannelKind.Publish:
-                Take(connection, ((PublishValidator)connection.ServerState!).Take(FrameCodec.Decode<IPublishRequest>(message)));
+                IPublishRequest request = FrameCodec.Decode<IPublishRequest>(message);
+                if (request is HelloFrame hello)
+                {
+                    _testimony.OnHello(hello);
+                }
+
+                Take(connection, ((PublishValidator)connection.ServerState!).Take(request));
                 break;
             case ChannelKind.Exchange:
                 IExchangeRequest told = FrameCodec.Decode<IExchangeRequest>(message);
@@ -278,11 +301,12 @@ internal class WitnessParty : Party, IWitnessOutputs
         }
     }
 
-    void IWitnessOutputs.Fetch(FetchOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new CatchUpValidator(Cluster.File, Cluster.Scheme, _batches, order, EdgeLimits.Default.InputBytesPerCallMax)));
+    void IWitnessOutputs.Fetch(FetchOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new CatchUpValidator(File, Cluster.Scheme, _batches, order, EdgeLimits.Default.InputBytesPerCallMax)));
 
     void IWitnessOutputs.Abandon(FetchOrder order) => _fetches.Abandon(order);
 
-    void IWitnessOutputs.Repair(RepairOrder order) => _fetches.Begin(order.Peer, new FetchTask(order, new RepairValidator(Cluster.File, Cluster.Scheme, _batches, _store, order)));
+    void IWitnessOutputs.Repair(RepairOrder order) => _fetches.Begin(
+        order.Peer, new FetchTask(order, new RepairValidator(File, Cluster.Scheme, _batches, _store, order)));
 
     void IWitnessOutputs.Abandon(RepairOrder order) => _fetches.Abandon(order);
 
@@ -309,6 +333,11 @@ internal class WitnessParty : Party, IWitnessOutputs
     /// <summary>Open calls of publishers, in the order in which they came.</summary>
     protected IEnumerable<Connection> Publishers => _publishers.Where(call => call.IsOpen);
 
+    /// <summary>The open calls on which it can send unasked: of publishers, of readers and to peers.</summary>
+    protected IEnumerable<Connection> OpenCalls =>
+        Publishers.Concat(Cluster.Topics.SelectMany(ReadersOf)).Concat(
+            _peers.OfType<Connection>().Where(call => call.IsOpen));
+
     /// <summary>The open exchange with a peer; null when there is none.</summary>
     protected Connection? CallTo(int peer) => peer < _peers.Length && _peers[peer] is { IsOpen: true } call ? call : null;
 
@@ -328,6 +357,11 @@ internal class WitnessParty : Party, IWitnessOutputs
             Cluster.Simulation.Probe("retention cut", Id);
         }
 
+        if (Cluster.Plan.TrespassPpm > 0 && connection.Client is not WitnessParty)
+        {
+            Cluster.ChecksOf(this).ForEach(check => check.OnServed(Id, connection.Client.Identity, connection.Kind, frame));
+        }
+
         Cluster.Network.Send(connection, this, frame);
         (frame as BodyFrame)?.BodyOwner?.Dispose();
     }
@@ -344,6 +378,7 @@ internal class WitnessParty : Party, IWitnessOutputs
 
     private void Take(Connection connection, ValidatedFrame validated)
     {
+        ReportAccepted(connection, validated.Input);
         if (validated.Reply is { } reply)
         {
             Send(connection, reply);
@@ -393,7 +428,7 @@ internal class WitnessParty : Party, IWitnessOutputs
     private void Answer(Connection connection, IFetchRequest request)
     {
         if (request is FetchFrame fetch
-            && new FetchAnswers(Cluster.File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index).TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
+            && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index).TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
         {
             try
             {

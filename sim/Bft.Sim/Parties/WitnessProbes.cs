@@ -41,7 +41,10 @@ internal sealed class WitnessProbes(SimulatedCluster cluster, int party)
         {
             switch (record)
             {
-                case FloorRecord or SkippedRecord or JumpRecord:
+                case JumpRecord:
+                    Reach("history given up by a laggard (S3)");
+                    break;
+                case FloorRecord or SkippedRecord:
                     Reach("floor adopted by a laggard (S3)");
                     break;
                 case RetiredRecord:

@@ -9,9 +9,11 @@ namespace Bft.Sim;
 internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witness, Action<Connection, IFrame> send)
 {
     private const int HeartbeatMs = 1000;
-    private const int SlowConsumerMs = 5_000;
 
     private readonly List<Connection> _readers = []; // in the order in which they came
+
+    private double SlowConsumerMs =>
+        cluster.Plan.HasRealTimeouts ? EdgeLimits.Default.SlowConsumerTimeout.TotalMilliseconds : 5_000;
 
     /// <summary>Bytes on their way to one reader.</summary>
     private long Window => 2L * cluster.Plan.QueueBytes;
@@ -29,7 +31,7 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
             return;
         }
 
-        if (SubscriptionFeed.WhyRefused(cluster.File, start, cluster.KeyOf(connection.Client), null) is { } end)
+        if (SubscriptionFeed.WhyRefused(witness.File, start, cluster.KeyOf(connection.Client), null) is { } end)
         {
             send(connection, end);
             cluster.Network.Finish(connection);
@@ -37,7 +39,7 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
         }
 
         state.Topic = start.Topic;
-        state.Feed = new SubscriptionFeed(witness.Store, () => cluster.File, start);
+        state.Feed = new SubscriptionFeed(witness.Store, () => witness.File, start);
         _readers.Add(connection);
         Serve(connection);
     }

@@ -3,6 +3,7 @@ using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
+using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
@@ -50,6 +51,24 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
         foreach (VerifiedEvidence evidence in effects.Evidence)
         {
             Note(TraceKind.Evidence, () => $"{evidence}");
+        }
+    }
+
+    public void OnClock()
+    {
+        foreach (Checker check in Checks)
+        {
+            check.OnClock(witness.Id, witness.ClockMs);
+        }
+    }
+
+    /// <summary>The simulator has no sessions, but it judges a hello with the product's own statement.</summary>
+    public void OnHello(HelloFrame hello)
+    {
+        if (Hellos.StatementFor(cluster.Cluster, hello.Client, witness.Index.Value).IsSigned(
+            hello.Signature, cluster.Scheme))
+        {
+            Checks.ForEach(check => check.OnAdmitted(witness.Id, hello));
         }
     }
 
@@ -111,9 +130,10 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
         int slots = role.SlotCountMax;
         foreach (Checker check in Checks)
         {
-            check.OnAmount(witness.Id, "held bytes", role.HeldBodyBytes, cluster.NodeLimits.HeldBytesMax);
+            check.OnAmount(witness.Id, "held bytes", role.HeldBodyBytes, RunPlan.HeldBytesMax);
             check.OnAmount(witness.Id, "slots with acks of a stream", ackedSlots, AckWindows * cluster.Plan.WindowSlots);
-            check.OnAmount(witness.Id, "acks of unknown streams", unknownAcks, cluster.NodeLimits.UnknownAcksMax * cluster.Plan.Witnesses);
+            check.OnAmount(
+                witness.Id, "acks of unknown streams", unknownAcks, RunPlan.UnknownAcksMax * cluster.Plan.Witnesses);
             check.OnAmount(witness.Id, "slots of a stream", slots, SlotWindows * cluster.Plan.WindowSlots);
         }
     }

@@ -102,12 +102,28 @@ internal static class PlanKeys
         new("NapPpm", 0, Million, 0, "ppm of deliveries after which the application takes nothing for up to 9 s"),
         new("QueueBytes", 64, 1_048_576, 16_384, "bytes of a receiver's queue; a witness has twice as much on its way to one reader"),
         new("RealSignatures", 0, 1, 0, "true: Ed25519; false: a registry of who signed what, as safe and much faster"),
+        new("ForgeryPpm", 0, Million, 0, "ppm per frame and tick of a Byzantine witness or client: it forges one credential"),
+        new("TrespassPpm", 0, Million, 0, "ppm per tick: a client tries what the topic policy forbids; above 0, policies are strict"),
+        new("MisplacedCommitPpm", 0, Million, 0, "ppm per restart: a whole commit stands in the wrong place (counts against f)"),
+        new("DaysPassPpm", 0, Million, 0, "ppm per tick: all clocks move forward together, by up to three days"),
+        new("LastingLossPpm", 0, Million, 0, "ppm of messages lost after the core has healed"),
+        new("FloodPpm", 0, Million, 0, "ppm per tick, also after healing: Byzantine parties flood with what is never certified"),
+        new("StallPpm", 0, Million, 0, "ppm of fetches and subscriptions that a Byzantine witness keeps alive without progress"),
+        new("RetainMilliseconds", 0, Hour, 0, "ms for which bodies are kept; 0 keeps them for ever"),
+        new("RetainHistoryMilliseconds", 0, Hour, 0, "ms for which statements and certificates are kept; 0 keeps them for ever"),
+        new("WitnessesKeepingAll", 0, 13, 0, "witnesses that delete nothing, whatever the others do"),
+        new("IsCompressed", 0, 1, 0, "true: publishers compress their batches"),
+        new("HasRichMessages", 0, 1, 0, "true: messages have subjects, keys, content types and headers"),
+        new("HasSmallLimits", 0, 1, 0, "true: batches of 64 KiB and 16 messages; 48 streams and 64 uncertified slots a publisher"),
+        new("HasRealTimeouts", 0, 1, 0, "true: the product's default timeouts, which assume a tick of 20 ms; false: shorter ones"),
     ];
 
     /// <summary>What is wrong with a plan; null when it is legal.</summary>
     public static string? WhyIllegal(RunPlan plan) =>
         All.FirstOrDefault(key => key.Get(plan) < key.Min || key.Get(plan) > key.Max) is { } key ? $"{key.Name} is {key.Range}, not {key.Text(plan)}"
             : plan.Byzantine.Count > plan.Witnesses ? $"{Byzantine} names {plan.Byzantine.Count} of {plan.Witnesses} witnesses"
-            : plan.DelayMinMicroseconds > plan.DelayMaxMicroseconds ? "delayMinMicroseconds is above delayMaxMicroseconds"
+            : plan.HasSmallLimits && (plan.MessagesPerBatch > plan.MessageCountMax || plan.PayloadBytes > 2_000)
+            ? "hasSmallLimits allows at most 16 for messagesPerBatch and 2000 for payloadBytes"
+        : plan.DelayMinMicroseconds > plan.DelayMaxMicroseconds ? "delayMinMicroseconds is above delayMaxMicroseconds"
             : null;
 }

@@ -30,6 +30,21 @@ internal static class Profiles
     public static RunPlan Draw(string name, ulong seed)
     {
         PlanLot lot = new(seed);
+        RunPlan plan = DrawBasic(name, seed);
+        return name switch
+        {
+            "swarm" => Extras.All(lot, plan),
+            "storage" => Extras.Storage(lot, plan),
+            "byzantine" => Extras.Attacks(lot, plan),
+            "liveness" => Extras.Lasting(lot, plan),
+            _ => plan,
+        };
+    }
+
+    /// <summary>The plan of a seed without its <see cref="Extras"/>.</summary>
+    public static RunPlan DrawBasic(string name, ulong seed)
+    {
+        PlanLot lot = new(seed);
         RunPlan cluster = Cluster(lot);
         return name switch
         {

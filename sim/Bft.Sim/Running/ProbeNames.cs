@@ -22,5 +22,10 @@ internal static class ProbeNames
         "publisher goes on without its journal (P7)",
         "lost journal or copied key shown (P6)",
         "refused for want of room (W11)",
+        "refused by policy",
+        "compressed batch delivered",
+        "undecodable batch delivered (R1)",
+        "history given up by a laggard (S3)",
+        "stalled fetch abandoned (W8)",
     ];
 }

@@ -20,6 +20,12 @@ public enum AdversaryKind
 /// <remarks>Weights are parts per million of the occasions that they name; 0 switches a fault off. Times are virtual.</remarks>
 public sealed record RunPlan
 {
+    /// <summary>W4: a witness's memory for early batches, small enough to be reached. Unit: bytes.</summary>
+    public const int HeldBytesMax = 64 * 1024;
+
+    /// <summary>C3: the acks for unknown streams that a witness keeps of each peer.</summary>
+    public const int UnknownAcksMax = 64;
+
     /// <summary>n, from 4 to 13.</summary>
     public int Witnesses { get; init; } = 4;
 
@@ -176,6 +182,71 @@ public sealed record RunPlan
     /// <summary>Ed25519 instead of the registry.</summary>
     public bool RealSignatures { get; init; }
 
+    /// <summary>Per frame and tick of a Byzantine witness or client: it forges one credential.</summary>
+    public int ForgeryPpm { get; init; }
+
+    /// <summary>Per tick: a client tries what the policy forbids. Above 0, the policies exclude some clients.</summary>
+    public int TrespassPpm { get; init; }
+
+    /// <summary>Per restart, against f: a whole commit stands in the wrong place.</summary>
+    public int MisplacedCommitPpm { get; init; }
+
+    /// <summary>Per tick: all clocks move forward together, by up to three days.</summary>
+    public int DaysPassPpm { get; init; }
+
+    /// <summary>Messages lost after the core has healed.</summary>
+    public int LastingLossPpm { get; init; }
+
+    /// <summary>Per tick, also after the core has healed: Byzantine parties flood the witnesses.</summary>
+    public int FloodPpm { get; init; }
+
+    /// <summary>Fetches and subscriptions that a Byzantine witness keeps alive without progress.</summary>
+    public int StallPpm { get; init; }
+
+    /// <summary>How long bodies are kept. Unit: milliseconds; 0 keeps them for ever.</summary>
+    public int RetainMilliseconds { get; init; }
+
+    /// <summary>How long statements and certificates are kept. Unit: milliseconds; 0 keeps them for ever.</summary>
+    public int RetainHistoryMilliseconds { get; init; }
+
+    /// <summary>The first so many witnesses delete nothing.</summary>
+    public int WitnessesKeepingAll { get; init; }
+
+    /// <summary>Publishers compress their batches.</summary>
+    public bool IsCompressed { get; init; }
+
+    /// <summary>Messages have subjects, keys, content types and headers.</summary>
+    public bool HasRichMessages { get; init; }
+
+    /// <summary>The limits on batches, streams and uncertified slots are small enough to be reached.</summary>
+    public bool HasSmallLimits { get; init; }
+
+    /// <summary>Witnesses and publishers use the product's default timeouts instead of shorter ones.</summary>
+    public bool HasRealTimeouts { get; init; }
+
     /// <summary>f: what the protocol tolerates of n. The simulator's own arithmetic, on purpose.</summary>
     public int FaultyMax => (Witnesses - 1) / 3;
+
+    /// <summary>The fewest witnesses of which any two sets share more than f.</summary>
+    public int Quorum => ((Witnesses + FaultyMax) / 2) + 1;
+
+    /// <summary>n − f.</summary>
+    public int Responsive => Witnesses - FaultyMax;
+
+    public bool HasRetention => RetainBytes > 0 || RetainMilliseconds > 0;
+
+    public bool HasClockJumps => ClockJumpPpm > 0 || DaysPassPpm > 0;
+
+    public int BatchBytesMax => HasSmallLimits ? 64 * 1024 : 4 * 1024 * 1024;
+
+    public int MessageBytesMax => BatchBytesMax / 2;
+
+    public int MessageCountMax => HasSmallLimits ? 16 : 65_536;
+
+    public int StreamsPerPublisherMax => HasSmallLimits ? 48 : 65_536;
+
+    public int UncertifiedSlotsMax => HasSmallLimits ? 64 : 16_384;
+
+    /// <summary>W8: the timeout of a fetch. The real one is a second.</summary>
+    public int FetchTimeoutTicks => HasRealTimeouts ? 50 : 6;
 }

@@ -68,7 +68,7 @@ internal static class Disks
         });
     }
 
-    private static void Excused(Stage stage, string why) => stage.When(() => stage.Cluster.Excuses.ContainsKey(why), () => stage.Reached(why));
+    public static void Excused(Stage stage, string why) => stage.When(() => stage.Cluster.Excuses.ContainsKey(why), () => stage.Reached(why));
 
     private static void Restarted(Stage stage) => stage.When(() => stage.Correct.All(witness => witness.Life > 2), () => stage.Reached("all witnesses restarted"));
 

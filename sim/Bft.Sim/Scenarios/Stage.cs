@@ -38,7 +38,7 @@ internal sealed class Stage
     }
 
     /// <summary>So many of <see cref="Correct"/> make a quorum together with all Byzantine witnesses.</summary>
-    public int Enough => Cluster.Committee.Size.Quorum - Cluster.Plan.Byzantine.Count;
+    public int Enough => Cluster.Plan.Quorum - Cluster.Plan.Byzantine.Count;
 
     public Lot Lot => Cluster.Simulation.Choices.Next(ChoiceStream.Adversary, Entity);
 

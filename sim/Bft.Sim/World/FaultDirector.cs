@@ -7,6 +7,7 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
     private const int WorldEntity = 62;
     private const int JournalEntity = 64; // and a publisher's own
     private const int RotEntity = 128; // and a witness's own
+    private const long HourMilliseconds = 3_600_000;
     private const int BothWays = 0;
     private const int HearsNothing = 1;
     private const int IsNotHeard = 2;
@@ -38,6 +39,17 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
             }
 
             return;
+        }
+
+        if (party.Id == 0 && Choices.Fault(ChoiceStream.Clock, WorldEntity, Plan.DaysPassPpm, out Lot days))
+        {
+            long passed = days.Between(HourMilliseconds, 72 * HourMilliseconds);
+            Choices.Record(days.Id, "days pass");
+            cluster.Simulation.Note(TraceKind.Clock, -1, $"all clocks +{passed / HourMilliseconds} h");
+            foreach (Party one in cluster.All)
+            {
+                one.ClockOffset += passed;
+            }
         }
 
         if (Choices.Fault(ChoiceStream.Clock, party.Id, Plan.ClockJumpPpm, out Lot jump))
@@ -263,6 +275,12 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
         {
             witness.Damages++;
             party.Disk.Misdirect(ref lot);
+        }
+        else if (Plan.MisplacedCommitPpm > 0 && lot.Chance(Plan.MisplacedCommitPpm) && TrySpend(party, "misplaced commit"))
+        {
+            witness.Damages++;
+            SimulatedDisk foreign = cluster.All[(party.Id + 1) % Plan.Witnesses].Disk;
+            cluster.Simulation.Note(TraceKind.DiskFault, party.Id, MisplacedCommits.Write(party.Disk, foreign, ref lot));
         }
     }
 

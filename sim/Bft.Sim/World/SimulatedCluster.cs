@@ -1,11 +1,11 @@
 using System.Buffers.Binary;
-using System.Text;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Roles;
 using Bft.Storage;
 
 namespace Bft.Sim;
@@ -15,13 +15,13 @@ internal sealed class SimulatedCluster : RunFacts
 {
     private const long Millisecond = 1_000_000;
     private const int SeatsEntity = 61;
-    private const int HeldBytesMax = 64 * 1024; // small, so that it is reached
-    private const int UnknownAcksMax = 64;
+    private const int OutsiderNumber = 1_000;
     private const int SettleMilliseconds = 250; // how often it is asked whether all that is due has happened
 
     private static readonly List<Checker> NoChecks = [];
 
     private readonly IdealSignatures _ideal = new();
+    private readonly RecordedSignatures _recorded = new();
     private readonly List<ISigner> _signers = [];
     private readonly Dictionary<PublicKey, int> _byKey = [];
     private readonly SortedDictionary<string, long> _excuses = new(StringComparer.Ordinal);
@@ -37,21 +37,29 @@ internal sealed class SimulatedCluster : RunFacts
         Simulation = simulation;
         Plan = plan;
         Scheme = plan.RealSignatures ? Ed25519.Instance : _ideal;
-        int clients = plan.Publishers + plan.Receivers + plan.ByzantinePublishers + plan.ByzantineReceivers;
-        for (int i = 0; i < plan.Witnesses + clients; i++)
+
+        // Real clients share one memory of verified signatures. It costs a hash each time, and matters for forgeries only.
+        ClientScheme = plan.ForgeryPpm > 0 ? new RememberedSignatures(Scheme, capacity: 64) : Scheme;
+        int conspirator = plan.Witnesses + plan.Publishers + plan.Receivers;
+        int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
+        int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 1 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0);
+        for (int i = 0; i < usual + extras; i++)
         {
             ISigner signer = NewSigner(i);
             _signers.Add(signer);
             _byKey.Add(signer.PublicKey, i);
         }
 
-        File = NewCluster.Create(
-            "simulated",
-            new byte[32],
-            [.. Enumerable.Range(0, plan.Witnesses).Select(i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}:1"), _signers[i].PublicKey, default))],
-            [.. Enumerable.Range(plan.Witnesses, clients).Select(i => new ClientEntry($"c{i}", _signers[i].PublicKey))],
-            new ClusterLimits { WindowSlots = plan.WindowSlots });
-        NodeLimits = NodeLimits.Default with { HeldBytesMax = HeldBytesMax, UnknownAcksMax = UnknownAcksMax, LiveIncarnationsMax = plan.LiveIncarnations, FetchAfterTicks = 2, FetchTimeoutTicks = 6 };
+        Access = plan.TrespassPpm == 0 ? new AccessRules() : new AccessRules
+        {
+            Trespasser = usual,
+            ReadOnly = usual + 1,
+            WriteOnly = usual + 2,
+            Revoked = plan.ByzantinePublishers > 0 ? (0, conspirator) : (-1, -1),
+        };
+        Files = ClusterSetup.FilesOf(plan, [.. _signers.Select(signer => signer.PublicKey)], Access);
+        NodeLimits = ClusterSetup.NodeLimitsOf(plan);
+        Overheard = new Overheard(Committee.Cluster);
         SubscriptionOptions = SubscriptionOptions.Default with { QueueBytesMax = plan.QueueBytes };
         Network = new SimulatedNetwork(simulation, plan, new FrameText(Committee.Cluster)) { Route = RouteTo };
         Faults = new FaultDirector(this);
@@ -60,7 +68,8 @@ internal sealed class SimulatedCluster : RunFacts
             _topics.Add(new Topic($"topic-{i}"));
         }
 
-        if (plan.StoreRotPpm > 0)
+        // What one witness keeps longer than its peers cannot be repaired from them.
+        if (plan.StoreRotPpm > 0 && plan.WitnessesKeepingAll == 0)
         {
             Checks.Add(new Readable(this));
         }
@@ -95,6 +104,8 @@ internal sealed class SimulatedCluster : RunFacts
             Add(new HostileReceiver(this, _parties.Count, $"Y{i}"), isByzantine: true);
         }
 
+        AddExtras();
+
         // Last, so that no other party's index depends on them.
         foreach (TwinWitness twin in _parties.OfType<TwinWitness>().ToArray())
         {
@@ -112,16 +123,28 @@ internal sealed class SimulatedCluster : RunFacts
 
     public ISignatureScheme Scheme { get; }
 
-    public ClusterFile File { get; }
+    public ISignatureScheme ClientScheme { get; }
 
-    public Committee Committee => File.Committee;
+    /// <summary>Each witness's cluster.yaml. They differ in their policies at most.</summary>
+    public IReadOnlyList<ClusterFile> Files { get; }
+
+    public Committee Committee => Files[0].Committee;
 
     public NodeLimits NodeLimits { get; }
 
     public SubscriptionOptions SubscriptionOptions { get; }
 
-    /// <summary>S2: of every topic.</summary>
-    public RetentionPolicy Retention => Plan.RetainBytes > 0 ? RetentionPolicy.KeepAll with { Bytes = Plan.RetainBytes } : RetentionPolicy.KeepAll;
+    public override AccessRules Access { get; }
+
+    /// <summary>Filled only in runs that have a party which uses it.</summary>
+    public Overheard Overheard { get; }
+
+    public ForgersKeys ForgersKeys => field ??= new ForgersKeys(
+        Committee,
+        Plan.Quorum,
+        [.. _signers.Where((_, party) => _parties[party].IsByzantine)],
+        NewSigner(OutsiderNumber),
+        [.. _signers.Select(signer => signer.PublicKey)]);
 
     public SimulatedNetwork Network { get; }
 
@@ -157,7 +180,7 @@ internal sealed class SimulatedCluster : RunFacts
 
     public override IReadOnlyList<PublicKey> WitnessKeys { get; }
 
-    public override ISignatureScheme? Signatures => Plan.RealSignatures ? null : _ideal;
+    public override ISignatureScheme Signatures => Plan.RealSignatures ? _recorded : _ideal;
 
     public override IReadOnlyList<string> Parties => _names;
 
@@ -204,7 +227,18 @@ internal sealed class SimulatedCluster : RunFacts
     public override bool KnowsRetired(int witness, StreamHeader header) =>
         _parties[witness] is not WitnessParty { IsUp: true } party || (party.Role.IsRetired(header) && party.Role.Find(header.Id) is not { ListedIn: not null });
 
-    public override int LiveIncarnationsMax => NodeLimits.LiveIncarnationsMax;
+    public override WitnessContents? ContentsOf(int witness) =>
+        _parties[witness] is WitnessParty { IsUp: true } party ? new WitnessContents(party.Role, party.Store) : null;
+
+    public override WitnessContents? ContentsAfterPowerCut(int witness)
+    {
+        WitnessParty party = (WitnessParty)_parties[witness];
+        SimulatedDisk disk = party.Disk.Clone();
+        disk.Crash(UnflushedFate.Lost);
+        WitnessContents contents = new(new WitnessRole(Committee, party.Index, party.Signer, NodeLimits), party.NewStore());
+        party.Replay(disk, contents);
+        return contents;
+    }
 
     public override int Outstanding(int publisher) => _parties[publisher] is PublisherParty party ? party.Left + party.InFlight : 0;
 
@@ -223,14 +257,6 @@ internal sealed class SimulatedCluster : RunFacts
         return JournalId.FromRandom(bytes);
     }
 
-    /// <summary>A message that no other is like.</summary>
-    public byte[] PayloadOf(Party publisher, int batch, int message)
-    {
-        byte[] text = Encoding.ASCII.GetBytes($"{publisher.Name}#{batch}.{message} ");
-        Array.Resize(ref text, Math.Max(text.Length, Plan.PayloadBytes));
-        return text;
-    }
-
     /// <summary>Runs to the end: chaos, healing, until all that is due has happened.</summary>
     public void Run()
     {
@@ -245,6 +271,11 @@ internal sealed class SimulatedCluster : RunFacts
             foreach (Checker check in Checks)
             {
                 check.OnSent(from.Id, to.Id, frame, bytes);
+            }
+
+            if (Plan.ForgeryPpm > 0 || Plan.TrespassPpm > 0)
+            {
+                Overheard.OnSent(from, frame);
             }
         };
         foreach (Party party in _parties)
@@ -329,10 +360,21 @@ internal sealed class SimulatedCluster : RunFacts
     public void OnPublisherEnded(PublisherParty publisher, PublishException reason)
     {
         Excuse($"publisher ended: {reason.GetType().Name}");
+        if (reason is PublishRefusedException)
+        {
+            OnRefused(publisher);
+        }
+
         foreach (Checker check in ChecksOf(publisher))
         {
             check.OnPublisherEnded(publisher.Id, reason.Message);
         }
+    }
+
+    public void OnRefused(Party client)
+    {
+        Simulation.Probe("refused by policy", client.Id);
+        Checks.ForEach(check => check.OnRefused(client.Id));
     }
 
     /// <summary>A correct party never throws.</summary>
@@ -347,7 +389,10 @@ internal sealed class SimulatedCluster : RunFacts
         party.IsGone = true;
     }
 
-    private long HealMilliseconds => Plan.HealMilliseconds > 0 ? Plan.HealMilliseconds : 60_000 + (Plan.Broadcasts * 500L);
+    /// <summary>Back-offs grow further while faults go on, and the real ones are longer.</summary>
+    private long HealMilliseconds => Plan.HealMilliseconds > 0 ? Plan.HealMilliseconds
+        : (60_000 + (Plan.Broadcasts * 500L))
+            * (Plan.LastingLossPpm > 0 || Plan.StallPpm > 0 || Plan.HasRealTimeouts ? 4 : 1);
 
     /// <summary>Until all that is due has happened, or the time for it is over.</summary>
     private void Settle()
@@ -395,7 +440,7 @@ internal sealed class SimulatedCluster : RunFacts
 
         byte[] seed = new byte[32];
         BinaryPrimitives.WriteInt32LittleEndian(seed, party + 1);
-        return new Ed25519Signer(seed);
+        return _recorded.Record(new Ed25519Signer(seed));
     }
 
     private Party RouteTo(Party caller, int witness) =>
@@ -411,6 +456,27 @@ internal sealed class SimulatedCluster : RunFacts
             AdversaryKind.Colluder => new ColludingWitness(this, seat, $"W{seat}", index),
             _ => new SilentWitness(this, seat, $"W{seat}", index),
         };
+    }
+
+    /// <summary>The excluded clients follow the protocol. They count as Byzantine because no guarantee covers them.</summary>
+    private void AddExtras()
+    {
+        if (Plan.TrespassPpm > 0)
+        {
+            Add(new Trespasser(this, _parties.Count, "T0"), isByzantine: true);
+            Add(new PublisherParty(this, _parties.Count, "T1", _topics[0], share: 1_000), isByzantine: true);
+            Add(new ReceiverParty(this, _parties.Count, "T2", _topics[0]), isByzantine: true);
+        }
+
+        if (Plan.FloodPpm > 0)
+        {
+            Add(new FloodingClient(this, _parties.Count, "F0"), isByzantine: true);
+        }
+
+        if (Plan.ForgeryPpm > 0)
+        {
+            Add(new ForgingClient(this, _parties.Count, "Z0"), isByzantine: true);
+        }
     }
 
     private void Add(Party party, bool isByzantine)

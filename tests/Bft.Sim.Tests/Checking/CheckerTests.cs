@@ -25,7 +25,7 @@ public sealed class CheckerTests
         history.End();
 
         Assert.Empty(history.Found);
-        Assert.Equal(13, Checkers.All().Select(checker => checker.Name).Distinct(StringComparer.Ordinal).Count());
+        Assert.Equal(17, Checkers.All().Select(checker => checker.Name).Distinct(StringComparer.Ordinal).Count());
     }
 
     [Fact]
@@ -377,13 +377,13 @@ public sealed class CheckerTests
     {
         History history = new(faulty: 2);
         VerifiedBatch batch = history.Broadcast();
-        history.Record(2, new LostMemoryRecord(new Protocol.Model.Run(2), ulong.MaxValue), isDurable: false);
+        history.Record(2, new LostMemoryRecord(new Protocol.Model.Run(2), 48 * 3_600_000), isDurable: false);
         history.All(checker => checker.OnCrashed(2));
         history.Begin(2, run: 2, replayed: history.Mark - 1);
         history.Ack(2, batch);
         Assert.Empty(history.Found);
 
-        history.Record(2, new LostMemoryRecord(new Protocol.Model.Run(2), ulong.MaxValue));
+        history.Record(2, new LostMemoryRecord(new Protocol.Model.Run(2), 48 * 3_600_000));
         history.All(checker => checker.OnCrashed(2));
         history.Begin(2, run: 3, replayed: 10_000);
         history.Ack(2, batch);

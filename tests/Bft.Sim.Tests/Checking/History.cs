@@ -22,11 +22,14 @@ internal sealed class History : RunFacts
     private readonly StreamHeader _header;
     private readonly Dictionary<(int Witness, StreamId Stream), VerifiedCertificate> _tips = [];
     private readonly List<string> _found = [];
-    private readonly IReadOnlyList<Checker> _checkers = Checkers.All();
+    private readonly IReadOnlyList<Checker> _checkers;
     private ulong _mark;
 
-    public History(int faulty = -1)
+    /// <param name="faulty">The party that is not correct.</param>
+    /// <param name="checkers">By default all but the thresholds, which need to be told of every frame that arrives.</param>
+    public History(int faulty = -1, IReadOnlyList<Checker>? checkers = null)
     {
+        _checkers = checkers ?? [.. Checkers.All().Where(checker => checker is not Thresholds)];
         Faulty = faulty;
         _signers = [.. Enumerable.Range(0, 7).Select(_scheme.SignerOf)];
         Committee = new Genesis("history", new byte[Genesis.NonceLength], _signers.Take(4).Select(signer => signer.PublicKey), new ClusterLimits { WindowSlots = 4 }).Committee;
@@ -97,6 +100,14 @@ internal sealed class History : RunFacts
 
     public override int Outstanding(int publisher) => 0;
 
+    /// <summary>What forgers have when they hold the keys of these parties.</summary>
+    public ForgersKeys KeysOf(params int[] parties) => new(
+        Committee,
+        Plan.Quorum,
+        [.. parties.Select(party => _signers[party])],
+        _scheme.SignerOf(100),
+        [.. _signers.Select(signer => signer.PublicKey)]);
+
     public void All(Action<Checker> happen)
     {
         foreach (Checker checker in _checkers)
@@ -146,7 +157,8 @@ internal sealed class History : RunFacts
     public void Record(int witness, WitnessRecord record, bool isDurable = true)
     {
         All(checker => checker.OnRecord(witness, record));
-        All(checker => checker.OnSealed(witness, ++_mark));
+        _mark++;
+        All(checker => checker.OnSealed(witness, _mark));
         if (isDurable)
         {
             All(checker => checker.OnDurable(witness, _mark));
@@ -157,7 +169,8 @@ internal sealed class History : RunFacts
     public void Mend(int witness, VerifiedCertificate certificate, bool isDurable)
     {
         All(checker => checker.OnMended(witness, certificate));
-        All(checker => checker.OnSealed(witness, ++_mark));
+        _mark++;
+        All(checker => checker.OnSealed(witness, _mark));
         if (isDurable)
         {
             All(checker => checker.OnDurable(witness, _mark));

@@ -36,7 +36,7 @@ public sealed class SliceTests(ITestOutputHelper output)
     [InlineData(1046)]
     public async Task Seeds_that_failed_once_hold(ulong seed)
     {
-        Campaign campaign = new((request, withTrace) => Run.Perform(request, withTrace), drawn => new RunRequest(drawn, Sim.Profiles.Draw("swarm", drawn)) { Profile = "swarm" });
+        Campaign campaign = new((request, withTrace) => Run.Perform(request, withTrace), drawn => new RunRequest(drawn, Sim.Profiles.DrawBasic("swarm", drawn)) { Profile = "swarm" });
 
         await campaign.RunAsync(seed, seed, CancellationToken.None);
 

@@ -1,0 +1,117 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
+using Bft.Storage;
+
+namespace Bft.Sim;
+
+/// <summary>The records that one witness has made durable, to compare with what a replay restores.</summary>
+internal sealed class DurableRecords
+{
+    private readonly List<WitnessRecord> _open = [];
+    private readonly Queue<(ulong Mark, WitnessRecord Record)> _sealed = new();
+    private readonly List<(ulong Mark, WitnessRecord Record)> _durable = [];
+    private readonly HashSet<StreamId> _forgotten = [];
+    private readonly HashSet<StreamId> _skipped = [];
+    private readonly SortedDictionary<StreamId, Sequence> _shownFloors = [];
+
+    public void Append(WitnessRecord record)
+    {
+        _open.Add(record);
+        _ = record switch
+        {
+            ForgottenRecord forgotten => _forgotten.Add(forgotten.Stream),
+            FloorRecord floor => _skipped.Add(floor.Header.Id),
+            _ => false,
+        };
+    }
+
+    public void Seal(ulong mark)
+    {
+        _open.ForEach(record => _sealed.Enqueue((mark, record)));
+        _open.Clear();
+    }
+
+    public void Durable(ulong mark)
+    {
+        while (_sealed.TryPeek(out (ulong Mark, WitnessRecord Record) next) && next.Mark <= mark)
+        {
+            _durable.Add(_sealed.Dequeue());
+        }
+    }
+
+    /// <summary>A run begins. Commits from <paramref name="lostFrom"/> on may be gone with a damaged disk.</summary>
+    public void Restart(ulong lostFrom)
+    {
+        _open.Clear();
+        _sealed.Clear();
+        _durable.RemoveAll(entry => entry.Mark >= lostFrom);
+        if (lostFrom < ulong.MaxValue)
+        {
+            _shownFloors.Clear();
+        }
+    }
+
+    /// <summary>S2: a floor of the witness's own retention is shown only once it is durable.</summary>
+    public void OnFloorShown(Slot floor)
+    {
+        if (!_skipped.Contains(floor.Stream) && floor.Sequence > _shownFloors.GetValueOrDefault(floor.Stream))
+        {
+            _shownFloors[floor.Stream] = floor.Sequence;
+        }
+    }
+
+    /// <summary>Names the first durable thing that a replay did not restore, or returns null.</summary>
+    public string? FindMissing(WitnessContents contents)
+    {
+        WitnessRecord[] remembered = [.. contents.Role.Memory.Remembered()];
+        foreach ((ulong mark, WitnessRecord record) in _durable)
+        {
+            if (Missing(record, contents, remembered) is { } what)
+            {
+                return $"lacks {what}, which commit {mark} made durable";
+            }
+        }
+
+        foreach ((StreamId stream, Sequence floor) in _shownFloors)
+        {
+            if (!contents.Store.TryFind(stream, out StreamLog? log) || log.Floor < floor)
+            {
+                return $"lacks the floor {floor} of {stream}, which it had shown (S2)";
+            }
+        }
+
+        return null;
+    }
+
+    private string? Missing(WitnessRecord record, WitnessContents contents, WitnessRecord[] remembered) => record switch
+    {
+        BatchRecord { Batch.Reference: var batch, AckBase: { } from } when !HasAck(contents, batch, from) =>
+            $"its ack of {batch} from base {from}, or the body",
+        CertificateRecord { Certificate.Batch: var tip } when !contents.Store.IsStored(tip.Slot) => $"the tip {tip}",
+        JumpRecord { Certificate.Batch: var tip } when !contents.Store.IsStored(tip.Slot) => $"the tip {tip}",
+        EvidenceRecord { Evidence: var evidence }
+            when contents.Role.Evidence.All(kept => kept.Offender != evidence.Offender) =>
+            $"the evidence {evidence}",
+        RunRecord { Run: var run } when remembered.OfType<RunRecord>().All(kept => kept.Run != run) => $"its run {run}",
+        PeerRootRecord { Bundle.Root: var root }
+            when !remembered.OfType<PeerRootRecord>().Any(kept => Reaches(kept, root)) =>
+            $"the last root of witness {root.Witness} (W9)",
+        LostMemoryRecord lost when !remembered.OfType<LostMemoryRecord>().Any(kept => kept.Until >= lost.Until) =>
+            "the record of its data loss (W9)",
+        RetiredRecord { Header: var header } when !contents.Role.IsRetired(header) =>
+            $"the retirement of {header.Id} (W11)",
+        _ => null,
+    };
+
+    private bool HasAck(WitnessContents contents, BatchRef batch, Sequence from) =>
+        _forgotten.Contains(batch.Stream)
+        || contents.Store.IsStored(batch.Slot)
+        || (contents.Role.Find(batch.Stream)?.Claims.Contains(new AckStatement(batch, from)) == true
+            && contents.Store.TryFind(batch.Stream, out StreamLog? log)
+            && log.FindAboveTip(batch.Sequence, batch.Digest) is not null);
+
+    private static bool Reaches(PeerRootRecord kept, AckRootStatement root) =>
+        kept.Bundle.Root is var held && held.Witness == root.Witness
+        && (held.Run.Value, held.Mark.Value).CompareTo((root.Run.Value, root.Mark.Value)) >= 0;
+}

@@ -1,0 +1,98 @@
+namespace Bft.Sim;
+
+/// <summary>
+/// Adds forgeries, policies, rich messages, other settings and lasting faults to a plan. Each is on in some seeds only.
+/// </summary>
+internal static class Extras
+{
+    public static RunPlan All(PlanLot lot, RunPlan plan) => Lasting(lot, Attacks(lot, Storage(lot, Settings(lot, plan))));
+
+    public static RunPlan Attacks(PlanLot lot, RunPlan plan)
+    {
+        // Only a witness that lies can forge replies, so seeds that have one forge more often.
+        bool hasLiar = plan.Byzantine.Any(kind => kind is AdversaryKind.Mutator or AdversaryKind.Colluder);
+        return plan with
+        {
+            ForgeryPpm =
+                lot.Sometimes(Knob.ForgeryIsOn, hasLiar ? 9 : 1, 12) ? lot.Of(Knob.Forgery, 50_000, 150_000, 400_000) : 0,
+            TrespassPpm = lot.Sometimes(Knob.TrespassIsOn, 1, 8) ? lot.Of(Knob.Trespass, 50_000, 200_000) : 0,
+        };
+    }
+
+    public static RunPlan Storage(PlanLot lot, RunPlan plan)
+    {
+        if (lot.Sometimes(Knob.MisplacedIsOn, plan.Byzantine.Count < plan.FaultyMax ? 3 : 0, 12))
+        {
+            plan = plan with
+            {
+                MisplacedCommitPpm = lot.Of(Knob.Misplaced, 300_000, 900_000),
+                CrashPpm = Math.Max(plan.CrashPpm, 3_000),
+            };
+        }
+
+        if (lot.Sometimes(Knob.RetainAgeIsOn, 1, 6))
+        {
+            int age = lot.Between(Knob.RetainAge, 500, 6_000);
+            plan = plan with
+            {
+                RetainMilliseconds = age,
+                RetainHistoryMilliseconds = age * lot.Of(Knob.RetainHistory, 0, 1, 1, 2),
+            };
+        }
+
+        return plan with
+        {
+            WitnessesKeepingAll = plan.HasRetention && plan.StoreRotPpm == 0 && lot.Sometimes(Knob.KeepAllIsOn, 1, 3)
+                ? lot.Between(Knob.KeepAll, 1, plan.Witnesses - 2)
+                : 0,
+            DaysPassPpm = lot.Sometimes(Knob.DaysPassIsOn, plan.WipePpm + plan.RollBackPpm > 0 ? 3 : 1, 12) ? 10_000 : 0,
+        };
+    }
+
+    /// <summary>Faults that go on after the core has healed.</summary>
+    public static RunPlan Lasting(PlanLot lot, RunPlan plan)
+    {
+        // A stalled repair lasts 1,500 ticks, which only the real tick fits into a run.
+        bool mayStall = plan.StoreRotPpm == 0 || plan.HasRealTimeouts;
+        return plan with
+        {
+            LastingLossPpm = lot.Sometimes(Knob.LastingLossIsOn, 1, 6)
+                ? lot.Ppm(Knob.LastingLoss, 2_000, plan.IsOrdered ? 10_000 : 60_000) : 0,
+            FloodPpm = lot.Sometimes(Knob.FloodIsOn, 1, 8)
+                ? lot.Of(Knob.Flood, 100_000, 400_000) / (plan.HasRealTimeouts ? 5 : 1) : 0,
+            StallPpm = mayStall && lot.Sometimes(Knob.StallIsOn, 1, 3) ? lot.Of(Knob.Stall, 300_000, 1_000_000) : 0,
+        };
+    }
+
+    private static RunPlan Settings(PlanLot lot, RunPlan plan)
+    {
+        if (lot.Sometimes(Knob.RealTimeouts, 1, 12))
+        {
+            // Five times as many ticks cost as much, so these runs are shorter.
+            plan = plan with
+            {
+                HasRealTimeouts = true,
+                TickMilliseconds = 20,
+                RetiredTicks = 1_500,
+                ChaosMilliseconds = plan.ChaosMilliseconds / 3,
+                BroadcastEveryMicroseconds = Math.Max(1_000, plan.BroadcastEveryMicroseconds / 3),
+                QuietMilliseconds = plan.QuietMilliseconds / 4,
+            };
+        }
+
+        if (lot.Sometimes(Knob.RichMessages, 1, 4))
+        {
+            plan = plan with
+            {
+                HasRichMessages = true,
+                MessagesPerBatch = plan.Broadcasts <= 5 ? lot.Of(Knob.RichCount, 4, 12) : 3,
+            };
+        }
+
+        return plan with
+        {
+            IsCompressed = lot.Sometimes(Knob.Compressed, 1, 3),
+            HasSmallLimits = lot.Sometimes(Knob.SmallLimits, 1, 2),
+        };
+    }
+}

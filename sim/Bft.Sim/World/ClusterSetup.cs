@@ -1,0 +1,75 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Publishing;
+using Bft.Storage;
+
+namespace Bft.Sim;
+
+/// <summary>Turns a plan into the product's settings.</summary>
+internal static class ClusterSetup
+{
+    /// <param name="plan">The plan.</param>
+    /// <param name="keys">The key of each party, the witnesses first.</param>
+    /// <param name="access">The topic policies.</param>
+    /// <returns>Each witness's own cluster.yaml.</returns>
+    public static ClusterFile[] FilesOf(RunPlan plan, IReadOnlyList<PublicKey> keys, AccessRules access)
+    {
+        (int Party, PublicKey Key)[] clients = [.. keys.Index().Skip(plan.Witnesses)];
+        ClusterFile common = NewCluster.Create(
+            "simulated",
+            new byte[32],
+            [.. Enumerable.Range(0, plan.Witnesses)
+                .Select(i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}:1"), keys[i], default))],
+            [.. clients.Select(client => new ClientEntry($"c{client.Party}", client.Key))],
+            LimitsOf(plan));
+        return [.. Enumerable.Range(0, plan.Witnesses).Select(witness => plan.TrespassPpm == 0
+            ? common
+            : new ClusterFile(
+                common.Genesis, common.Nonce, common.Witnesses, common.Clients, access.PoliciesOf(witness, clients)))];
+    }
+
+    public static NodeLimits NodeLimitsOf(RunPlan plan) => NodeLimits.Default with
+    {
+        HeldBytesMax = RunPlan.HeldBytesMax,
+        UnknownAcksMax = RunPlan.UnknownAcksMax,
+        LiveIncarnationsMax = plan.LiveIncarnations,
+        StreamsPerPublisherMax = plan.StreamsPerPublisherMax,
+        UncertifiedSlotsMax = plan.UncertifiedSlotsMax,
+        FetchAfterTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchAfterTicks : 2,
+        FetchTimeoutTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchTimeoutTicks : plan.FetchTimeoutTicks,
+    };
+
+    public static PublisherPatience PatienceOf(RunPlan plan) => plan.HasRealTimeouts
+        ? PublisherPatience.Default with { RetiredTicks = plan.RetiredTicks }
+        : new PublisherPatience
+        {
+            ResendFirstTicks = 10,
+            ResendMaxTicks = 60,
+            HandOverTicks = 4,
+            RetiredTicks = plan.RetiredTicks,
+        };
+
+    /// <summary>S2: one witness's policy for every topic.</summary>
+    public static RetentionPolicy RetentionOf(RunPlan plan, int witness) => witness < plan.WitnessesKeepingAll
+        ? RetentionPolicy.KeepAll
+        : new RetentionPolicy
+        {
+            Bytes = plan.RetainBytes > 0 ? plan.RetainBytes : null,
+            Age = AgeOf(plan.RetainMilliseconds),
+            HistoryAge = AgeOf(plan.RetainHistoryMilliseconds),
+        };
+
+    private static TimeSpan? AgeOf(int milliseconds) => milliseconds > 0 ? TimeSpan.FromMilliseconds(milliseconds) : null;
+
+    private static ClusterLimits LimitsOf(RunPlan plan) => new()
+    {
+        WindowSlots = plan.WindowSlots,
+        BatchBytesMax = plan.BatchBytesMax,
+        MessageBytesMax = plan.MessageBytesMax,
+        MessageCountMax = plan.MessageCountMax,
+        TableBytesMax = plan.BatchBytesMax / 16,
+        WindowBytes = plan.HasSmallLimits ? plan.BatchBytesMax : ClusterLimits.Default.WindowBytes,
+    };
+}
