@@ -55,6 +55,15 @@ internal sealed class Accountability : Checker
         }
     }
 
+    public override void OnProofShown(int witness, PublicKey offender)
+    {
+        if (Facts.PartyOf(offender) is var party and >= 0
+            && Facts.ContentsOf(witness)?.Role.Evidence.All(evidence => evidence.Offender != offender) == true)
+        {
+            Fail($"{NameOf(witness)} was shown proof against {NameOf(party)}, and holds no evidence (W3, W10).", witness, party);
+        }
+    }
+
     public override void OnSent(int from, int to, IFrame frame, int bytes)
     {
         if (frame is RefusalFrame { Reason: RefusalReason.ProvenFaulty } refusal && Facts.IsCorrect(from)

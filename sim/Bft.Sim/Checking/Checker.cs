@@ -159,7 +159,7 @@ internal abstract class Checker
     {
     }
 
-    /// <summary>A correct client says of a witness that it sent what no correct one sends.</summary>
+    /// <summary>A correct party says of another that it sent what no correct one sends.</summary>
     public virtual void OnMisbehaved(int client, int witness, string what)
     {
     }
@@ -178,6 +178,16 @@ internal abstract class Checker
 
     /// <summary>A correct party's validator passed what a Byzantine party had sent. The argument is its output.</summary>
     public virtual void OnAccepted(int party, object? accepted)
+    {
+    }
+
+    /// <summary>A correct witness's core is about to handle a verified batch.</summary>
+    public virtual void OnOffered(int witness, VerifiedBatch batch)
+    {
+    }
+
+    /// <summary>A correct witness has handled something that proves a key faulty.</summary>
+    public virtual void OnProofShown(int witness, Crypto.PublicKey offender)
     {
     }
 

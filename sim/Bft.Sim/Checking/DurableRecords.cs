@@ -14,6 +14,7 @@ internal sealed class DurableRecords
     private readonly HashSet<StreamId> _forgotten = [];
     private readonly HashSet<StreamId> _skipped = [];
     private readonly SortedDictionary<StreamId, Sequence> _shownFloors = [];
+    private readonly Dictionary<int, (ulong Run, ulong Mark)> _lastRoots = [];
 
     public void Append(WitnessRecord record)
     {
@@ -37,6 +38,13 @@ internal sealed class DurableRecords
         while (_sealed.TryPeek(out (ulong Mark, WitnessRecord Record) next) && next.Mark <= mark)
         {
             _durable.Add(_sealed.Dequeue());
+            foreach (CertificateEntry ack in (next.Record as CertificateRecord)?.Certificate.Certificate.Entries ?? [])
+            {
+                if ((ack.Run.Value, ack.Mark.Value).CompareTo(LastRootOf(ack.Witness.Value)) > 0)
+                {
+                    _lastRoots[ack.Witness.Value] = (ack.Run.Value, ack.Mark.Value);
+                }
+            }
         }
     }
 
@@ -60,6 +68,9 @@ internal sealed class DurableRecords
             _shownFloors[floor.Stream] = floor.Sequence;
         }
     }
+
+    /// <summary>W9: the highest root of a peer in the durable certificates, or zeros.</summary>
+    public (ulong Run, ulong Mark) LastRootOf(int peer) => _lastRoots.GetValueOrDefault(peer);
 
     /// <summary>Names the first durable thing that a replay did not restore, or returns null.</summary>
     public string? FindMissing(WitnessContents contents)

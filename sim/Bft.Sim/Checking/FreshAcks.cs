@@ -19,12 +19,21 @@ internal sealed class FreshAcks : Checker
     private const long PauseMilliseconds = 5_000;     // what came meanwhile is taken at the time of the last tick
 
     private readonly SortedDictionary<int, WitnessMemory> _memories = [];
+    private (int Witness, BatchRef Batch) _overruled;
 
     public override string Name => "fresh-acks";
 
     public override void OnReplayed(int witness, ulong mark, bool isDiskLost) => MemoryOf(witness).Restore(mark, isDiskLost);
 
     public override void OnClock(int witness, long milliseconds) => MemoryOf(witness).OnClock((ulong)milliseconds);
+
+    public override void OnOffered(int witness, VerifiedBatch batch)
+    {
+        bool isOverruled = Facts.Sightings.Find(batch.Digest)?.Previous is { } previous
+            && Facts.ContentsOf(witness)?.Role.Find(previous.Stream) is { } stream
+            && stream.AckedAt(previous.Sequence)?.Reference == previous && stream.Contradicts(previous);
+        _overruled = isOverruled ? (witness, batch.Reference) : default;
+    }
 
     public override void OnRecord(int witness, WitnessRecord record)
     {
@@ -147,6 +156,7 @@ internal sealed class FreshAcks : Checker
         if (_memories.TryGetValue(party, out WitnessMemory? memory))
         {
             memory.Crash();
+            _overruled = default;
         }
     }
 
@@ -193,6 +203,11 @@ internal sealed class FreshAcks : Checker
         if (Facts.IsCorrect(witness) && memory.Has(new Fact(FactKind.Retired, reference.Stream)))
         {
             Fail($"{NameOf(witness)} acks {reference} in an incarnation that it retired (W11).", witness);
+        }
+
+        if (_overruled == (witness, reference))
+        {
+            Fail($"{NameOf(witness)} acks {reference}, which builds on an ack that a certificate overruled (W1).", witness);
         }
 
         memory.Note(new Fact(FactKind.Acked, reference.Stream));

@@ -37,6 +37,14 @@ internal sealed class StoredData : Checker
         {
             RecordsOf(from).OnFloorShown(floor);
         }
+        else if (frame is RecallFrame recall && Facts.IsCorrect(from))
+        {
+            SeenRoot? shown = Facts.Sightings.Bundle(recall.Bundle.Span)?.Root;
+            if ((shown?.Run ?? 0, shown?.Mark ?? 0).CompareTo(RecordsOf(from).LastRootOf(to)) < 0)
+            {
+                Fail($"{NameOf(from)} shows {NameOf(to)} an older root of it than one that it stores (W9).", from, to);
+            }
+        }
     }
 
     public override void OnStarted(int party)

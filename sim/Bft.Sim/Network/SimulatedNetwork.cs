@@ -111,6 +111,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         simulation.Note(TraceKind.Send, from.Id, text, to.Id, message, hash);
         if (simulation.Choices.IsRemoved(existence))
         {
+            connection.HasGap = true;
             simulation.Note(TraceKind.Drop, to.Id, text, from.Id, message);
             return;
         }
@@ -123,6 +124,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail;
         if (IsCut(from.Id, to.Id) || isLost)
         {
+            connection.HasGap = true;
             simulation.Choices.Record(lot.Id, $"loss {from.Name}→{to.Name}");
             simulation.Note(TraceKind.Drop, to.Id, text, from.Id, message);
             if (connection.IsOrdered)

@@ -153,12 +153,17 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
         }
     }
 
-    /// <summary>Tells the checkers what a validator made of a frame. They see correct parties' frames as they leave.</summary>
-    public void ReportAccepted(Connection call, object? accepted)
+    /// <summary>Tells the checkers what a validator accepted from a Byzantine party, or rejected from another.</summary>
+    public void ReportValidated(Connection call, object? accepted, string? fault = null)
     {
-        if (accepted is not null && call.Other(this).IsByzantine)
+        Party sender = call.Other(this);
+        if (accepted is not null && sender.IsByzantine)
         {
             Cluster.ChecksOf(this).ForEach(check => check.OnAccepted(Id, accepted));
+        }
+        else if (fault is not null && !sender.IsByzantine && !call.HasGap)
+        {
+            Cluster.ChecksOf(this).ForEach(check => check.OnMisbehaved(Id, sender.Id, fault));
         }
     }
 

@@ -143,7 +143,7 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
         ReportTaken(connection, reply);
         if (_driver.RepliesOf(witness).Verify(reply) is { } verified)
         {
-            ReportAccepted(connection, verified);
+            ReportValidated(connection, verified);
             _driver.OnReply(witness, verified);
         }
 

@@ -14,6 +14,7 @@ namespace Bft.Sim;
 internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string name, Topic topic) : Party(cluster, id, name), IReceiverOutputs
 {
     private const long HandOverNanoseconds = 5_000_000_000;
+    private const long SilenceMs = 2_000; // R4
     private const int NapEntity = 64; // and its own
 
     private readonly Dictionary<(int Witness, SubscriptionChannel Channel), Connection> _calls = [];
@@ -50,12 +51,18 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     {
         _driver.OnTick(SteadyMs);
         Read();
-        int watched = _calls.Keys.Count(call => call.Channel == SubscriptionChannel.Tips);
+        (int watched, long silence) = (0, 0);
+        foreach (Connection call in _calls.Values.Where(call => call.Kind == ChannelKind.Tips))
+        {
+            (watched, silence) = (watched + 1, Math.Max(silence, SteadyMs - (((Call)call.ClientState!).HeardAt ?? SteadyMs)));
+        }
+
         foreach (Checker check in Cluster.ChecksOf(this))
         {
             check.OnAmount(Id, "bytes before the application", _driver.Credit.Bytes,
                 (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax);
             check.OnWatching(Id, watched);
+            check.OnAmount(Id, "milliseconds of waiting for a silent witness", silence, SilenceMs);
             check.OnAmount(Id, "statements of a stream", _driver.BufferedSlotsMax, (2 * Cluster.Plan.WindowSlots) - 1);
         }
     }
@@ -76,6 +83,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         if (IsCurrent(connection, call))
         {
             Cluster.Network.Send(connection, this, call.Start);
+            call.HeardAt = SteadyMs;
             _driver.OnOpened(call.Witness, call.Channel);
         }
         else
@@ -315,12 +323,17 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         {
             ISubscribeReply frame = FrameCodec.Decode<ISubscribeReply>(new ReadOnlySequence<byte>(bytes));
             _wasSlow |= frame is EndFrame { Reason: EndReason.SlowConsumer };
+            call.HeardAt = SteadyMs;
             ReportTaken(connection, frame);
             ReceivedFrame received = _validator.Read(call.Witness, call.Channel, frame);
-            ReportAccepted(connection, (object?)received.Range ?? received.Proof);
+            ReportValidated(connection, (object?)received.Range ?? received.Proof, received.Fault);
             _driver.OnReceived(received);
         }
     }
 
-    private sealed record Call(WitnessIndex Witness, SubscriptionChannel Channel, StartFrame Start);
+    private sealed record Call(WitnessIndex Witness, SubscriptionChannel Channel, StartFrame Start)
+    {
+        /// <summary>When it opened, or brought its last frame.</summary>
+        public long? HeardAt { get; set; }
+    }
 }

@@ -30,7 +30,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
             FetchTask fetch = (FetchTask)abandoned.ClientState!;
             fetch.IsAbandoned = true;
             if (cluster.Plan.StallPpm > 0 && abandoned.Server.IsByzantine
-                && fetch.Ticks > cluster.Plan.FetchTimeoutTicks / 2)
+                && fetch.Ticks >= cluster.Plan.FetchTimeoutTicks / 2)
             {
                 cluster.Simulation.Probe("stalled fetch abandoned (W8)", witness.Id);
             }
@@ -51,7 +51,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
         fetch.Since = witness.SteadyMs;
         witness.ReportTaken(call, reply);
         ValidatedFrame validated = fetch.Take(reply);
-        witness.ReportAccepted(call, validated.Input);
+        witness.ReportValidated(call, validated.Input, validated.Fault);
         if (validated.Input is { } input)
         {
             apply(input);

@@ -248,6 +248,7 @@ internal class WitnessParty : Party, IWitnessOutputs
 
                 Take(connection, ((ExchangeValidator)connection.ServerState!).Take(told));
                 _testimony.Probes.IsTold = false;
+                _testimony.OnTold(told);
                 break;
             case ChannelKind.Fetch when connection.Client == this:
                 _fetches.OnReply(connection, FrameCodec.Decode<IFetchReply>(message));
@@ -371,14 +372,16 @@ internal class WitnessParty : Party, IWitnessOutputs
     protected void Apply(CoreInput input)
     {
         CountedAck[] counted = _testimony.CountedOf(input);
+        _testimony.OnOffered(input as BatchInput);
         _driver.Apply(input);
+        _testimony.OnHandled(input as BatchInput);
         _testimony.OnCounted(counted);
         SealSoon();
     }
 
     private void Take(Connection connection, ValidatedFrame validated)
     {
-        ReportAccepted(connection, validated.Input);
+        ReportValidated(connection, validated.Input, validated.Fault);
         if (validated.Reply is { } reply)
         {
             Send(connection, reply);

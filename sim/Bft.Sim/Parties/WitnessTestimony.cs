@@ -72,6 +72,34 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
         }
     }
 
+    public void OnOffered(BatchInput? input)
+    {
+        foreach (Checker check in input is null ? [] : Checks)
+        {
+            check.OnOffered(witness.Id, input!.Batch);
+        }
+    }
+
+    /// <summary>W3: a second batch in a slot that the witness has acked proves its publisher faulty.</summary>
+    public void OnHandled(BatchInput? input)
+    {
+        if (input?.Batch is { } batch && witness.Role.Find(batch.Reference.Stream)?.AckedAt(batch.Sequence) is { } acked
+            && acked.Digest != batch.Digest)
+        {
+            Checks.ForEach(check => check.OnProofShown(witness.Id, acked.Statement.Header.Publisher));
+        }
+    }
+
+    /// <summary>W10: so does valid evidence from a peer.</summary>
+    public void OnTold(IExchangeRequest told)
+    {
+        if (told is EvidenceFrame { Proof: var proof } && cluster.Verify.Evidence(proof.Span) is null
+            && cluster.Sightings.Evidence(proof.Span) is { } seen)
+        {
+            Checks.ForEach(check => check.OnProofShown(witness.Id, seen.Publisher ?? cluster.WitnessKeys[seen.Witness]));
+        }
+    }
+
     public void OnMended(VerifiedCertificate certificate)
     {
         foreach (Checker check in Checks)

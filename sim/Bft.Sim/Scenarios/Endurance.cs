@@ -23,9 +23,10 @@ internal static class Endurance
             Small with
             {
                 Byzantine = [AdversaryKind.Mutator], StallPpm = 1_000_000, HasRealTimeouts = true, TickMilliseconds = 20,
-                RetiredTicks = 1_500, CrashPpm = 5_000, Broadcasts = 30, BroadcastEveryMicroseconds = 100_000,
+                RetiredTicks = 1_500, Witnesses = 7, Broadcasts = 40, ChaosMilliseconds = 9_000,
             },
-            "stalled fetch abandoned (W8)"),
+            "stalled fetch abandoned (W8)")
+        { Direct = AwayInTurn },
         new("history-expires", "statements and certificates are deleted while a witness is away",
             Small with
             {
@@ -51,6 +52,15 @@ internal static class Endurance
             "certified after healing")
         { Direct = CertifiedAfterHealing },
     ];
+
+    /// <summary>Each witness misses some batches, and one of them asks the Byzantine witness first.</summary>
+    private static void AwayInTurn(Stage stage)
+    {
+        foreach ((int turn, WitnessParty witness) in stage.Correct.Index())
+        {
+            stage.At(500 + (turn * 1_200), () => stage.Cluster.Faults.Crash(witness, isPowerCut: false, 700));
+        }
+    }
 
     private static void CertifiedAfterHealing(Stage stage) => stage.When(
         () => stage.Cluster.IsHealed,
