@@ -1,4 +1,5 @@
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Frames;
 
@@ -17,6 +18,14 @@ internal sealed class AccessControl : Checker
     public override bool IsSettled => Facts.IsBeyondModel || Facts.Access.Excluded.All(_refused.Contains);
 
     public override void OnRefused(int client) => _refused.Add(client);
+
+    public override void OnEvidence(int party, VerifiedEvidence evidence)
+    {
+        if (Facts.PartyOf(evidence.Offender) < 0)
+        {
+            Fail($"{NameOf(party)} keeps evidence against a key that the cluster does not know (W10).", party);
+        }
+    }
 
     public override void OnRecord(int witness, WitnessRecord record)
     {

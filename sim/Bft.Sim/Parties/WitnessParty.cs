@@ -181,7 +181,10 @@ internal class WitnessParty : Party, IWitnessOutputs
                 _publishers.Add(connection);
                 break;
             case ChannelKind.Exchange:
-                connection.ServerState = new ExchangeValidator(Cluster.Committee, Index, IndexOf(connection.Client), _store, new CountedSignatures(Cluster.Scheme));
+                connection.ServerState = new ExchangeValidator(Cluster.Committee, Index, IndexOf(connection.Client), _store, new CountedSignatures(Cluster.Scheme))
+                {
+                    IsClient = key => File.ClientOf(key) is not null,
+                };
                 break;
             case ChannelKind.Bodies or ChannelKind.Tips:
                 _readers.OnAccepted(connection);

@@ -28,6 +28,9 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
     private AckBundle? _late;
 
+    /// <summary>Whether this witness's cluster.yaml lists a key under clients.</summary>
+    public required Predicate<PublicKey> IsClient { get; init; }
+
     /// <summary>What the frame taken last cost; see <see cref="Allowance"/>.</summary>
     public long Cost { get; private set; }
 
@@ -137,6 +140,13 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
             : null;
     }
 
+    /// <summary>
+    /// W10: anybody can make a new key and prove it faulty, and evidence is kept for ever. So evidence against a
+    /// publisher counts only if its key or its stream is known here. It is no fault, as lists of clients may differ.
+    /// </summary>
     private EvidenceInput? OnEvidence(EvidenceFrame frame, out RejectReason reason) =>
-        _evidence.TryVerify(frame.Proof.Span, out VerifiedEvidence? verified, out reason) ? new EvidenceInput(verified) { Bytes = frame.Proof.Length } : null;
+        _evidence.TryVerify(frame.Proof.Span, out VerifiedEvidence? verified, out reason)
+        && (verified.Witness is not null || IsClient(verified.Offender) || store.TryFind(verified.Slot.Stream, out _))
+            ? new EvidenceInput(verified) { Bytes = frame.Proof.Length }
+            : null;
 }

@@ -21,7 +21,10 @@ internal sealed class PeerService(
         PeerLink link = peers.Of(session.Peer!.Value) ?? throw new RpcException(new Status(StatusCode.PermissionDenied,
             "The caller uses this witness's own key. Check the witnesses' addresses in cluster.yaml."));
         ByteBudget budget = new(limits.InputBytesPerCallMax, input);
-        ExchangeValidator validator = new(identity.Committee, identity.Index, link.Peer, store, new CountedSignatures(RememberedSignatures.Instance));
+        ExchangeValidator validator = new(identity.Committee, identity.Index, link.Peer, store, new CountedSignatures(RememberedSignatures.Instance))
+        {
+            IsClient = key => identity.Cluster.ClientOf(key) is not null,
+        };
         await new ExchangeCall(validator, core, budget, link.Allowance, Heard).ReadAllAsync(requests, over);
 
         void Heard()

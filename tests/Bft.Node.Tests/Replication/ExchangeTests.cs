@@ -67,7 +67,10 @@ public sealed class ExchangeTests : IDisposable
     /// <param name="earned">With each frame, as if a bundle of ours went out for each of the peer's.</param>
     private Task Read(CountedFrames frames, int peer, Allowance allowance, CancellationToken cancellationToken, long earned = 0)
     {
-        ExchangeValidator validator = new(_cluster.Committee, new WitnessIndex(0), new WitnessIndex(peer), new BatchStore(), new CountedSignatures(Ed25519.Instance));
+        ExchangeValidator validator = new(_cluster.Committee, new WitnessIndex(0), new WitnessIndex(peer), new BatchStore(), new CountedSignatures(Ed25519.Instance))
+        {
+            IsClient = _ => true,
+        };
         ExchangeCall call = new(validator, _core, new ByteBudget(long.MaxValue), allowance, heard: () => allowance.Earn(earned));
         return Task.Run(() => call.ReadAllAsync(frames, cancellationToken), CancellationToken.None);
     }

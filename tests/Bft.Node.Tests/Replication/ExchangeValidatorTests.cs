@@ -29,7 +29,10 @@ public sealed class ExchangeValidatorTests : IDisposable
         _witness = new StoringWitness(_cluster, _disk);
         _witness.OnBatch([.. _stream.Batches]);
         _witness.Certify(_cluster, _stream[3], from: 0);
-        _validator = new ExchangeValidator(_cluster.Committee, new WitnessIndex(Self), new WitnessIndex(Peer), _witness.Store, new CountedSignatures(Ed25519.Instance));
+        _validator = new ExchangeValidator(_cluster.Committee, new WitnessIndex(Self), new WitnessIndex(Peer), _witness.Store, new CountedSignatures(Ed25519.Instance))
+        {
+            IsClient = _ => true,
+        };
     }
 
     public void Dispose()

@@ -49,8 +49,8 @@ public sealed class ForgeryTests
             ];
 
             // An outsider's own signature is valid. It is the policy that must refuse it.
-            bool isValidlySigned =
-                flaw == Flaw.OutsidersName && field.Credential is Credential.Original or Credential.Hello;
+            bool isValidlySigned = flaw == Flaw.OutsidersName
+                && field.Credential is Credential.Original or Credential.Hello or Credential.Evidence;
             string name = SignedFields.Describe(field, flaw);
             Assert.True(forged.Length > 0, $"Nothing {name}.");
             Assert.True(

@@ -201,6 +201,8 @@ internal sealed class Forgery(ForgersKeys keys, Flaw flaw, Lot lot)
         bool isFirst = _lot.Below(2) == 0;
         switch (evidence)
         {
+            case PublisherEquivocation(var first, var second) when flaw == Flaw.OutsidersName:
+                return new PublisherEquivocation(Original(first)!, Original(second)!);
             case PublisherEquivocation(var first, var second):
                 (SignedStatement kept, SignedStatement changed) = isFirst ? (second, first) : (first, second);
                 SignedStatement? original = flaw == Flaw.SameSignerTwice ? SignedAgain(kept) : Original(changed);
