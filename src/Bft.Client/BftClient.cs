@@ -169,6 +169,7 @@ public sealed class BftClient : IBftClient
         BatchFiller filler = new(limits, options, memory);
         PublisherLoop loop = new(Committee, _session.Signer, topic, filler, kept?.Journal, Notify);
         memory.OnTurn = loop.Wake;
+        loop.StallCheck = new StallCheck(Committee, topic, () => GetStatusAsync(_disposed.Token), Notify);
         loop.Links = [.. _connections.Select(connection => new PublisherLink(connection, _session, loop, new SendQueue(options.SendQueueBytesMax, memory), Notify, witness => Notify(new ClockAhead(witness, topic))))];
         return KeepAsync(new Publisher(topic, options, filler, loop, kept, Forget));
     }

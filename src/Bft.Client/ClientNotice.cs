@@ -35,7 +35,17 @@ public sealed record WitnessMisbehaved(WitnessIndex Witness, string What) : Clie
 /// <param name="Topic">The publisher's topic.</param>
 /// <param name="Incarnation">The publisher's session, which identifies the stream.</param>
 /// <param name="Why">A sentence that gives the reason.</param>
-public sealed record IncarnationOpened(Topic Topic, Incarnation Incarnation, string Why) : ClientNotice;
+public sealed record IncarnationOpened(Topic Topic, Incarnation Incarnation, string Why) : ClientNotice
+{
+    /// <summary>Whether the witnesses have lost the batches that the journal shows as certified.</summary>
+    public bool IsAfterReset { get; init; }
+}
+
+/// <summary>Nothing is being certified, because too few witnesses are acknowledging. The publisher keeps trying.</summary>
+/// <param name="Topic">The publisher's topic.</param>
+/// <param name="Reason">Sentences that name the witnesses and the cause.</param>
+/// <param name="IsLasting">Whether f + 1 witnesses report data loss, which stops publishing for two days.</param>
+public sealed record WitnessesNotAcknowledging(Topic Topic, string Reason, bool IsLasting) : ClientNotice;
 
 /// <summary>
 /// A starting publisher is waiting for witnesses to say what they hold of its streams. It keeps asking.

@@ -25,6 +25,9 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
     [
         new("hello", new HelloFrame(Key, new Signature(Bytes(64, 90))), 1, new V1.Hello { ClientKey = Of(32, 80), Signature = Of(64, 90) }),
         new("challenge", new ChallengeFrame(new Digest(Bytes(32, 1))), 2, new V1.Challenge { Nonce = Of(32, 1) }),
+        new(
+            "challenge_with_cluster", new ChallengeFrame(new Digest(Bytes(32, 1))) { Cluster = new ClusterId(new Digest(Bytes(32, 2))) }, 2,
+            new V1.Challenge { Nonce = Of(32, 1), ClusterId = Of(32, 2) }),
         new("challenge_of_zeros", new ChallengeFrame(default), 2, new V1.Challenge { Nonce = ByteString.CopyFrom(new byte[32]) }),
         new("welcome", WelcomeFrame.Instance, 3, new V1.Welcome()),
         new("batch", new BatchFrame(new SignedBatch(Statement.Bytes, Statement.Signature, Bytes(300, 2))), 4, new V1.Batch { Statement = Of(209, 40), Signature = Of(64, 50), Body = Of(300, 2) }),

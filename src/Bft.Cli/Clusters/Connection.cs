@@ -22,6 +22,7 @@ internal sealed class Connection : IAsyncDisposable
         Cluster = cluster;
         Client = client;
         Watch = watch;
+        watch.BytesTransferred = () => client.BytesTransferred;
         Evidence = evidence;
     }
 

@@ -50,7 +50,11 @@ internal sealed class Patience : IAsyncDisposable
     public CommandException? Failure { get; private set; }
 
     /// <summary>Something moved.</summary>
-    public void OnProgress() => Volatile.Write(ref _since, Stopwatch.GetTimestamp());
+    public void OnProgress()
+    {
+        Volatile.Write(ref _since, Stopwatch.GetTimestamp());
+        _watch.OnProgress();
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -63,6 +67,8 @@ internal sealed class Patience : IAsyncDisposable
     private async Task WatchAsync()
     {
         using PeriodicTimer timer = new(Step);
+        BusyLine? line = _limit is { } chosen ? new BusyLine(chosen) : null;
+        long since = 0;
         while (await timer.WaitForNextTickAsync(_ending.Token))
         {
             if (IsUnwanted())
@@ -78,11 +84,19 @@ internal sealed class Patience : IAsyncDisposable
                 continue;
             }
 
-            TimeSpan waited = Stopwatch.GetElapsedTime(Volatile.Read(ref _since));
-            TimeSpan? limit = _watch.WasReached ? _limit : _firstAnswer;
-            if (waited > limit)
+            long bytes = _watch.BytesTransferred();
+            if (Volatile.Read(ref _since) is var latest && latest != since)
             {
-                Failure = _watch.WhyNothing(limit.Value, _what);
+                since = latest;
+                line?.Restart(bytes);
+            }
+
+            TimeSpan waited = Stopwatch.GetElapsedTime(since);
+            bool isBusy = line?.IsBusy(waited, bytes) == true && _watch.Answering >= _watch.Quorum;
+            TimeSpan? limit = _watch.WasReached ? _limit : _firstAnswer;
+            if (_watch.IsHopeless || (waited > limit && !isBusy))
+            {
+                Failure = _watch.WhyNothing(waited > limit ? limit.Value : waited, _what);
                 await _source.CancelAsync();
                 return;
             }

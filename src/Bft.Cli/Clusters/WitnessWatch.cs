@@ -11,6 +11,8 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly ConcurrentDictionary<int, bool> _answering = new();
     private readonly ConcurrentDictionary<int, string> _problems = new();
     private readonly ConcurrentDictionary<int, ClockAhead> _holdingBack = new();
+    private readonly ConcurrentDictionary<int, bool> _wrongPins = new();
+    private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private int _everReached;
 
     /// <summary>Witnesses with an open session.</summary>
@@ -20,6 +22,12 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     public bool WasReached => Volatile.Read(ref _everReached) != 0;
 
     public int Quorum => cluster.Committee.Size.Quorum;
+
+    /// <summary>Returns the bytes that the client has sent and received so far.</summary>
+    public Func<long> BytesTransferred { get; set; } = static () => 0;
+
+    /// <summary>Whether it is known that waiting cannot help. <see cref="WhyNothing"/> then gives the reason.</summary>
+    public bool IsHopeless => _notAcknowledging is { IsLasting: true };
 
     /// <summary>Is told, on any thread, what retention took from a subscription.</summary>
     public Action<SlotsSkipped> OnSkipped { get; set; } = static _ => { };
@@ -32,6 +40,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case WitnessReached reached:
                 Volatile.Write(ref _everReached, 1);
                 _answering[reached.Witness.Value] = true;
+                _wrongPins.TryRemove(reached.Witness.Value, out _);
                 if (_problems.TryRemove(reached.Witness.Value, out _))
                 {
                     session.Note($"Connected to witness {reached.Witness.Value} again.");
@@ -49,7 +58,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 
                 _problems[lost.Witness.Value] = lost.Reason;
                 break;
-            case WrongPin wrong:
+            case WrongPin wrong when _wrongPins.TryAdd(wrong.Witness.Value, true):
                 session.Note(
                     $"Witness {wrong.Witness.Value} presented a TLS key with pin {wrong.Seen}, but cluster.yaml expects "
                     + $"{wrong.Expected}. Either its key was replaced and cluster.yaml needs the new pin, "
@@ -67,6 +76,12 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 session.Note(
                     "Waiting for the witnesses to report this publisher's earlier batches before publishing: "
                     + $"{asked.Answers} of the required {asked.Needed} have answered.");
+                break;
+            case IncarnationOpened { IsAfterReset: true } opened:
+                Session.Warn(opened.Why);
+                break;
+            case WitnessesNotAcknowledging stalled:
+                _notAcknowledging = stalled;
                 break;
             case JournalTrouble trouble:
                 session.Note(trouble.What);
@@ -88,6 +103,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         }
     }
 
+    /// <summary>Something was certified or delivered, so an earlier diagnosis no longer holds.</summary>
+    public void OnProgress() => _notAcknowledging = null;
+
     /// <summary>Why waiting was in vain.</summary>
     public CommandException WhyNothing(TimeSpan limit, string what)
     {
@@ -102,6 +120,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 ExitCode.UnderQuorum,
                 $"only {answering} of {cluster.Witnesses.Count} witnesses answered, and a quorum is {Quorum}. {Missing()} "
                 + "Start the missing witnesses; `bft status` lists them."),
+            _ when _notAcknowledging is { } stalled => new CommandException(ExitCode.UnderQuorum, $"{what}. {stalled.Reason}"),
             _ when _holdingBack.Count >= cluster.Committee.Size.OneCorrect => new CommandException(
                 ExitCode.Timeout,
                 $"{what} for {time}: this publisher started with a clock more than a day ahead of the witnesses' clocks. "

@@ -82,5 +82,5 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
     }
 
     private Task FetchAsync(FetchOrder order, CancellationToken cancellationToken) => fetches.RunAsync(
-        _channels.GetOrAdd(order.Peer, dialer.ChannelTo), new CatchUpValidator(identity.Cluster, Ed25519.Instance, _batches, order, limits.InputBytesPerCallMax), cancellationToken);
+        order, _channels.GetOrAdd(order.Peer, dialer.ChannelTo), new CatchUpValidator(identity.Cluster, Ed25519.Instance, _batches, order, limits.InputBytesPerCallMax), cancellationToken);
 }

@@ -1,3 +1,5 @@
+using Bft.Protocol.Witnessing;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -10,6 +12,24 @@ namespace Bft.Node;
 /// </summary>
 internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudget input, EdgeLimits limits)
 {
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Runs a catch-up fetch, and tells the core how many bytes arrive, so that it can judge the progress.</summary>
+    public async Task RunAsync(FetchOrder order, PeerChannel channel, IFetchValidator validator, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task reporting = ReportAsync(order, channel.Traffic, over.Token);
+        try
+        {
+            await RunAsync(channel, validator, cancellationToken);
+        }
+        finally
+        {
+            await over.CancelAsync();
+            await reporting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     /// <param name="channel">To the peer.</param>
     /// <param name="validator">Of this call alone.</param>
     /// <param name="cancellationToken">The fetch is given up.</param>
@@ -22,7 +42,7 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
         await call.RequestStream.WriteAsync(validator.Request, cancellationToken);
 
         ByteBudget budget = new(limits.InputBytesPerCallMax, input);
-        while (!validator.IsComplete && await call.ResponseStream.MoveNext(CancellationToken.None).WaitAsync(limits.HelloTimeout, cancellationToken))
+        while (!validator.IsComplete && await MoveNextAsync(call.ResponseStream, channel.Traffic, cancellationToken))
         {
             ValidatedFrame taken = validator.Take(call.ResponseStream.Current);
             if (taken.Fault is { } fault)
@@ -33,6 +53,42 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
             if (taken.Input is { } arrived)
             {
                 await core.PostAsync(arrived, budget, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Waits for as long as the connection is busy. The core limits the time of the whole fetch.</summary>
+    private async Task<bool> MoveNextAsync(IAsyncStreamReader<IFetchReply> replies, Traffic traffic, CancellationToken cancellationToken)
+    {
+        Task<bool> next = replies.MoveNext(CancellationToken.None);
+        if (next.IsCompleted)
+        {
+            return await next;
+        }
+
+        using ProgressTimeout limit = new(traffic, limits.HelloTimeout, cancellationToken, periodsMax: int.MaxValue);
+        try
+        {
+            return await next.WaitAsync(limit.Token);
+        }
+        catch (OperationCanceledException cause) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new TimeoutException($"The peer sent next to nothing for {limits.HelloTimeout.TotalSeconds} s.", cause);
+        }
+    }
+
+    private async Task ReportAsync(FetchOrder order, Traffic traffic, CancellationToken cancellationToken)
+    {
+        ByteBudget budget = new(limits.InputBytesPerCallMax, input);
+        using PeriodicTimer timer = new(ReportInterval);
+        long reported = traffic.Received;
+        while (await timer.WaitForNextTickAsync(cancellationToken))
+        {
+            long more = traffic.Received - reported;
+            if (more > 0)
+            {
+                reported += more;
+                await core.PostAsync(new FetchBytesInput(order, more), budget, cancellationToken);
             }
         }
     }

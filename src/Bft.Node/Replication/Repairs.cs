@@ -31,6 +31,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
     private DamagedPart _current;
     private RepairOrder? _running;
     private int _age;
+    private int _timeouts; // since the last time that nothing was damaged
     private int _wait;
     private int _tries; // peers that had nothing of the current one
     private int _failures; // parts in a row that nobody had
@@ -60,13 +61,19 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
     {
         if (_running is { } running)
         {
-            if (++_age > TimeoutTicks)
+            // When every peer has timed out, the line is slow, so the next round gets twice the time.
+            if (++_age > TimeoutTicks << Math.Min(_timeouts / (witnesses - 1), DoublingsMax))
             {
+                _timeouts++;
                 outputs.Abandon(running);
                 OnEnded(running);
             }
         }
-        else if (store.Damages.Count > 0 && --_wait <= 0)
+        else if (store.Damages.Count == 0)
+        {
+            _timeouts = 0;
+        }
+        else if (--_wait <= 0)
         {
             Begin();
         }

@@ -21,6 +21,9 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
 
     public ConnectionState ConnectionState => state;
 
+    /// <summary>Rises as the caller reads the response.</summary>
+    public int WindowUpdates => state.WindowUpdates.Of(stream);
+
     /// <summary>The key that was proven on this call; null before.</summary>
     public PublicKey? Caller
     {

@@ -64,7 +64,13 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     /// <summary>The witness itself ended it, or it is over.</summary>
     public bool IsGone { get; set; }
 
-    public void Begin(int stream) => _unread.Begin(stream);
+    public WindowUpdates WindowUpdates { get; } = new();
+
+    public void Begin(int stream)
+    {
+        _unread.Begin(stream);
+        WindowUpdates.Begin(stream);
+    }
 
     public void OnBody(int stream, int bytes)
     {
@@ -85,7 +91,11 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     public void OnTaken(int stream, long bytes) => limiter.OnUnread(-_unread.Take(stream, bytes));
 
     /// <summary>Nobody reads the stream any more.</summary>
-    public void End(int stream) => limiter.OnUnread(-_unread.End(stream));
+    public void End(int stream)
+    {
+        limiter.OnUnread(-_unread.End(stream));
+        WindowUpdates.End(stream);
+    }
 
     /// <summary>Nothing of it counts any more.</summary>
     public void Forget() => limiter.OnUnread(-_unread.Close());

@@ -16,6 +16,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
     private const int HeadLength = 9;
     private const byte Data = 0;
     private const byte ResetStream = 3;
+    private const byte WindowUpdate = 8;
 
     /// <summary>What Kestrel's settings announce (SETTINGS_MAX_FRAME_SIZE). Unit: bytes.</summary>
     private const int FrameBytesMax = 16 * 1024;
@@ -74,6 +75,10 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
         else if (type == ResetStream)
         {
             state.End(stream);
+        }
+        else if (type == WindowUpdate)
+        {
+            state.WindowUpdates.Count(stream);
         }
 
         if ((type != Data || length < TinyData) && !_budget.TryTake(state.IsKnown, Environment.TickCount64))

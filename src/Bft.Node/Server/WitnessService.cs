@@ -4,6 +4,7 @@ using Bft.Storage;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace Bft.Node;
 
@@ -32,7 +33,7 @@ internal sealed class WitnessService(
             {
                 Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 FetchAnswers answers = new(identity.Cluster, store, session.Client, session.Peer);
-                await new FetchCall(answers, new RangeWriter<IFetchReply>(Bounded(responseStream, session, context), limits.SlowConsumerTimeout)).RunAsync(requestStream, over);
+                await new FetchCall(answers, RangeWriterOf(responseStream, session, context)).RunAsync(requestStream, over);
             },
             context.CancellationToken);
 
@@ -104,11 +105,18 @@ internal sealed class WitnessService(
         }
     }
 
+    private RangeWriter<T> RangeWriterOf<T>(IServerStreamWriter<T> replies, Session session, ServerCallContext context)
+        where T : class, IFrame
+    {
+        BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
+        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.WindowUpdates);
+    }
+
     private async Task SubscribeAsync(
         IAsyncStreamReader<ISubscribeRequest> requests, IServerStreamWriter<ISubscribeReply> replies, ServerCallContext context, CancellationToken cancellationToken)
     {
         Session session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
-        RangeWriter<ISubscribeReply> writer = new(Bounded(replies, session, context), limits.SlowConsumerTimeout);
+        RangeWriter<ISubscribeReply> writer = RangeWriterOf(replies, session, context);
         ISubscribeRequest? first = await requests.MoveNext(cancellationToken) ? requests.Current : null;
         if (first is not StartFrame start)
         {

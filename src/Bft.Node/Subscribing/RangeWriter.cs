@@ -7,9 +7,13 @@ namespace Bft.Node;
 /// <summary>Writes what is served to one call. A slow reader stops its own call and nobody else's.</summary>
 /// <param name="writer">Of a subscription or a fetch.</param>
 /// <param name="timeout">R6: a write that makes no progress for so long ends the call.</param>
-internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan timeout)
+/// <param name="progress">Changes whenever the reader has taken part of what was written.</param>
+internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan timeout, Func<int>? progress = null)
     where T : class, IFrame
 {
+    /// <summary>One write lasts at most this many timeouts, because a reader can fake its progress.</summary>
+    private const int TimeoutsMax = 8;
+
     private static readonly WriteOptions Gather = new(WriteFlags.BufferHint);
     private static readonly WriteOptions Send = new();
 
@@ -45,13 +49,30 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
 
         try
         {
-            await written.WaitAsync(timeout);
+            await WaitWhileReadAsync(written);
         }
         catch (TimeoutException)
         {
             string why = $"the client read nothing for {timeout.TotalSeconds:0.#} s; resume from the cursor";
             await EndAsync(written, why);
             throw new RpcException(new Status(StatusCode.ResourceExhausted, $"SLOW_CONSUMER: {why}."));
+        }
+    }
+
+    private async Task WaitWhileReadAsync(Task written)
+    {
+        for (int timeouts = 1; ; timeouts++)
+        {
+            int? before = progress?.Invoke();
+            try
+            {
+                await written.WaitAsync(timeout);
+                return;
+            }
+            catch (TimeoutException) when (!written.IsFaulted && timeouts < TimeoutsMax && progress?.Invoke() != before)
+            {
+                // The reader is on a slow line.
+            }
         }
     }
 

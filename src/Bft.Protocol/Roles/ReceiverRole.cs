@@ -304,6 +304,9 @@ public sealed class ReceiverRole
         }
     }
 
+    /// <summary>R4: whether the tips still prove more of the stream than has been served.</summary>
+    public bool IsWithheld(StreamId stream) => _streams.Find(stream) is { IsWithheld: true };
+
     /// <summary>R5: a witness lacks statements or bodies of what was handed over to it.</summary>
     /// <param name="from">Who asks.</param>
     /// <param name="stream">Of which stream.</param>

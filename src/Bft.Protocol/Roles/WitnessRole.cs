@@ -346,6 +346,9 @@ public sealed class WitnessRole
         ForgetHearsay();
     }
 
+    /// <summary>W8: more bytes have arrived on a fetch's connection. A fetch on a slow line is given time by this.</summary>
+    public void OnFetchBytes(FetchOrder order, long bytes) => _fetches.OnBytes(order, bytes);
+
     /// <summary>A fetch ended: the peer had no more, or failed. Its place goes to the next that is due.</summary>
     public void OnFetchEnded(FetchOrder order, WitnessEffects effects)
     {

@@ -22,8 +22,6 @@ internal sealed class Dialer(Func<CancellationToken, ValueTask<Stream>>? local, 
 
     private readonly List<Stream> _open = []; // bound: ConnectionsMax
 
-    public Traffic Traffic { get; } = new();
-
     /// <exception cref="IOException">There are too many, or the witness cannot be reached.</exception>
     public async ValueTask<Stream> ConnectAsync(DnsEndPoint address, CancellationToken cancellationToken)
     {
@@ -53,7 +51,7 @@ internal sealed class Dialer(Func<CancellationToken, ValueTask<Stream>>? local, 
             _open.Add(connection);
         }
 
-        return Traffic.Count(connection);
+        return connection;
     }
 
     private string Explain(SocketException error, DnsEndPoint address)

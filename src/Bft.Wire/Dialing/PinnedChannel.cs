@@ -40,7 +40,6 @@ internal sealed class PinnedChannel : IDisposable
         _pin = new StrongBox<Digest>(settings.ConnectLocally is null ? settings.InitialPin : default);
         Uri? proxy = settings.ConnectLocally is null ? settings.Proxy : null;
         Dialer dialer = new(settings.ConnectLocally, isProxy: proxy is not null);
-        Traffic = dialer.Traffic;
         SocketsHttpHandler handler = new()
         {
             UseProxy = proxy is not null,
@@ -57,7 +56,8 @@ internal sealed class PinnedChannel : IDisposable
             KeepAlivePingPolicy = settings.IsPeer ? HttpKeepAlivePingPolicy.Always : HttpKeepAlivePingPolicy.WithActiveRequests,
 
             // Without a callback, gRPC dials by itself and waits up to two minutes between attempts.
-            ConnectCallback = (connection, cancellationToken) => dialer.ConnectAsync(connection.DnsEndPoint, cancellationToken),
+            ConnectCallback = async (connection, cancellationToken) =>
+                Traffic.Count(await dialer.ConnectAsync(connection.DnsEndPoint, cancellationToken).ConfigureAwait(false)),
             SslOptions = new SslClientAuthenticationOptions
             {
                 EnabledSslProtocols = SslProtocols.Tls13,
@@ -78,7 +78,7 @@ internal sealed class PinnedChannel : IDisposable
     /// <summary>Starts calls. A write or read that fails on them throws <see cref="RpcException"/>.</summary>
     public CallInvoker Calls { get; }
 
-    public Traffic Traffic { get; }
+    public Traffic Traffic { get; } = new();
 
     /// <summary>The pin of the key that the witness showed last, which a hello signs. It is zero on a Unix socket.</summary>
     public Digest Pin => _pin.Value;

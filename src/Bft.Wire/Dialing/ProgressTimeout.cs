@@ -12,7 +12,7 @@ internal sealed class ProgressTimeout : IDisposable
     private readonly TimeSpan _period;
     private readonly int _periodsMax;
     private readonly CancellationTokenSource _source;
-    private readonly Timer _timer;
+    private readonly ITimer _timer;
     private long _bytes;
     private int _periods;
     private bool _isOver;
@@ -21,12 +21,14 @@ internal sealed class ProgressTimeout : IDisposable
     /// <param name="period">How long to wait without progress.</param>
     /// <param name="cancellationToken">Also cancels <see cref="Token"/>.</param>
     /// <param name="periodsMax">How many periods it lasts at most, so that a witness cannot prolong it for ever.</param>
-    public ProgressTimeout(Traffic traffic, TimeSpan period, CancellationToken cancellationToken, int periodsMax = 6)
+    /// <param name="time">The clock; null means the system's.</param>
+    public ProgressTimeout(
+        Traffic traffic, TimeSpan period, CancellationToken cancellationToken, int periodsMax = 6, TimeProvider? time = null)
     {
         (_traffic, _period, _periodsMax) = (traffic, period, periodsMax);
         _source = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Token = _source.Token;
-        _timer = new Timer(_ => OnPeriod());
+        _timer = (time ?? TimeProvider.System).CreateTimer(_ => OnPeriod(), null, Timeout.InfiniteTimeSpan, period);
         Restart();
     }
 

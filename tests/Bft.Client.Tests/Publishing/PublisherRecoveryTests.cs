@@ -207,6 +207,23 @@ public sealed class PublisherRecoveryTests : IDisposable
     }
 
     /// <summary>A start that finds these in its journal.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void P7_a_certified_journal_that_no_witness_knows_of_is_set_aside_and_its_certificate_is_not_shown(bool isShown)
+    {
+        PublisherRecovery runs = Runs(_stream.AppendMany(2), covered: _stream[0]);
+        Show(runs, 0, isShown ? [_stream[0]] : []);
+
+        IReadOnlyList<VerifiedBatch> again = runs.TakeHeldBack(nowMs: 1000);
+
+        Assert.Equal(isShown ? [] : [_stream[1].Reference], again.Select(batch => batch.Reference));
+        Assert.Equal(isShown ? null : PublisherRecovery.ClusterReset, runs.WhyNotContinued());
+        (Incarnation above, Ancestor link) = runs.Succeed();
+        Assert.Equal(_stream.Header.Incarnation, above);
+        Assert.Equal(isShown, link != default);
+    }
+
     private PublisherRecovery Runs(VerifiedBatch[] batches, VerifiedBatch? covered = null)
     {
         using (PublisherJournal journal = Open())

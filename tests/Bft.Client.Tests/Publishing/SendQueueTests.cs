@@ -186,6 +186,23 @@ public sealed class SendQueueTests
         Assert.Same(bodies[2], (await TakeAsync(queue)).Body);
     }
 
+    [Fact]
+    public async Task P3_a_batch_is_not_queued_again_while_it_is_being_written()
+    {
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        queue.Open();
+        using SharedBody body = SharedBody.Rent(60);
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        await TakeAsync(queue);
+
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        Task<(IPublishRequest Frame, SharedBody? Body)> next = TakeAsync(queue);
+        Assert.False(next.IsCompleted);
+
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        Assert.Same(body, (await next).Body);
+    }
+
     private static Task<(IPublishRequest Frame, SharedBody? Body)> TakeAsync(SendQueue queue) => queue.TakeAsync(default).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
 
     private static Slot SlotOf(int sequence) => new(Stream, new Sequence((ulong)sequence));

@@ -76,6 +76,18 @@ public sealed class RangeWriterTests
         AssertGivenBack(body);
     }
 
+    [Fact]
+    public async Task R6_a_reader_that_takes_part_of_a_frame_gets_more_time_but_not_for_ever()
+    {
+        int looks = 0;
+        Reader<ISubscribeReply> reader = new(takes: new TaskCompletionSource().Task);
+        RangeWriter<ISubscribeReply> writer = new(reader, TimeSpan.FromMilliseconds(10), progress: () => ++looks);
+
+        await Assert.ThrowsAsync<RpcException>(() => writer.WriteAsync(new HeartbeatFrame()).AsTask().WaitAsync(LocalCluster.Patience));
+
+        Assert.Equal(15, looks); // before each of eight timeouts, and after the first seven
+    }
+
     private static void AssertGivenBack(PooledBuffer buffer) => Assert.Throws<ObjectDisposedException>(() => buffer.Memory);
 
     /// <summary>The other end of a call.</summary>

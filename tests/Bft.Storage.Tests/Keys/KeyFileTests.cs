@@ -26,6 +26,19 @@ public sealed class KeyFileTests : IDisposable
     }
 
     [Fact]
+    public void A_directory_that_inherited_the_setgid_bit_is_still_private()
+    {
+        string path = _directory["shared/witness.key"];
+        Directory.CreateDirectory(_directory["shared"]);
+        File.SetUnixFileMode(_directory["shared"], UnixFileMode.SetGroup | UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+
+        KeyFile.Create(path, Seed);
+
+        using SecretBytes loaded = KeyFile.Load(path);
+        Assert.Equal(Seed, loaded.Span.ToArray());
+    }
+
+    [Fact]
     public void A_secret_is_zeroed_and_unreadable_once_disposed()
     {
         SecretBytes secret = new(2);

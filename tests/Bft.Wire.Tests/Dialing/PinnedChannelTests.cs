@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
+using System.Diagnostics;
 using System.IO.Compression;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -140,6 +142,87 @@ public sealed class PinnedChannelTests : IDisposable
         Assert.Equal(default, channel.Pin);
     }
 
+    [Fact]
+    public async Task A_wrong_pin_is_named_as_the_cause()
+    {
+        await using WebApplication server = await ServeAsync(_ => Task.CompletedTask);
+        using PinnedChannel channel = ChannelTo(server.Urls.Single(), Sha256.Hash([1]));
+
+        string cause = CallFailures.Describe(await FailureOf(new WitnessClient(channel.Calls).InfoAsync(default).ResponseAsync));
+
+        Assert.Contains($"the pin {PinnedChannel.PinOf(_certificate)}", cause, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_applications_trace_is_not_sent()
+    {
+        string[] headers = [];
+        await using WebApplication server = await ServeAsync(http =>
+        {
+            headers = [.. http.Request.Headers.Keys];
+            return http.Response.Body.WriteAsync(Prefix(0, 0)).AsTask();
+        });
+        using PinnedChannel channel = ChannelTo(server.Urls.Single());
+        using Activity trace = new Activity("order").AddBaggage("customer", "42").Start();
+        using var call = new WitnessClient(channel.Calls).Subscribe(default);
+
+        Assert.True(await call.ResponseStream.MoveNext().WaitAsync(Patience));
+
+        Assert.Contains("Content-Type", headers);
+        Assert.Empty(headers.Intersect(["traceparent", "tracestate", "baggage", "correlation-context"], StringComparer.OrdinalIgnoreCase));
+    }
+
+    [Fact]
+    public async Task A_url_in_the_witnesss_certificate_is_not_fetched()
+    {
+        using TcpListener named = new(IPAddress.Loopback, 0), witness = new(IPAddress.Loopback, 0);
+        named.Start();
+        witness.Start();
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256), issuer = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=bft", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509AuthorityInformationAccessExtension(null, [$"http://{named.LocalEndpoint}/issuer"]));
+        using X509Certificate2 issued = request.Create(
+            new X500DistinguishedName("CN=unknown"), X509SignatureGenerator.CreateForECDsa(issuer), DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1), [1]);
+        using X509Certificate2 certificate = issued.CopyWithPrivateKey(key);
+        using PinnedChannel channel = ChannelTo($"https://{witness.LocalEndpoint}");
+
+        Task<RpcException> failure = FailureOf(new WitnessClient(channel.Calls).InfoAsync(default).ResponseAsync);
+        using TcpClient caller = await witness.AcceptTcpClientAsync();
+        await using SslStream tls = new(caller.GetStream());
+        await tls.AuthenticateAsServerAsync(new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = SslStreamCertificateContext.Create(certificate, null, offline: true),
+            ApplicationProtocols = [SslApplicationProtocol.Http2],
+        }).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+        Assert.Contains("pin", CallFailures.Describe(await failure), StringComparison.Ordinal);
+        Assert.False(named.Pending());
+    }
+
+    [Theory]
+    [InlineData(null, "", true)]
+    [InlineData("ann:p@ss", "ann:p%40ss@", true)]
+    [InlineData("ann:p@ss", "ann:mistaken@", false)]
+    public async Task A_proxy_carries_the_connection_and_resolves_the_name(string? required, string given, bool isAdmitted)
+    {
+        using ConnectProxy proxy = new(required);
+        await using WebApplication server = await ServeAsync(http => http.Response.Body.WriteAsync(Prefix(0, 0)).AsTask());
+        string witness = $"witness.invalid:{new Uri(server.Urls.Single()).Port}";
+        using PinnedChannel channel = ChannelTo($"https://{witness}", proxy: new Uri($"http://{given}{proxy.Authority}"));
+        using var call = new WitnessClient(channel.Calls).Subscribe(default);
+
+        if (isAdmitted)
+        {
+            Assert.True(await call.ResponseStream.MoveNext().WaitAsync(Patience));
+            Assert.Equal([witness], proxy.Tunnels);
+            return;
+        }
+
+        RpcException refused = await FailureOf(call.ResponseStream.MoveNext());
+        Assert.Contains("user name and password", CallFailures.Describe(refused), StringComparison.Ordinal);
+        Assert.DoesNotContain("mistaken", refused.ToString(), StringComparison.Ordinal);
+    }
+
     private static Task<RpcException> FailureOf(Task call) => Assert.ThrowsAsync<RpcException>(() => call.WaitAsync(Patience));
 
     private static byte[] Prefix(byte flag, int length)
@@ -157,10 +240,10 @@ public sealed class PinnedChannelTests : IDisposable
         return X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null);
     }
 
-    private PinnedChannel ChannelTo(string address, Digest? pin = null) => new(
+    private PinnedChannel ChannelTo(string address, Digest? pin = null, Uri? proxy = null) => new(
         new Uri(address),
         shown => shown == (pin ?? PinnedChannel.PinOf(_certificate)),
-        new ChannelSettings { ConnectTimeout = Patience, MessageBytesMax = MessageBytesMax, WindowBytes = 64 * 1024, IsPeer = true });
+        new ChannelSettings { ConnectTimeout = Patience, MessageBytesMax = MessageBytesMax, WindowBytes = 64 * 1024, IsPeer = true, Proxy = proxy });
 
     private async Task<WebApplication> ServeAsync(RequestDelegate answer, int port = 0)
     {

@@ -115,12 +115,16 @@ internal sealed class PublisherDriver
     }
 
     /// <summary>A witness does not take this client at all; when f + 1 say so, a correct one does.</summary>
-    public void OnNotAdmitted(WitnessIndex witness)
+    /// <param name="witness">The witness.</param>
+    /// <param name="otherCluster">The sentence with both ids, if the witness belongs to another cluster.</param>
+    public void OnNotAdmitted(WitnessIndex witness, string? otherCluster = null)
     {
         _notAdmitting = _notAdmitting.With(witness);
         if (_notAdmitting.Count >= _committee.Size.OneCorrect)
         {
-            EndWith(new PublishRefusedException(RefusalReason.NotAllowed, _topic, "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml."));
+            EndWith(otherCluster is null
+                ? new PublishRefusedException(RefusalReason.NotAllowed, _topic, "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml.")
+                : new PublishRefusedException(RefusalReason.OtherCluster, _topic, $"the witnesses belong to another cluster. {otherCluster}"));
         }
     }
 

@@ -35,11 +35,12 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
             notify(new WitnessLost(Witness, CallFailures.Describe(error)));
             if (error is RpcException { StatusCode: StatusCode.Unauthenticated or StatusCode.PermissionDenied })
             {
-                _ = loop.PostAsync(driver => driver.OnNotAdmitted(Witness), cancellationToken).AsTask();
+                string? otherCluster = (error as OtherClusterException)?.Status.Detail;
+                _ = loop.PostAsync(driver => driver.OnNotAdmitted(Witness, otherCluster), cancellationToken).AsTask();
             }
             else if (Session.IsFull(error))
             {
-                _ = loop.PostAsync(driver => driver.OnFull(Witness, ((RpcException)error).Status.Detail), cancellationToken).AsTask();
+                _ = loop.PostAsync(driver => driver.OnFull(Witness, CallFailures.Describe(error)), cancellationToken).AsTask();
             }
         },
         cancellationToken);

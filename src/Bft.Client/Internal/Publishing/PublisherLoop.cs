@@ -54,6 +54,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <summary>One per witness, in the order of their index. Set before the loop runs.</summary>
     public IReadOnlyList<PublisherLink> Links { get; set; } = [];
 
+    /// <summary>Finds out why nothing is certified. Set before the loop runs.</summary>
+    public StallCheck? StallCheck { get; set; }
+
     /// <summary>The stream that batches go to now; null before there is one.</summary>
     public StreamHeader? Header => _driver.Header;
 
@@ -77,6 +80,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
                 Fill();
                 Seal();
+                StallCheck?.Look(isWaiting: _driver.InFlight > 0, Environment.TickCount64);
             }
         }
         catch (OperationCanceledException)
@@ -148,6 +152,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Covered(CoveredBatch covered, ArraySegment<VerifiedStatement> upToCertificate, object? ticket)
     {
+        StallCheck?.OnCertified();
         PendingBatch? pending = (PendingBatch?)ticket;
         bool isBodyKept = pending is { IsBodyKept: true };
         pending?.Complete(new CertifiedBatch(covered.Batch, isBodyKept, covered.Certificate, upToCertificate, _committee.Limits));
@@ -159,7 +164,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Asking(int answers, int needed) => _notify(new WitnessesAsked(_topic, answers, needed));
 
-    void IPublisherOutputs.Opened(StreamHeader stream, string why) => _notify(new IncarnationOpened(_topic, stream.Incarnation, why));
+    void IPublisherOutputs.Opened(StreamHeader stream, string why) =>
+        _notify(new IncarnationOpened(_topic, stream.Incarnation, why) { IsAfterReset = why == PublisherRecovery.ClusterReset });
 
     void IPublisherOutputs.Misbehaved(WitnessIndex witness, string what)
     {

@@ -15,6 +15,10 @@ namespace Bft.Client;
 /// </summary>
 internal sealed class PublisherRecovery
 {
+    public const string ClusterReset =
+        "The witnesses have none of the batches that this publisher's journal shows as certified, so the cluster's data "
+        + "was reset or lost. Publishing goes on in a new stream. The earlier messages are gone.";
+
     private readonly Committee _committee;
     private readonly Topic _topic;
     private readonly ISigner _signer;
@@ -27,6 +31,8 @@ internal sealed class PublisherRecovery
     private ShownStream? _linkTarget;
     private readonly int[] _questions; // to each witness, on this call, that it did not answer yet
     private WitnessSet _connected;
+    private bool _isClusterReset;
+    private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
 
     public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
     {
@@ -120,16 +126,31 @@ internal sealed class PublisherRecovery
     public void On(StreamId stream, Action<PublisherRole, PublisherEffects> input) => _finishing.On(stream, input);
 
     /// <summary>
-    /// What the journal holds of a run that was begun under a clock far ahead: no witness takes it before its own clock gets there. Where none knows of the run, its incarnation counts for nothing, and these are published in
-    /// another; their bodies are the caller's. To be called before all else, when enough have answered.
+    /// Sets the journal's incarnation aside if the witnesses cannot continue it, and returns its uncertified batches,
+    /// which the caller owns and publishes in a new one. Call it first, once enough witnesses have answered.
     /// </summary>
+    /// <remarks>
+    /// An incarnation that began under a clock far ahead would be accepted only once the witnesses' clocks got there.
+    /// A certified incarnation that no answer shows means that the cluster was reset, because one of the answers comes
+    /// from a correct member of the quorum. Showing its certificate would stop all witnesses for two days (W9).
+    /// </remarks>
     public IReadOnlyList<VerifiedBatch> TakeHeldBack(long nowMs)
     {
         _inquiry.CounterMax = (ulong)nowMs + Incarnation.AheadMax;
-        if (_journal?.Incarnation is not { } last || last.Counter <= _inquiry.CounterMax || _inquiry.Highest >= last || _restored?.Covered is not null)
+        if (_journal?.Incarnation is not { } last || _inquiry.Highest >= last)
         {
             return [];
         }
+
+        bool isFarAhead = last.Counter > _inquiry.CounterMax;
+        bool isCertified = _restored?.Covered is not null;
+        _isClusterReset = isCertified && !isFarAhead;
+        if (!_isClusterReset && (isCertified || !isFarAhead))
+        {
+            return [];
+        }
+
+        _above = _isClusterReset ? last : default;
 
         IReadOnlyList<VerifiedBatch> heldBack = _restored?.Uncovered ?? [];
         (_journal, _restored) = (null, null);
@@ -141,7 +162,8 @@ internal sealed class PublisherRecovery
 #if PLANTED
         Planted.Is("sequence-reused") && _restored is not null ? null :
 #endif
-        _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
+        _isClusterReset ? ClusterReset
+        : _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
         : _journal.Incarnation is not { } incarnation || _restored is not { } restored
             ? "The journal has no session to resume."
         : _journal.IsAbandoned ? "The journal's last session was abandoned, or its last write was incomplete."
@@ -181,7 +203,7 @@ internal sealed class PublisherRecovery
             }
         }
 
-        Incarnation known = _journal?.Incarnation ?? default;
+        Incarnation known = _journal?.Incarnation ?? _above;
         return (_inquiry.Highest > known ? _inquiry.Highest : known, link);
     }
 

@@ -19,6 +19,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(1);
     private long _bytes;
     private int _others;
+    private Slot? _writing; // the batch that was taken last, until the writer comes back for more
     private bool _isOpen;
 
     /// <summary>A session began: what is added from now on is for it.</summary>
@@ -45,6 +46,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
             _batches.Clear();
             _bytes = 0;
             _others = 0;
+            _writing = null;
         }
     }
 
@@ -65,7 +67,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         _signal.Writer.TryWrite(true);
     }
 
-    /// <summary>Adds a batch, unless it waits already.</summary>
+    /// <summary>Adds a batch, unless it waits already or is still being written, which takes long on a slow line.</summary>
     /// <param name="frame">The batch; its body's owner is a <see cref="SharedBody"/>, and is shared by this call when it is added.</param>
     /// <param name="slot">Its slot.</param>
     /// <param name="isCovered">Whether a batch in the queue is covered by now.</param>
@@ -73,7 +75,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     {
         lock (_gate)
         {
-            if (!_isOpen || _batches.ContainsKey(slot))
+            if (!_isOpen || slot == _writing || _batches.ContainsKey(slot))
             {
                 return;
             }
@@ -99,6 +101,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         {
             lock (_gate)
             {
+                _writing = _entries.First?.Value.Slot;
                 if (_entries.First is { } first)
                 {
                     Remove(first);

@@ -3,8 +3,10 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Roles;
+using Bft.Protocol.Transfers;
 using Bft.Protocol.Verification;
 using Bft.Wire;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 
 namespace Bft.Client;
@@ -27,8 +29,13 @@ internal sealed class ReceiverDriver
     /// <summary>What each tip may take that a witness shows before "from now on" is known. Unit: milliseconds.</summary>
     private const long TipMs = 10;
 
+    /// <summary>That time doubles up to this limit with each list that times out, because the line may be slow.</summary>
+    private const long TipMsMax = 640;
+
     /// <summary>What a batch that waits for the application takes beside its body: statement, certificate, places in queues. Unit: bytes.</summary>
     private const int BatchOverhead = 1024;
+
+    private const string NotSending = "The witness is not sending batches that other witnesses have.";
 
     private readonly Committee _committee;
     private readonly ISignatureScheme _scheme;
@@ -40,14 +47,17 @@ internal sealed class ReceiverDriver
     private readonly ReceiverValidator _validator;
     private readonly TipBoard _tips;
     private readonly SubscriptionLink _serving;
+    private readonly ServingTurn _turn;
     private readonly WatchedWitnesses _watched;
     private readonly ReceiverEffects _effects = new();
     private readonly FullWitnesses _full;
+    private readonly Func<StreamId, bool> _isWithheld;
     private ReceiverRole? _role;
     private LatestTips? _latest;
     private WitnessSet _notAdmitting;
     private long _nowMs;
     private long _fullSince;
+    private long _tipMs = TipMs;
     private long _droppedAt = long.MinValue / 2;
     private (WitnessIndex From, long Since)? _cutBy;
     private int _next;
@@ -67,14 +77,17 @@ internal sealed class ReceiverDriver
         _cursor = cursor;
         _options = options;
         _outputs = outputs;
+        _isWithheld = stream => _role!.IsWithheld(stream);
         _full = new FullWitnesses(committee.Size.Responsive, FullPatienceMs);
         Credit = new ByteCredit(options.QueueBytesMax);
         _verifier = new AckVerifier(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsPerCallMax);
         _validator = NewValidator();
         _tips = new TipBoard(committee, _verifier);
         _next = options.FirstServing?.Value ?? (int)(chance % (ulong)committee.Size.Count);
-        _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs);
-        _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs);
+        LineSpeeds speeds = new(committee.Size, committee.Limits.BatchBytesMax);
+        _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs, speeds);
+        _turn = new ServingTurn(_serving, speeds);
+        _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds);
         if (options.From == StartFrom.Latest && (cursor?.IsNew ?? true))
         {
             _latest = new LatestTips(committee, _verifier);
@@ -128,6 +141,13 @@ internal sealed class ReceiverDriver
     /// <summary>A witness has no place for another call of this key. The f that are left prove nothing (R5).</summary>
     public void OnFull(WitnessIndex witness, string why) => _full.OnRefused(witness, why, _nowMs);
 
+    /// <summary>More bytes have arrived on the connection to a witness, for this subscription or for another.</summary>
+    public void OnBytes(WitnessIndex from, long bytes)
+    {
+        LinkOf(from, SubscriptionChannel.Bodies)?.Transfer?.OnBytes(bytes, _nowMs);
+        LinkOf(from, SubscriptionChannel.Tips)?.Transfer?.OnBytes(bytes, _nowMs);
+    }
+
     /// <summary>A frame as it came, after the session's own.</summary>
     public void OnFrame(WitnessIndex from, SubscriptionChannel channel, ISubscribeReply frame) => OnReceived(_validator.Read(from, channel, frame));
 
@@ -142,7 +162,7 @@ internal sealed class ReceiverDriver
 
         if (LinkOf(from, channel) is { } link)
         {
-            link.OnHeard(_nowMs);
+            link.OnHeard(_nowMs, isLate: link == _serving ? _turn.IsLagging : _role is null);
             OnReceived(link, received);
         }
 
@@ -194,8 +214,9 @@ internal sealed class ReceiverDriver
 
         if (_role is null)
         {
-            foreach (WitnessIndex slow in _committee.Members.Where(witness => !_latest!.HasAllOf(witness) && _watched.LinkOf(witness)?.AgeAt(nowMs) > _options.SilenceMax.TotalMilliseconds + (TipMs * _latest!.CountOf(witness))).ToArray())
+            foreach (WitnessIndex slow in _committee.Members.Where(IsListLate).ToArray())
             {
+                _tipMs = Math.Min(2 * _tipMs, TipMsMax);
                 Close(_watched.LinkOf(slow)!, "Timed out waiting for the witness to list its streams.");
             }
 
@@ -204,14 +225,20 @@ internal sealed class ReceiverDriver
 
         _tips.OnTick(_role, _effects);
         bool isReading = IsReading();
+        _turn.OnTick(nowMs, _isWithheld);
         if (!isReading)
         {
+            _turn.Clear();
             _serving.OnHeard(nowMs);
             _role.OnPaused();
         }
-        else if (_serving.IsOpen && nowMs - _serving.LastHeard > _options.SilenceMax.TotalMilliseconds)
+        else if (_serving.IsSilent(nowMs, _options.SilenceMax))
         {
-            Close(_serving, $"The witness sent nothing for {_options.SilenceMax.TotalSeconds} s.");
+            ReplaceSlow($"The witness sent nothing for {_options.SilenceMax.TotalSeconds} s.");
+        }
+        else if (_turn.IsLagging && !_serving.IsProgressing(nowMs))
+        {
+            ReplaceSlow(NotSending);
         }
         else if (_cutBy is { } cut && nowMs - cut.Since >= CutPatienceMs)
         {
@@ -261,10 +288,10 @@ internal sealed class ReceiverDriver
                 OnHeartbeat(received.From, heartbeat.TipsDigest);
                 break;
             case { Frame: EndFrame end }:
-                Close(link, $"The witness ended the subscription ({end.Reason}): {end.Text}");
+                Close(link, $"The witness ended the subscription ({end.Reason}): {PlainText.Escape(end.Text)}");
                 if (end.Reason == EndReason.NotAllowed)
                 {
-                    OnNotAdmitted(received.From, end.Text);
+                    OnNotAdmitted(received.From, PlainText.Escape(end.Text));
                 }
 
                 break;
@@ -339,8 +366,10 @@ internal sealed class ReceiverDriver
         _notAdmitting = _notAdmitting.With(witness);
         if (_notAdmitting.Count >= _committee.Size.OneCorrect)
         {
-            _outputs.Refused($"the witnesses do not allow this key to read: {why.TrimEnd('.')}. Add the key under "
-                + "clients and topics in every witness's cluster.yaml.");
+            _outputs.Refused(OtherClusterException.Describes(why)
+                ? $"the witnesses belong to another cluster. {why}"
+                : $"the witnesses do not allow this key to read: {why.TrimEnd('.')}. Add the key under "
+                    + "clients and topics in every witness's cluster.yaml.");
         }
     }
 
@@ -376,11 +405,30 @@ internal sealed class ReceiverDriver
             // R4: its floors of all streams are heard before it is left: each counts, and the first is not always the same stream's.
             _cutBy = _cutBy is { } before && before.From == _serving.Witness ? before : (_serving.Witness!.Value, _nowMs);
         }
+        else if (wanted.Reason == WantedReason.Withheld && _serving.IsProgressing(_nowMs))
+        {
+            _turn.OnLag(wanted.Stream);
+        }
         else if (wanted.Reason != WantedReason.Lost)
         {
-            Close(_serving, "The witness is not sending batches that other witnesses have.");
+            ReplaceSlow(NotSending);
         }
     }
+
+    /// <summary>On a slow line the turn passes to the next witness from time to time, which is nothing to report.</summary>
+    private void ReplaceSlow(string reason)
+    {
+        Transfer? transfer = _serving.Transfer;
+        _turn.OnTooSlow(_nowMs);
+        Close(_serving, transfer?.IsFastEnough(_nowMs) != true ? reason
+            : transfer.HasDelivered ? null
+            : "A batch did not arrive in time. The line seems slow, so the next witness gets more time.");
+    }
+
+    /// <summary>Whether a watched witness takes too long over the tips that say where "from now on" is.</summary>
+    private bool IsListLate(WitnessIndex witness) =>
+        !_latest!.HasAllOf(witness) && _watched.LinkOf(witness) is { } link && !link.IsProgressing(_nowMs)
+        && link.AgeAt(_nowMs) > _options.SilenceMax.TotalMilliseconds + (_tipMs * _latest.CountOf(witness));
 
     /// <summary>False while the application's queue is full: silence is then our own.</summary>
     private bool IsReading()
@@ -417,6 +465,7 @@ internal sealed class ReceiverDriver
             return;
         }
 
+        _turn.Clear();
         _role?.OnDisconnected(witness, _effects);
         Perform();
     }
@@ -466,6 +515,7 @@ internal sealed class ReceiverDriver
 
         foreach (ReceivedBatch delivery in _effects.Deliveries)
         {
+            _turn.OnDelivered();
             Credit.Add(CostOf(delivery.Batch));
             _outputs.Deliver(delivery, _cursor?.MayBeRepeat(delivery.Batch.Reference.Stream, delivery.Batch.Sequence) ?? false);
         }

@@ -43,7 +43,7 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
         }
         catch (RpcException refused) when (refused.StatusCode is StatusCode.Unauthenticated or StatusCode.PermissionDenied || Session.IsFull(refused))
         {
-            reason = refused.Status.Detail;
+            reason = CallFailures.Describe(refused);
             isFull = Session.IsFull(refused);
             isRefusal = !isFull;
         }
@@ -72,10 +72,7 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
     private async Task ReadAsync(CancellationToken cancellationToken)
     {
         Route route = connection.Receiving;
-        _over.CancelAfter(OpeningTimeouts * connection.ConnectTimeout);
-        using AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call = await session.OpenAsync(route.Client.Subscribe, route, cancellationToken).ConfigureAwait(false);
-        await call.RequestStream.WriteAsync(start, cancellationToken).ConfigureAwait(false);
-        _over.CancelAfter(Timeout.InfiniteTimeSpan);
+        using AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call = await OpenAsync(route, cancellationToken).ConfigureAwait(false);
         await loop.PostAsync(OnOpened, cancellationToken).ConfigureAwait(false);
         while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false))
         {
@@ -102,6 +99,24 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
             {
                 await loop.AllowanceOf(Witness).PayAsync(received.Cost, cancellationToken).ConfigureAwait(false);
             }
+        }
+    }
+
+    private async Task<AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply>> OpenAsync(Route route, CancellationToken cancellationToken)
+    {
+        using ProgressTimeout limit = new(route.Traffic, OpeningTimeouts * connection.ConnectTimeout, CancellationToken.None, periodsMax: 3);
+        using CancellationTokenRegistration onTimeout = limit.Token.Register(End);
+        AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call =
+            await session.OpenAsync(route.Client.Subscribe, route, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await call.RequestStream.WriteAsync(start, cancellationToken).ConfigureAwait(false);
+            return call;
+        }
+        catch
+        {
+            call.Dispose();
+            throw;
         }
     }
 

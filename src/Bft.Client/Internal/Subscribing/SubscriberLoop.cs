@@ -25,6 +25,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     private readonly IReadOnlyList<WitnessConnection> _connections;
     private readonly Allowance[] _allowances;
+    private readonly long[] _bytesReceived; // from each witness, at the last tick
     private readonly Session _session;
     private readonly Topic _topic;
     private readonly WriteBackSender _writeBacks;
@@ -42,6 +43,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     {
         _connections = connections;
         _allowances = [.. connections.Select(_ => new Allowance())];
+        _bytesReceived = [.. connections.Select(connection => connection.BytesReceived)];
         _session = session;
         _topic = topic;
         _notify = notify;
@@ -162,14 +164,30 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Notify(ClientNotice notice) => _notify(notice);
 
+    private void OnTick(ReceiverDriver driver)
+    {
+        for (int i = 0; i < _bytesReceived.Length; i++)
+        {
+            long more = _connections[i].BytesReceived - _bytesReceived[i];
+            if (more > 0)
+            {
+                _bytesReceived[i] += more;
+                driver.OnBytes(_connections[i].Witness, more);
+            }
+        }
+
+        driver.OnTick(Environment.TickCount64);
+    }
+
     private async Task TickAsync(CancellationToken cancellationToken)
     {
+        ReceiverInput tick = OnTick;
         using PeriodicTimer timer = new(Tick);
         try
         {
             do
             {
-                await PostAsync(static driver => driver.OnTick(Environment.TickCount64), cancellationToken).ConfigureAwait(false);
+                await PostAsync(tick, cancellationToken).ConfigureAwait(false);
             }
             while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
         }

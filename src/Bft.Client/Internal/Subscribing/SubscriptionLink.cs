@@ -1,10 +1,11 @@
 using Bft.Protocol.Membership;
+using Bft.Protocol.Transfers;
 using Bft.Wire.Frames;
 
 namespace Bft.Client;
 
 /// <summary>How far one subscription at one witness is, as the driver knows it.</summary>
-internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance, IReceiverOutputs outputs)
+internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance, IReceiverOutputs outputs, LineSpeeds speeds)
 {
     private readonly RedialTimer _redial = new(chance);
     private long? _openedAt;
@@ -16,6 +17,19 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
 
     /// <summary>When it was opened, or last heard of. Unit: milliseconds.</summary>
     public long LastHeard { get; private set; }
+
+    /// <summary>Measures the bytes on the call's connection. It is null while the call is not open.</summary>
+    public Transfer? Transfer { get; private set; }
+
+    /// <summary>Whether bytes arrive fast enough to explain why a frame is late.</summary>
+    public bool IsProgressing(long nowMs) => Transfer?.IsProgressing(nowMs) == true;
+
+    /// <summary>Whether no frame has come for too long, and the line is not busy either.</summary>
+    public bool IsSilent(long nowMs, TimeSpan silenceMax) =>
+        IsOpen && nowMs - LastHeard > silenceMax.TotalMilliseconds && !IsProgressing(nowMs);
+
+    /// <summary>Holds the witness to the speeds that are known now.</summary>
+    public void MeasureAnew(long nowMs) => Transfer = IsOpen ? speeds.Begin(Witness!.Value, nowMs) : null;
 
     /// <summary>For how long it has been open; 0 when it is not. Unit: milliseconds.</summary>
     public long AgeAt(long nowMs) => nowMs - (_openedAt ?? nowMs);
@@ -33,9 +47,19 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
     {
         _openedAt = nowMs;
         LastHeard = nowMs;
+        MeasureAnew(nowMs);
     }
 
-    public void OnHeard(long nowMs) => LastHeard = nowMs;
+    /// <param name="nowMs">The present time.</param>
+    /// <param name="isLate">Whether the witness still owes something, so that its allowed time keeps running.</param>
+    public void OnHeard(long nowMs, bool isLate = false)
+    {
+        LastHeard = nowMs;
+        if (!isLate)
+        {
+            Transfer?.Restart(nowMs);
+        }
+    }
 
     /// <summary>We end it.</summary>
     public void Close(long nowMs)
@@ -50,5 +74,6 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
         _redial.OnEnded(_openedAt, nowMs);
         Witness = null;
         _openedAt = null;
+        Transfer = null;
     }
 }

@@ -1,5 +1,6 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Transfers;
 using Bft.Wire.Frames;
 
 namespace Bft.Client;
@@ -14,13 +15,13 @@ internal sealed class WatchedWitnesses
     private readonly SubscriptionLink[] _links;
     private int _next;
 
-    public WatchedWitnesses(Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, int first, IReceiverOutputs outputs)
+    public WatchedWitnesses(Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, int first, IReceiverOutputs outputs, LineSpeeds speeds)
     {
         _committee = committee;
         _topic = topic;
         _silenceMax = silenceMax;
         _next = first;
-        _links = [.. Enumerable.Range(1, committee.Size.Responsive).Select(place => new SubscriptionLink(SubscriptionChannel.Tips, unchecked(chance + (ulong)place), outputs))];
+        _links = [.. Enumerable.Range(1, committee.Size.Responsive).Select(place => new SubscriptionLink(SubscriptionChannel.Tips, unchecked(chance + (ulong)place), outputs, speeds))];
     }
 
     /// <summary>Null when the witness is not watched.</summary>
@@ -33,7 +34,7 @@ internal sealed class WatchedWitnesses
         List<WitnessIndex> silent = [];
         foreach (SubscriptionLink link in _links)
         {
-            if (link.IsOpen && nowMs - link.LastHeard > _silenceMax.TotalMilliseconds)
+            if (link.IsSilent(nowMs, _silenceMax))
             {
                 silent.Add(link.Witness!.Value);
             }

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Bft.Protocol.Membership;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -13,6 +14,9 @@ namespace Bft.Client;
 /// <remarks>The subscriber loop calls <see cref="Send"/>, and replies are posted to that loop.</remarks>
 internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connections, Session session, Func<ReceiverInput, CancellationToken, ValueTask> post, Func<WitnessIndex, Allowance> allowanceOf)
 {
+    /// <summary>By default this allows two minutes, in which a largest batch passes a line of 300 kbit/s.</summary>
+    private const int PeriodsMax = 24;
+
     private readonly Channel<IPublishRequest>?[] _open = new Channel<IPublishRequest>?[connections.Count];
 
     /// <summary>Opens a call, unless one is open.</summary>
@@ -57,9 +61,9 @@ internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connectio
 
     private async Task CallAsync(WitnessConnection connection, ChannelReader<IPublishRequest> waiting, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource idle = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        idle.CancelAfter(connection.ConnectTimeout);
         Route route = connection.Receiving;
+        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using ProgressTimeout idle = new(route.Traffic, connection.ConnectTimeout, ending.Token, PeriodsMax);
         using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = route.Client.PublishWithoutListening(new CallOptions(cancellationToken: idle.Token));
         await session.OpenAsync(call, route, idle.Token).ConfigureAwait(false);
         Task reading = ReadAsync(connection, call.ResponseStream, idle);
@@ -68,24 +72,24 @@ internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connectio
             while (await waiting.WaitToReadAsync(idle.Token).ConfigureAwait(false) && waiting.TryRead(out IPublishRequest? frame))
             {
                 await call.RequestStream.WriteAsync(frame, idle.Token).ConfigureAwait(false);
-                idle.CancelAfter(connection.ConnectTimeout);
+                idle.Restart();
             }
         }
         finally
         {
-            await idle.CancelAsync().ConfigureAwait(false);
+            await ending.CancelAsync().ConfigureAwait(false);
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    private async Task ReadAsync(WitnessConnection connection, IAsyncStreamReader<IPublishReply> replies, CancellationTokenSource idle)
+    private async Task ReadAsync(WitnessConnection connection, IAsyncStreamReader<IPublishReply> replies, ProgressTimeout idle)
     {
         while (await replies.MoveNext(idle.Token).ConfigureAwait(false))
         {
             IPublishReply reply = replies.Current;
             if (reply is not HeartbeatFrame)
             {
-                idle.CancelAfter(connection.ConnectTimeout);
+                idle.Restart();
                 await post(driver => driver.OnHandOverReply(connection.Witness, reply), idle.Token).ConfigureAwait(false);
             }
 

@@ -1,6 +1,7 @@
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Transfers;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
@@ -9,6 +10,7 @@ namespace Bft.Protocol.Witnessing;
 /// <remarks>
 /// Wanted are streams that are behind, and (W6) batches that f + 1 acked: at least one correct witness has each, so their number is bounded as its acks are.
 /// A fetch that brings nothing for a while gets a second one beside it, later it is given up; so is one that has lasted long, for a trickle is progress too.
+/// Neither happens while its bytes arrive at the speed that <see cref="LineSpeeds"/> expects.
 /// </remarks>
 internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits limits)
 {
@@ -36,9 +38,17 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
     /// <summary>Most pursuits looked at in one go: what a tick costs does not follow how many streams are behind.</summary>
     private const int LookedAtMax = 256;
 
+    /// <summary>The length of the host's tick.</summary>
+    private const int TickMs = 20;
+
+    /// <summary>Measured speeds are forgotten after so many ticks without a late fetch.</summary>
+    private const int ForgetSpeedsTicks = 3000;
+
     private readonly Dictionary<(StreamId Stream, Sequence From, Digest Batch), Pursuit> _pursuits = [];
     private readonly Queue<Pursuit> _turns = new(); // the same, in the order of their turns
     private readonly List<Pursuit> _busy = [];      // those with a fetch under way
+    private LineSpeeds? _speeds;
+    private long _lateAt; // the last tick in which a fetch was late
     private long _tick;
     private int _running;
     private int _id;
@@ -83,6 +93,23 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         }
     }
 
+    /// <summary>More bytes have arrived on a fetch's connection, perhaps only part of a batch.</summary>
+    public void OnBytes(FetchOrder order, long bytes)
+    {
+        if (_busy.SelectMany(busy => busy.Running).FirstOrDefault(running => running.Order == order) is not { } running)
+        {
+            return;
+        }
+
+        if (_speeds is null || _tick - _lateAt > ForgetSpeedsTicks)
+        {
+            (_speeds, _lateAt) = (new LineSpeeds(committee.Size, committee.Limits.BatchBytesMax), _tick);
+        }
+
+        running.Transfer ??= _speeds.Begin(order.Peer, (_tick - running.Age) * TickMs);
+        running.Transfer.OnBytes(bytes, _tick * TickMs);
+    }
+
     public void OnTick(WitnessEffects effects)
     {
         _tick++;
@@ -90,8 +117,20 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         {
             pursuit.OnTick(_tick);
             int patience = limits.FetchTimeoutTicks << Math.Min(DoublingsOf(pursuit), TimeoutDoublingsMax);
-            foreach (Running running in pursuit.Running.Where(running => pursuit.IsDone || running.Quiet > patience || running.Age > TimeoutsMax * patience).ToArray())
+            foreach (Running running in pursuit.Running.ToArray())
             {
+                bool isLate = running.Quiet > patience || running.Age > TimeoutsMax * patience;
+                _lateAt = isLate && running.Transfer is not null ? _tick : _lateAt;
+                if (!pursuit.IsDone && (!isLate || IsProgressing(running)))
+                {
+                    continue;
+                }
+
+                if (isLate && running.Transfer is { } transfer)
+                {
+                    _speeds!.Record(transfer, _tick * TickMs);
+                }
+
                 effects.Abandoned.Add(running.Order);
                 Remove(pursuit, running.Order);
             }
@@ -126,6 +165,8 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         }
     }
 
+    private bool IsProgressing(Running running) => running.Transfer?.IsProgressing(_tick * TickMs) == true;
+
     private bool CameByItself(KnownStream stream, Sequence sequence) =>
         (sequence < stream.Witness.NextOpen || sequence < stream.Witness.FirstMissing) && !_busy.Exists(busy => busy.Stream == stream);
 
@@ -143,7 +184,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
             _ when !pursuit.IsKnownElsewhere => false,
             _ when pursuit.Batch is not null && _busy.Sum(busy => busy.Batch is null ? 0 : busy.Running.Count) >= AckedAtOnceMax + (2 * pursuit.Running.Count) => false,
             0 => _tick - pursuit.Since > Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(committee)),
-            1 => pursuit.Running[0].Quiet > limits.FetchTimeoutTicks / 2,
+            1 => pursuit.Running[0].Quiet > limits.FetchTimeoutTicks / 2 && !IsProgressing(pursuit.Running[0]),
             _ => false,
         };
     }
@@ -224,6 +265,9 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         public int Quiet { get; set; }
 
         public int Age { get; set; }
+
+        /// <summary>Null until the host has reported bytes.</summary>
+        public Transfer? Transfer { get; set; }
     }
 
     /// <summary>One thing that is missing: all that is certified in a stream, or one batch.</summary>
@@ -286,6 +330,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
             {
                 running.Quiet = isProgress ? 0 : running.Quiet + 1;
                 running.Age++;
+                running.Transfer?.HasDelivered |= isProgress;
             }
         }
     }
