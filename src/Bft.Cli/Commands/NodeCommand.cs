@@ -5,7 +5,6 @@ using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
-using Bft.Protocol.Model;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Cli.Commands;
@@ -132,7 +131,7 @@ internal static class NodeCommand
             (ExitCode code, string message) = Failures.Of(error);
             await FailureOutput.TryPrintAsync(isJson
                 ? () => FailureOutput.WriteJson(Console.Error, (int)code, message)
-                : () => session.Report(code, PlainText.Escape(message)));
+                : () => session.Report(code, message));
             return code;
         }
     }

@@ -20,6 +20,9 @@ internal static class DescriptorBudget
     private const int StrangersMin = 4;
     private const int SegmentsMin = 4;
 
+    /// <summary>Twice the number of connections that one client process opens at a time.</summary>
+    private const int FewStrangers = 64;
+
     /// <summary>Refuses a limit that is too low for the smallest cluster, while the runtime can still load assemblies.</summary>
     /// <exception cref="NodeFailure">The limit is too low.</exception>
     public static void ThrowIfHopeless(NodeOptions options, SystemLimits system)
@@ -55,6 +58,7 @@ internal static class DescriptorBudget
         ConnectionsMax = Scale(
             edge.ConnectionsMax, share, Math.Max(EdgePolicy.ConnectionsMin, (ConnectionsPerPeer * peers) + ClientConnectionsMin)),
         StrangersMax = Scale(edge.StrangersMax, share, Math.Max(StrangersMin, peers)),
+        OpeningGrace = share < 1 && edge.StrangersMax * share < FewStrangers ? edge.HelloTimeout / 2 : edge.OpeningGrace,
     };
 
     private static NodeOptions Scaled(NodeOptions options, double share, int peers) => options with

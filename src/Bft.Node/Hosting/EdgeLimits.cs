@@ -68,6 +68,12 @@ public sealed record EdgeLimits
     /// <value>The default is 128.</value>
     public int StrangersMax { get; init; } = 128;
 
+    /// <summary>
+    /// How long a connection that is opening its first session is not replaced by a newer one from its own address. It
+    /// is set only where the host allows so few strangers that many clients would keep interrupting each other's handshakes.
+    /// </summary>
+    internal TimeSpan OpeningGrace { get; init; }
+
     /// <summary>The most accepted sockets. The extra eighth covers connections that are closing.</summary>
     internal int SocketsMax => ConnectionsMax + StrangersMax + Math.Max(1, ConnectionsMax / 8);
 

@@ -75,6 +75,6 @@ public sealed class NodeFailure : Exception
             "The witness ran out of memory or threads. Raise its limits (MemoryMax and TasksMax under systemd), or set "
             + "retention limits so that its index stays smaller, then start it again.", cause),
         _ => new NodeFailure(NodeExitCode.Defect,
-            $"The witness stopped because of an internal error. Please report this bug: {cause}", cause),
+            $"The witness stopped because of an internal error. Please report this bug: {cause.ToString().ReplaceLineEndings(" ")}", cause),
     };
 }

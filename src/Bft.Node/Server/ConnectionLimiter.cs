@@ -168,6 +168,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         lock (_lock)
         {
             _calls--;
+            state.HasHadCall = true;
             state.Bodies.Remove(body);
             Pend(state, -1);
         }
@@ -188,8 +189,8 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
             if (state.Owner != client)
             {
                 int owned = _owned.GetValueOrDefault(client);
-                isKeyFull = state.IsGone || owned >= limits.ConnectionsPerIdentityMax;
-                if (isKeyFull || !TryMakeRoom(state, owned, isPeer, out displaced))
+                isKeyFull = owned >= limits.ConnectionsPerIdentityMax;
+                if (isKeyFull || state.IsGone || !TryMakeRoom(state, owned, isPeer, out displaced))
                 {
                     return false;
                 }
@@ -353,13 +354,19 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     }
 
     /// <summary>It waits.</summary>
-    /// <returns>Who is to go for it when too many wait: the oldest of the address that has most of them.</returns>
+    /// <returns>Who is to go for it when too many wait: the oldest of the address that has most of them. See also <see cref="EdgeLimits.OpeningGrace"/>.</returns>
     private ConnectionState? TakePlace(ConnectionState state)
     {
         state.WaitingSinceMs = Environment.TickCount64;
         state.Place = _waiting.AddLast(state);
         _addresses[state.Address].Waiting++;
-        return _waiting.Count > limits.StrangersMax ? _waiting.MaxBy(other => _addresses[other.Address].Waiting) : null;
+        ConnectionState? oldest = _waiting.Count > limits.StrangersMax ? _waiting.MaxBy(other => _addresses[other.Address].Waiting) : null;
+        return oldest?.Address != state.Address
+            ? oldest
+            : _waiting.FirstOrDefault(other => other.Address == state.Address && !IsStillOpening(other)) ?? state;
+
+        bool IsStillOpening(ConnectionState other) =>
+            !other.HasHadCall && state.WaitingSinceMs - other.WaitingSinceMs < limits.OpeningGrace.TotalMilliseconds;
     }
 
     private void GiveUpPlace(ConnectionState state)

@@ -47,6 +47,9 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     /// <summary>Its entry in the list of connections without a session. Guarded by the limiter's lock.</summary>
     public LinkedListNode<ConnectionState>? Place { get; set; }
 
+    /// <summary>A call has ended on it, with or without a session.</summary>
+    public bool HasHadCall { get; set; }
+
     public long WaitingSinceMs { get; set; }
 
     /// <summary>Bodies being read. Guarded by the limiter's lock.</summary>

@@ -37,6 +37,24 @@ public sealed class ConnectionLimiterTests
     }
 
     [Fact]
+    public void With_few_places_a_handshake_gives_way_to_another_address_but_not_to_its_own()
+    {
+        EdgeLimits lowered = DescriptorBudget.ScaleConnections(_limits with { HelloTimeout = TimeSpan.FromHours(1) }, 0.1, peers: 3);
+        ConnectionLimiter limiter = new(lowered, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        DefaultConnectionContext[] opening = [EnterTo(limiter, "10.0.0.1"), EnterTo(limiter, "10.0.0.1")];
+
+        AssertAborted(EnterTo(limiter, "10.0.0.1"));
+        Assert.All(opening, connection => Assert.False(VisitorOf(connection).IsGone));
+
+        VisitorOf(opening[1]).HasHadCall = true;
+        EnterTo(limiter, "10.0.0.1");
+        AssertAborted(opening[1]);
+
+        EnterTo(limiter, "10.0.0.2");
+        AssertAborted(opening[0]);
+    }
+
+    [Fact]
     public void A_connection_with_a_session_keeps_its_place_until_the_last_one_ends()
     {
         DefaultConnectionContext client = Enter();
