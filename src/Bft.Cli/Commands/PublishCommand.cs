@@ -81,9 +81,7 @@ internal static class PublishCommand
         }
         catch (CommandException failure) when (receipts?.Previous is { } previous)
         {
-            throw new CommandException(
-                failure.Code,
-                $"{failure.Message} {receiptPath} has the receipts of this run, and the earlier file is kept as {previous}.");
+            throw new CommandException(failure.Code, $"{failure.Message} The earlier receipt file is kept as {previous}.");
         }
         finally
         {

@@ -1,5 +1,3 @@
-using Bft.Storage;
-
 namespace Bft.Cli.Files;
 
 /// <summary>A file that a command replaces and then extends, in such a way that a failure loses no earlier content.</summary>
@@ -173,9 +171,20 @@ internal sealed class ReplacedFile : IRecordOutput
             return false;
         }
 
+        try
+        {
+            _file = new RecordFile(target, FileMode.Open);
+            _file.Flush();
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            // The new name may not be durable, so this write has failed too.
+            _file.Dispose();
+            Previous = FileProblem.Try(() => File.Move(previous, target, overwrite: true)) ? null : previous;
+            throw;
+        }
+
         (Previous, IsWritten) = (previous, true);
-        _file = new RecordFile(target, FileMode.Open);
-        FileDisk.FlushName(target);
         return true;
     }
 

@@ -13,15 +13,19 @@ public sealed class DiskFaultTests(RunningCluster running)
     /// </summary>
     private const string NearlyFull = "head -c 8388600 /dev/zero > out; ulimit -c 0; export DOTNET_EnableWriteXorExecute=0";
 
-    [StraceFact]
-    public async Task A_receipt_that_is_not_on_disk_is_not_reported()
+    [StraceTheory]
+    [InlineData("new", "", "new.receipt")]
+    [InlineData("replaced", "old", "new.receipt")]
+    [InlineData("directory", "old", "")]
+    public async Task A_receipt_that_is_not_on_disk_is_not_reported_and_destroys_nothing(string name, string earlier, string failing)
     {
-        BftResult result = await RunAsync("receipt-flush", $"""
-            touch new.receipt
-            {FailingFlush("-P $PWD/new.receipt")} $BFT publish $TOPIC --message x --receipt new.receipt --json
+        BftResult result = await RunAsync($"receipt-{name}", $"""
+            printf '{earlier}' > new.receipt
+            {FailingFlush($"-P $(realpath ./{failing})")} $BFT publish $TOPIC --message x --receipt new.receipt --json
             """);
 
         Assert.Equal((int)ExitCode.Machine, result.ExitCode);
+        Assert.Equal([earlier], Directory.GetFiles(running.Cluster[$"receipt-{name}"]).Select(File.ReadAllText));
         Assert.Equal("error", Assert.Single(result.Events).GetProperty("event").GetString());
         Assert.Contains("cannot write the receipt file new.receipt: the disk reported an input/output error", result.Error, StringComparison.Ordinal);
         Assert.Contains("all got certified, but none has a receipt", result.Error, StringComparison.Ordinal);
