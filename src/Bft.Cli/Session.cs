@@ -26,8 +26,8 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
 
     public bool Has(Option option) => parse.GetResult(option) is { Implicit: false };
 
-    /// <summary>A sentence on standard output, for people only. A plain string is escaped, except for its line feeds.</summary>
-    public void Say(string text) => Say(TerminalText.Lines(text.Split('\n')));
+    /// <summary>A sentence on standard output, for people only. A plain string is escaped and stays one line.</summary>
+    public void Say(string text) => Say(TerminalText.Line(text));
 
     /// <summary>The same for an interpolated string, whose literal parts may contain line feeds.</summary>
     public void Say(TerminalText text)
@@ -39,7 +39,7 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     }
 
     /// <summary>What was asked for, in sentences: also when quiet.</summary>
-    public void Answer(string text) => Answer(TerminalText.Lines(text.Split('\n')));
+    public void Answer(string text) => Answer(TerminalText.Line(text));
 
     /// <inheritdoc cref="Answer(string)"/>
     public void Answer(TerminalText text)
@@ -58,7 +58,7 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     }
 
     /// <summary>A sentence on standard error, with --json too.</summary>
-    public void Note(string text) => Note(TerminalText.Lines(text.Split('\n')));
+    public void Note(string text) => Note(TerminalText.Line(text));
 
     /// <inheritdoc cref="Note(string)"/>
     public void Note(TerminalText text)
