@@ -324,6 +324,17 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             ISubscribeReply frame = FrameCodec.Decode<ISubscribeReply>(new ReadOnlySequence<byte>(bytes));
             _wasSlow |= frame is EndFrame { Reason: EndReason.SlowConsumer };
             call.HeardAt = SteadyMs;
+            if (Cluster.Plan.HasRealTimeouts)
+            {
+                // Both calls to a witness share one connection, so bytes on either excuse silence on the other.
+                _driver.OnBytes(call.Witness, bytes.Length);
+                if (_calls.GetValueOrDefault((call.Witness.Value, SubscriptionChannel.Tips))?.ClientState
+                    is Call { HeardAt: not null } tips)
+                {
+                    tips.HeardAt = SteadyMs;
+                }
+            }
+
             ReportTaken(connection, frame);
             ReceivedFrame received = _validator.Read(call.Witness, call.Channel, frame);
             ReportValidated(connection, (object?)received.Range ?? received.Proof, received.Fault);

@@ -40,7 +40,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
         }
     }
 
-    public void OnReply(Connection call, IFetchReply reply)
+    public void OnReply(Connection call, IFetchReply reply, int bytes)
     {
         if (!_calls.Contains(call))
         {
@@ -49,6 +49,13 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
 
         FetchTask fetch = (FetchTask)call.ClientState!;
         fetch.Since = witness.SteadyMs;
+
+        // The product converts its ticks into time to measure a line's speed, so only the real tick fits.
+        if (cluster.Plan.HasRealTimeouts && fetch.Order is FetchOrder order)
+        {
+            apply(new FetchBytesInput(order, bytes));
+        }
+
         witness.ReportTaken(call, reply);
         ValidatedFrame validated = fetch.Take(reply);
         witness.ReportValidated(call, validated.Input, validated.Fault);
@@ -97,10 +104,12 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
             }
         }
 
+        // A burst of bytes pays for a pause of up to 2 s.
+        int ticksMax = (TimeoutsMax * cluster.Plan.FetchTimeoutTicks) + (cluster.Plan.HasRealTimeouts ? 100 : 0) + 1;
         foreach (Checker check in running > 0 ? cluster.ChecksOf(witness) : [])
         {
             check.OnAmount(witness.Id, "fetches at a time", running, AtOnceMax);
-            check.OnAmount(witness.Id, "ticks for one fetch", oldest, (TimeoutsMax * cluster.Plan.FetchTimeoutTicks) + 1);
+            check.OnAmount(witness.Id, "ticks for one fetch", oldest, ticksMax);
         }
     }
 }

@@ -254,7 +254,7 @@ internal class WitnessParty : Party, IWitnessOutputs
                 _testimony.OnTold(told);
                 break;
             case ChannelKind.Fetch when connection.Client == this:
-                _fetches.OnReply(connection, FrameCodec.Decode<IFetchReply>(message));
+                _fetches.OnReply(connection, FrameCodec.Decode<IFetchReply>(message), bytes.Length);
                 break;
             case ChannelKind.Fetch:
                 Answer(connection, FrameCodec.Decode<IFetchRequest>(message));
