@@ -25,7 +25,7 @@ internal static class Workload
 
         return new Message(payload)
         {
-            Subject = lot.Of(["", "", "orders", "größe"]),
+            Subject = batch % 2 == 0 ? lot.Of(["", "orders", "größe"]) : "one subject, so that chunks fill up",
             Key = payload.AsMemory(0, lot.Below(named)),
             ContentType = lot.Of(["", "text/plain"]),
             Headers =

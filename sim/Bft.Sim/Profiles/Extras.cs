@@ -5,7 +5,8 @@ namespace Bft.Sim;
 /// </summary>
 internal static class Extras
 {
-    public static RunPlan All(PlanLot lot, RunPlan plan) => Lasting(lot, Attacks(lot, Storage(lot, Settings(lot, plan))));
+    public static RunPlan All(PlanLot lot, RunPlan plan) =>
+        Storage(lot, Lasting(lot, Attacks(lot, Settings(lot, plan))));
 
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
@@ -32,20 +33,25 @@ internal static class Extras
 
         if (lot.Sometimes(Knob.RetainAgeIsOn, 1, 6))
         {
-            int age = lot.Between(Knob.RetainAge, 500, 6_000);
+            // A witness must be away for longer than the age to find that its peers have deleted what it lacks.
+            int age = lot.Of(Knob.RetainAge, 500, 1_000, 2_000, 6_000);
             plan = plan with
             {
+                CrashPpm = Math.Max(plan.CrashPpm, plan.HasRealTimeouts ? 1_000 : 4_000),
+                DownMilliseconds = 6_000,
                 RetainMilliseconds = age,
                 RetainHistoryMilliseconds = age * lot.Of(Knob.RetainHistory, 0, 1, 1, 2),
             };
         }
 
+        // The silence after data loss (W9) and the retirement of a flood's streams (W11) outlast a run's own time.
+        bool isLongWaitLikely = plan.WipePpm + plan.RollBackPpm + plan.FloodPpm > 0;
         return plan with
         {
             WitnessesKeepingAll = plan.HasRetention && plan.StoreRotPpm == 0 && lot.Sometimes(Knob.KeepAllIsOn, 1, 3)
                 ? lot.Between(Knob.KeepAll, 1, plan.Witnesses - 2)
                 : 0,
-            DaysPassPpm = lot.Sometimes(Knob.DaysPassIsOn, plan.WipePpm + plan.RollBackPpm > 0 ? 3 : 1, 12) ? 10_000 : 0,
+            DaysPassPpm = lot.Sometimes(Knob.DaysPassIsOn, isLongWaitLikely ? 4 : 1, 12) ? 30_000 : 0,
         };
     }
 

@@ -37,6 +37,7 @@ internal static class ClusterSetup
         LiveIncarnationsMax = plan.LiveIncarnations,
         StreamsPerPublisherMax = plan.StreamsPerPublisherMax,
         UncertifiedSlotsMax = plan.UncertifiedSlotsMax,
+        RetiredIncarnationsMax = plan.HasSmallLimits ? 1 : NodeLimits.Default.RetiredIncarnationsMax,
         FetchAfterTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchAfterTicks : 2,
         FetchTimeoutTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchTimeoutTicks : plan.FetchTimeoutTicks,
     };
