@@ -14,6 +14,9 @@ internal sealed class StoredData : Checker
 
     public override string Name => "stored-data";
 
+    /// <summary>After a fork, a stored batch need not follow from the one before it.</summary>
+    public override bool HoldsBeyondModel => false;
+
     private ReadBack Reader => field ??= new ReadBack(Facts);
 
     private RetentionBounds Retention => field ??= new RetentionBounds(Facts);

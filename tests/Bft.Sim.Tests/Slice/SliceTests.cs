@@ -58,6 +58,15 @@ public sealed class SliceTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void A_fork_beyond_f_is_expected_and_no_failure()
+    {
+        RunResult result = Run.Perform(new RunRequest(1, Sim.Profiles.Draw(Sim.Profiles.BeyondF, 1)));
+
+        Assert.Null(result.Violation);
+        Assert.NotNull(result.Expected);
+    }
+
+    [Fact]
     public void One_changed_bit_of_a_plan_changes_the_run()
     {
         RunRequest request = new(11, Sim.Profiles.Draw("quick", 11));
