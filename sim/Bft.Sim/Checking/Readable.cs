@@ -42,10 +42,27 @@ internal sealed class Readable(SimulatedCluster cluster) : Checker
                 }
             }
 
-            if (witness.Store.Damages.After(default, 1) is { } damaged)
+            DamagedPart part = default;
+            for (int left = witness.Store.Damages.Count; left > 0; left--)
             {
-                Fail($"{NameOf(witness.Id)} cannot read {witness.Store.Damages.Count} of its records, the first in slot {damaged.First.Sequence}", witness.Id);
+                part = witness.Store.Damages.After(part, 1)!.Value.First;
+                if (IsDeletedByPeers(witness, part))
+                {
+                    Excuse("rotten where all peers have deleted");
+                }
+                else
+                {
+                    Fail($"{NameOf(witness.Id)} cannot read its record of slot {part.Sequence} of {part.Stream}.", witness.Id);
+                }
             }
         }
+    }
+
+    /// <summary>S2: witnesses delete whole ranges, and their ranges differ, so one may keep what no peer can repair.</summary>
+    private bool IsDeletedByPeers(WitnessParty witness, DamagedPart part)
+    {
+        bool needsBody = !part.IsCertificate && witness.Store.TryFind(part.Stream, out StreamLog? own) && part.Sequence >= own.Floor;
+        return Core.Where(peer => peer != witness).All(peer =>
+            peer.Store.TryFind(part.Stream, out StreamLog? log) && part.Sequence < (needsBody ? log.Floor : log.FirstKept));
     }
 }
