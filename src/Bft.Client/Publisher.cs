@@ -35,6 +35,10 @@ public sealed class Publisher : IPublisher
     /// <inheritdoc/>
     public StreamHeader? Stream => _loop.Header;
 
+    /// <summary>Completes when the publisher is disposed, and fails with the cause if it stops before that.</summary>
+    /// <remarks>Without it, an application that has no message in flight learns of a failure only at its next send.</remarks>
+    public Task Completion => _loop.Completion;
+
     /// <inheritdoc cref="IPublisher.SendAsync"/>
     public ValueTask<PublishTicket> SendAsync(in Message message, CancellationToken cancellationToken = default) => AcceptAsync(message, _options.KeepReceipts, cancellationToken);
 

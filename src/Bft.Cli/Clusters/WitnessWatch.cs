@@ -96,7 +96,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 OnSkipped(skipped);
                 break;
             case EvidenceSeen seen:
-                session.Note($"Found evidence of a fault: {seen.Evidence}. Saved it to {evidence.Save(seen.Evidence)}");
+                session.Note($"Found evidence of a fault: {seen.Evidence}. {evidence.SaveAndDescribe(seen.Evidence)}");
                 break;
             default:
                 break;

@@ -25,6 +25,7 @@ internal sealed class PublishRun : IAsyncDisposable
     private readonly Action<CertifiedBatch> _onCertified;
     private readonly Channel<(long First, Task<CertifiedBatch> Certifying)> _batches = Channel.CreateBounded<(long, Task<CertifiedBatch>)>(new BoundedChannelOptions(BatchesMax) { SingleReader = true, SingleWriter = true });
     private readonly Task _following;
+    private readonly Task _watching;
     private readonly long _begun = Stopwatch.GetTimestamp();
     private long _sent;
     private long _certified;
@@ -38,6 +39,7 @@ internal sealed class PublishRun : IAsyncDisposable
         _receipts = receipts;
         _onCertified = onCertified;
         _following = Task.Run(FollowAsync);
+        _watching = WatchAsync();
     }
 
     /// <summary>Messages handed over.</summary>
@@ -100,6 +102,7 @@ internal sealed class PublishRun : IAsyncDisposable
         _batches.Writer.TryComplete();
         await _publisher.DisposeAsync();
         await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _watching;
     }
 
     private async Task AcceptAsync(ValueTask<PublishTicket> sending, int length, CancellationToken cancellationToken)
@@ -149,6 +152,16 @@ internal sealed class PublishRun : IAsyncDisposable
             await FailAsync(error);
             Kept = await KeptAsync(first, error);
             throw;
+        }
+    }
+
+    /// <summary>A publisher can fail with no message in flight, for example over a batch that an earlier run left.</summary>
+    private async Task WatchAsync()
+    {
+        await _publisher.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (_publisher.Completion.Exception?.InnerException is { } error)
+        {
+            await FailAsync(error);
         }
     }
 

@@ -102,12 +102,14 @@ public sealed class DiskFaultTests(RunningCluster running)
         string yaml = cluster["quiet.yaml"];
         await File.WriteAllTextAsync(yaml, (await File.ReadAllTextAsync(cluster.Yaml)).Replace(known, key, StringComparison.Ordinal));
         using BftProcess refused = BftProcess.Start("publish", "quiet", "--lines", "-", "--cluster", yaml, "--identity", stranger);
+        using BftProcess idle = BftProcess.Start("publish", "idle", "--lines", "-", "--cluster", yaml, "--identity", stranger);
         using BftProcess full = BftProcess.Start("publish", "quiet", "--lines", "-", "--cluster", cluster.Yaml, "--receipt", "/dev/full");
 
         await refused.Input.WriteAsync("one\n");
         await full.Input.WriteAsync("one\n");
 
         Assert.Equal((int)ExitCode.Invalid, (await refused.EndAsync()).ExitCode);
+        Assert.Equal((int)ExitCode.Invalid, (await idle.EndAsync()).ExitCode);
         Assert.Equal((int)ExitCode.Machine, (await full.EndAsync()).ExitCode);
     }
 

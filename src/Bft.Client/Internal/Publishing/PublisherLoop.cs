@@ -31,6 +31,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private readonly PublisherDriver _driver;
     private readonly Predicate<int> _fits;
     private readonly PublisherInput _onWoken;
+    private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private PublishException? _end;
     private (JournalCommit Commit, Task Done)? _flushing;
     private int _isWoken;
@@ -59,6 +60,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     /// <summary>The stream that batches go to now; null before there is one.</summary>
     public StreamHeader? Header => _driver.Header;
+
+    /// <inheritdoc cref="Publisher.Completion"/>
+    public Task Completion => _completion.Task;
 
     /// <inheritdoc cref="PublisherDriver.RepliesOf"/>
     public PublishReplies RepliesOf(WitnessIndex witness) => _driver.RepliesOf(witness);
@@ -117,6 +121,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
                 {
                     ((PendingBatch?)ticket)?.Fail(end ?? PublisherClosedException.Signed(_topic, _hasJournal && (isDurable || isClosed)));
                 }
+
+                _ = end is null ? _completion.TrySetResult() : _completion.TrySetException(end);
+                _ = _completion.Task.Exception; // Nobody has to await it, so it counts as observed.
             }
         }
     }
