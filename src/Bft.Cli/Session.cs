@@ -110,7 +110,7 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
 
         // Only the report of a bug has several lines: its stack trace.
         TerminalText text = code == ExitCode.Bug ? TerminalText.Lines(message.Split('\n')) : TerminalText.Line(message);
-        ProgressLine.Note($"bft{(command is RootCommand ? "" : $" {command.Name}")}: {text}");
+        ProgressLine.Note($"bft{UsageProblem.PathOf(command)}: {text}");
         if (!IsJson)
         {
             return;

@@ -14,9 +14,13 @@ internal static class UsageProblem
     {
         Command command = parse.CommandResult.Command;
         return (parse.Action == command.Action || parse.Action is ParseErrorAction) && Sentence(parse) is { } sentence
-            ? $"{sentence} Try: {program}{(command is RootCommand ? "" : $" {command.Name}")} --help"
+            ? $"{sentence} Try: {program}{PathOf(command)} --help"
             : null;
     }
+
+    /// <summary>Returns what is typed after the program's name, with a leading space, such as " witness init".</summary>
+    public static string PathOf(Command command) =>
+        command is RootCommand ? "" : $"{string.Concat(command.Parents.OfType<Command>().Take(1).Select(PathOf))} {command.Name}";
 
     private static string? Sentence(ParseResult parse) =>
         parse.UnmatchedTokens is [var unknown, ..] ? Unknown(parse.CommandResult.Command, unknown)

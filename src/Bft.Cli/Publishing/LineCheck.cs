@@ -25,12 +25,21 @@ internal static class LineCheck
             }
 
             hasMore = await filling && !lines.Unread.Contains((byte)'\n') && lines.Unread.Length <= lineBytesMax;
-            if ((!hasMore || lines.Unread.Length >= TextForm.MarkBytesMax) && TextForm.Of(lines.Unread) is { } form)
+            if ((!hasMore || lines.Unread.Length >= TextForm.MarkBytesMax) && TextForm.Of(lines.Unread) is { } form
+                && form != TextForm.Utf8)
             {
                 throw new CommandException(ExitCode.Usage, Explain(form));
             }
         }
         while (hasMore);
+
+        // Such input is cut correctly and has always been published, so the mark is only worth a warning.
+        if (lines.Unread.StartsWith(TextForm.Utf8.Encoding.Preamble))
+        {
+            Session.Warn(
+                "The input starts with a UTF-8 byte-order mark (BOM), which becomes part of the first message. "
+                + "Pass --encoding utf-8 to remove it, or --encoding bytes to keep it without this warning.");
+        }
 
         if (HasOnlyCarriageReturns(lines.Unread))
         {
@@ -48,9 +57,7 @@ internal static class LineCheck
     private static bool HasOnlyCarriageReturns(ReadOnlySpan<byte> text) =>
         !text.IsEmpty && !text.Contains((byte)'\n') && text[..^1].Contains((byte)'\r');
 
-    private static string Explain(TextForm form) => form == TextForm.Utf8
-        ? "the input starts with a UTF-8 byte-order mark (BOM), which would become part of the first message. "
-            + $"Pass --encoding utf-8 to remove it, {KeepBytes}"
-        : $"the input is {form.Name.ToUpperInvariant()} text, and --lines would cut it inside characters. "
-            + $"Pass --encoding {form.Name} to convert it to UTF-8, {KeepBytes}";
+    private static string Explain(TextForm form) =>
+        $"the input is {form.Name.ToUpperInvariant()} text, and --lines would cut it inside characters. "
+        + $"Pass --encoding {form.Name} to convert it to UTF-8, {KeepBytes}";
 }

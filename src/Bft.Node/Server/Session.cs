@@ -85,7 +85,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
                 ? TooMany(limits.ConnectionsPerIdentityMax, "connections")
                 : Refused(StatusCode.ResourceExhausted,
                     $"The witness has reached its limit of {limits.ConnectionsMax} client connections. Raise "
-                    + "connectionsMax under edge in its cluster.yaml.");
+                    + "connectionsMax under edge in its cluster.yaml, or the host's limits if its log says that they are too low.");
         }
 
         call.IsAskingForPlace = false;
@@ -142,8 +142,9 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             limiter.Offend(call, Offence.Unfinished, "opened calls without authenticating");
-            throw Refused(StatusCode.Unauthenticated,
-                $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello.");
+            throw Refused(StatusCode.Unauthenticated, patience.IsCancellationRequested
+                ? $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello."
+                : "The caller hung up before its hello. A caller with another cluster id does that.");
         }
     }
 }

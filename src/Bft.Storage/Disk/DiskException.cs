@@ -14,7 +14,7 @@ public sealed class DiskException : IOException
     }
 
     internal DiskException(string path, string operation, Exception cause)
-        : base($"{operation} of {path} failed: {cause.Message}", cause)
+        : base($"{operation} of {path} failed: {cause.Message.TrimEnd('.')}.", cause)
     {
         Path = path;
         Operation = operation;

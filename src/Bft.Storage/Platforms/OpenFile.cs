@@ -6,6 +6,8 @@ namespace Bft.Storage;
 /// <summary>The part of an open file that the framework does equally well on every system.</summary>
 internal abstract class OpenFile(string path, SafeFileHandle handle) : IDiskFile
 {
+    private const int FileTooLarge = 27; // EFBIG
+
     public long Length
     {
         get
@@ -53,6 +55,11 @@ internal abstract class OpenFile(string path, SafeFileHandle handle) : IDiskFile
         catch (Exception cause) when (DiskException.IsRefusal(cause))
         {
             throw new DiskException(Path, "pwritev", cause);
+        }
+        catch (ArgumentOutOfRangeException) when (offset >= 0)
+        {
+            // This is how the framework reports a limit on the size of files.
+            throw new DiskException(Path, "pwritev", FileTooLarge);
         }
     }
 

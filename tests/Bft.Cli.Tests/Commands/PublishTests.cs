@@ -30,6 +30,19 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    public async Task A_byte_order_mark_is_published_with_a_warning_unless_the_text_is_converted()
+    {
+        byte[] input = "\ufeffé\n"u8.ToArray();
+
+        BftResult kept = await _cluster.RunAsync(input, "publish", "bom", "--lines", "-");
+        await _cluster.RunAsync(input, "publish", "bom", "--lines", "-", "--encoding", "utf-8");
+        BftResult received = await _cluster.RunAsync("subscribe", "bom", "--count", "2", "--raw", "--timeout", "20s");
+
+        Assert.Contains("byte-order mark", kept.Error, StringComparison.Ordinal);
+        Assert.Equal([.. input, .. "é\n"u8], received.OutputBytes);
+    }
+
+    [Fact]
     public async Task Utf16_lines_are_published_only_when_an_encoding_is_chosen()
     {
         byte[] input = Encoding.Unicode.GetBytes("\ufeffé\n");

@@ -11,7 +11,6 @@ public sealed class LineEncodingTests
     {
         { "utf-16le", true }, { "utf-16le", false }, { "utf-16be", true }, { "utf-16be", false },
         { "utf-32le", true }, { "utf-32le", false }, { "utf-32be", true }, { "utf-32be", false },
-        { "utf-8", true },
     };
 
     [Theory]

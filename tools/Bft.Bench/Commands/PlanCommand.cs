@@ -1,8 +1,10 @@
 using System.CommandLine;
+using System.Text;
 using Bft.Bench.Planning;
 using Bft.Cli;
 using Bft.Cli.Clusters;
 using Bft.Cli.Commands;
+using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
@@ -175,7 +177,7 @@ internal static class PlanCommand
         StageCosts costs = await Calibration.MeasureAsync(view.Bench, session.Interrupted);
         if (path is not null)
         {
-            await File.WriteAllTextAsync(path, costs.ToJson(), session.Interrupted);
+            ReplacedFile.WriteAll(path, "the costs file", Encoding.UTF8.GetBytes(costs.ToJson()));
         }
 
         return costs;
