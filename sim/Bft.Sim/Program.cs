@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli;
+using Bft.Protocol.Model;
 
 namespace Bft.Sim;
 
@@ -11,7 +12,7 @@ internal static class Program
         ParseResult parse = SimCommand.Create(interruption, PlantedBugs.Perform).Parse(args.Length == 0 ? ["--help"] : args);
         if (UsageProblem.Of(parse, "bft sim") is { } problem)
         {
-            await Console.Error.WriteLineAsync($"bft sim: {problem}");
+            await Console.Error.WriteLineAsync($"bft sim: {PlainText.Escape(problem)}");
             return (int)ExitCode.Usage;
         }
 

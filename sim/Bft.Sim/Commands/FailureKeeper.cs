@@ -1,3 +1,5 @@
+using Bft.Protocol.Model;
+
 namespace Bft.Sim;
 
 /// <summary>Makes a finding something to look at and repeat: shrinks it, writes its artefact and draws it.</summary>
@@ -41,7 +43,7 @@ internal sealed class FailureKeeper(SimInvocation sim)
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // What was found, maybe in hours, is still to be said: its seed repeats it.
-            await Console.Error.WriteLineAsync($"bft sim: could not save the failure of seed {finding.Request.Seed}: {error.Message}");
+            await Console.Error.WriteLineAsync($"bft sim: could not save the failure of seed {finding.Request.Seed}: {PlainText.Escape(error.Message)}");
         }
     }
 

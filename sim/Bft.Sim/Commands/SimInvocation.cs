@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli;
+using Bft.Protocol.Model;
 using Spectre.Console;
 
 namespace Bft.Sim;
@@ -56,11 +57,11 @@ internal sealed class SimInvocation(ParseResult parse, Interruption interruption
         }
         catch (CommandException error)
         {
-            return Report(error.Code, error.Message);
+            return Report(error.Code, PlainText.Escape(error.Message));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return Report(ExitCode.Machine, error.Message);
+            return Report(ExitCode.Machine, $"a file could not be read or written. {PlainText.Escape(error.Message)}");
         }
         catch (Exception error)
         {

@@ -163,6 +163,7 @@ internal static class SimOptions
             _ when text.EndsWith('s') => (1, 1),
             _ when text.EndsWith('m') => (1, 60),
             _ when text.EndsWith('h') => (1, 3_600.0),
+            _ when text.EndsWith('d') => (1, 86_400.0),
             _ => (0, 1),
         };
         if (double.TryParse(text.AsSpan(0, text.Length - suffix), NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out double number) && number * seconds is > 0 and < 1e7)
@@ -170,7 +171,7 @@ internal static class SimOptions
             return TimeSpan.FromSeconds(number * seconds);
         }
 
-        result.AddError($"'{text}' is not a valid duration. Write a positive number with an optional unit (ms, s, m or h), such as 10m.");
+        result.AddError($"'{text}' is not a valid duration. Write a positive number with an optional unit (ms, s, m, h or d), such as 10m.");
         return null;
     }
 }

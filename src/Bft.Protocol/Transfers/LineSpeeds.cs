@@ -55,5 +55,5 @@ public sealed class LineSpeeds(CommitteeSize size, int batchBytesMax)
 
     /// <summary>Takes the f-th lowest speed of the others. If this witness is faulty, a correct one was at most as fast.</summary>
     private long ExpectedOf(WitnessIndex witness) =>
-        _speeds.Where((_, index) => index != witness.Value).Order().ElementAt(size.FaultyMax - 1);
+        _speeds.Where((_, index) => index != witness.Value).Order().Take(size.FaultyMax).Last();
 }

@@ -45,7 +45,10 @@ internal static class KeyFileProblems
     public static void CheckMode(string path, bool isDirectory, int mode)
     {
         int allowed = isDirectory ? OwnerAll : OwnerReadWrite;
-        if ((mode & AccessBits & ~allowed) != 0)
+
+        // A directory inherits the setgid bit from its parent, and that bit gives nobody access.
+        int checkedBits = isDirectory ? mode & AccessBits : mode;
+        if ((checkedBits & ~allowed) != 0)
         {
             string problem = $"has mode {Convert.ToString(mode, 8)}, so other users could read or replace the key";
             throw IsExposed(path, isDirectory, problem, $"chmod {Convert.ToString(allowed, 8)} '{path}'");

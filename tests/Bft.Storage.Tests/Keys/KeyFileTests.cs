@@ -78,7 +78,9 @@ public sealed class KeyFileTests : IDisposable
         KeyFile.Create(path, Seed);
         ChangeMode(path, mode);
 
-        Assert.EndsWith($"has mode {mode}, so other users could read or replace the key. Fix: chmod 600 '{path}'", Refusal(() => KeyFile.Load(path)), StringComparison.Ordinal);
+        string refusal = Refusal(() => KeyFile.Load(path));
+        Assert.Contains($"has mode {mode}, so other users could read or replace the key. ", refusal, StringComparison.Ordinal);
+        Assert.EndsWith($"Fix: chmod 600 '{path}'", refusal, StringComparison.Ordinal);
         Refusal(() => KeyFile.ReadProtected(path));
     }
 
