@@ -10,9 +10,12 @@ namespace Bft.Sim;
 /// </summary>
 internal sealed class Totality : Checker
 {
+    private const long MinuteNanoseconds = 60_000_000_000;
+
     private readonly Dictionary<Slot, (Topic Topic, int First)> _slots = [];
     private readonly HashSet<(int Receiver, Slot Slot)> _done = [];
     private readonly SkippedSlots _skipped = new();
+    private readonly List<(int Receiver, Skipped Skipped, long At)> _skips = [];
     private readonly Told _floors = new();
     private readonly Told _shown = new(); // certificates
 
@@ -54,16 +57,17 @@ internal sealed class Totality : Checker
         }
     }
 
-    /// <summary>R4: the lowest floor named is used, and f + 1 witnesses named one.</summary>
+    /// <summary>R4: the lowest floor named is used, and f + 1 witnesses named one, unless retention outruns the receiver.</summary>
     public override void OnSkipped(int receiver, Skipped skipped)
     {
         int named = _floors.CountOf(receiver, new Slot(skipped.Stream, skipped.Floor));
-        if (named < OneCorrect)
+        if (named < OneCorrect && (named == 0 || !IsWithinOneRise(receiver, skipped)))
         {
             Fail($"{NameOf(receiver)} skipped slots {skipped.First} to {skipped.Floor} of {skipped.Stream}, though {named} witnesses named so high a floor (R4).", receiver);
         }
 
         _skipped.Add(receiver, skipped);
+        _skips.Add((receiver, skipped, Facts.Now));
     }
 
     public override bool IsSettled => !_slots.Any(entry => FirstLacking(entry.Key, entry.Value.Topic) >= 0);
@@ -82,6 +86,18 @@ internal sealed class Totality : Checker
 
     /// <summary>f + 1.</summary>
     private int OneCorrect => ((Facts.Plan.Witnesses - 1) / 3) + 1;
+
+    /// <summary>
+    /// R4: a receiver that has skipped within the last minute, and now finds the floors of n − f witnesses above it again, may take one
+    /// witness's floor. That may exceed the floor that f + 1 named by no more than this has risen since.
+    /// </summary>
+    private bool IsWithinOneRise(int receiver, Skipped skipped)
+    {
+        ulong[] above = [.. _floors.Of(receiver, skipped.Stream).Where(floor => floor > skipped.First).Select(floor => floor.Value).OrderDescending()];
+        return above.Length > Facts.Plan.Witnesses - OneCorrect && _skips.Exists(earlier =>
+            earlier.Receiver == receiver && earlier.Skipped.Stream == skipped.Stream && Facts.Now - earlier.At <= MinuteNanoseconds
+            && skipped.Floor.Value + earlier.Skipped.Floor.Value <= 2 * above[OneCorrect - 1]);
+    }
 
     /// <summary>A receiver in the core that has neither delivered nor skipped the slot; −1 when there is none.</summary>
     private int FirstLacking(Slot slot, Topic topic)
@@ -113,6 +129,8 @@ internal sealed class Totality : Checker
 
             highest[witness] = highest.TryGetValue(witness, out Sequence known) && known > slot.Sequence ? known : slot.Sequence;
         }
+
+        public IEnumerable<Sequence> Of(int receiver, StreamId stream) => _highest.GetValueOrDefault((receiver, stream))?.Values.AsEnumerable() ?? [];
 
         /// <summary>Witnesses that named this slot or a higher one.</summary>
         public int CountOf(int receiver, Slot slot) =>
