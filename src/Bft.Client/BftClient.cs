@@ -1,8 +1,10 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Cursor = Bft.Protocol.Receiving.Cursor;
 
 namespace Bft.Client;
 
@@ -39,6 +41,12 @@ public sealed class BftClient : IBftClient
 
     /// <inheritdoc/>
     public ClusterFile Cluster => _options.Cluster;
+
+    /// <summary>The options that the client was created with.</summary>
+    public BftClientOptions Options => _options;
+
+    /// <summary>The folder in which the client keeps its state, or null if it keeps none.</summary>
+    public string? DataDirectory => _options.DataFolder;
 
     /// <summary>
     /// The bytes sent to and received from the witnesses so far. It shows progress on a slow line, where one batch takes
@@ -86,6 +94,7 @@ public sealed class BftClient : IBftClient
     {
         SubscriptionOptions chosen = options ?? SubscriptionOptions.Default;
         ThrowIfIllegal(chosen.WhyIllegal(), nameof(options));
+        ThrowIfIllegal(chosen.StartAt is { } at && at.Topic != topic ? "StartAt belongs to another topic." : null, nameof(options));
         if (!Cluster.MayRead(topic, Identity))
         {
             throw new SubscriptionRefusedException(topic, Cluster.HasPolicyFor(topic)
@@ -95,7 +104,7 @@ public sealed class BftClient : IBftClient
 
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
-        CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => OpenCursor(topic, name), cancellationToken).ConfigureAwait(false) : null;
+        CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => OpenCursor(topic, name, chosen.ToFilter()), cancellationToken).ConfigureAwait(false) : null;
         Subscription opened;
         try
         {
@@ -110,6 +119,16 @@ public sealed class BftClient : IBftClient
         }
 
         return await KeepAsync(opened).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns the present end of each stream of a topic, as far as f + 1 witnesses have stored it.</summary>
+    /// <remarks>It waits until n − f witnesses have answered. A message that was certified a moment ago may lie beyond it.</remarks>
+    /// <exception cref="SubscriptionException">The client may not read the topic.</exception>
+    public async Task<Cursor> GetHeadAsync(Topic topic, CancellationToken cancellationToken = default)
+    {
+        Subscription latest = await SubscribeAsync(topic, new SubscriptionOptions { From = StartFrom.Latest }, cancellationToken).ConfigureAwait(false);
+        await latest.DisposeAsync().ConfigureAwait(false);
+        return latest.Start;
     }
 
     /// <inheritdoc/>
@@ -189,10 +208,10 @@ public sealed class BftClient : IBftClient
             options with { BatchBytesTarget = (int)Math.Min(options.BatchBytesTarget, Math.Max(bytes, BytesMin)) });
     }
 
-    private CursorFile OpenCursor(Topic topic, string name)
+    private CursorFile OpenCursor(Topic topic, string name, SubjectFilter? filter)
     {
         string folder = _options.DataFolder ?? throw new ArgumentException("A durable cursor needs a data directory: set BftClientOptions.DataDirectory.", nameof(name));
-        return CursorFile.Open(DataFolders.CursorOf(folder, Committee.Cluster, Identity, topic, name), name, topic);
+        return CursorFile.Open(DataFolders.CursorOf(folder, Committee.Cluster, Identity, topic, name, filter), name, topic);
     }
 
     private async Task<T> KeepAsync<T>(T opened)

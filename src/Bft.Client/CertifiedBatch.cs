@@ -71,6 +71,9 @@ public readonly record struct PublishedMessage(CertifiedBatch Batch, int Positio
     /// <summary>The position of the message's batch in its stream.</summary>
     public Sequence Sequence => Batch.Sequence;
 
+    /// <summary>The stream, sequence and position together, which identify the message.</summary>
+    public MessagePosition MessagePosition => new(Batch.Header.Id, Sequence, Position);
+
     /// <summary>Makes a receipt that proves this message to anybody who has cluster.yaml.</summary>
     public Receipt ToReceipt() => Batch.ToReceipt(Position);
 }

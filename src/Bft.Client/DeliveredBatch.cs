@@ -14,6 +14,7 @@ public sealed class DeliveredBatch
 {
     private readonly ReceivedBatch _covered;
     private readonly ClusterLimits _limits;
+    private readonly int[]? _selected; // the positions that match the filter; null without one
     private DecodedMessage[] _messages;
     private PooledBuffer? _decompressed;
 
@@ -21,14 +22,24 @@ public sealed class DeliveredBatch
     /// <param name="firstPosition">Messages that this cursor took before.</param>
     /// <param name="isRedelivery">R3.</param>
     /// <param name="limits">The cluster's.</param>
-    internal DeliveredBatch(ReceivedBatch covered, int firstPosition, bool isRedelivery, ClusterLimits limits)
+    /// <param name="filter">The subscription's subjects, if it has any.</param>
+    internal DeliveredBatch(ReceivedBatch covered, int firstPosition, bool isRedelivery, ClusterLimits limits, SubjectFilter? filter = null)
     {
         _covered = covered;
         _limits = limits;
-        FirstPosition = Math.Min(firstPosition, Count);
         IsRedelivery = isRedelivery;
         _messages = ArrayPool<DecodedMessage>.Shared.Rent(Count);
-        DecodedBody.Read(covered.Batch.Statement.Statement.Body, covered.Batch.Body, limits, _messages.AsSpan(0, Count), Rent);
+        if (filter is null)
+        {
+            DecodedBody.Read(covered.Batch.Statement.Statement.Body, covered.Batch.Body, limits, _messages.AsSpan(0, Count), Rent);
+        }
+        else
+        {
+            DecodedBody.ReadSelected(covered.Batch, filter, limits, _messages.AsSpan(0, Count));
+            _selected = [.. Enumerable.Range(0, Count).Where(position => _messages[position].Error != DecodeError.NotSelected)];
+        }
+
+        FirstPosition = NextSelected(Math.Min(firstPosition, Count));
     }
 
     /// <summary>The stream that the batch belongs to.</summary>
@@ -45,6 +56,9 @@ public sealed class DeliveredBatch
     /// </summary>
     public int FirstPosition { get; internal set; }
 
+    /// <summary>The position of the last message. With a subject filter, it is that of the last one that matches.</summary>
+    public int LastPosition => _selected is [.., int last] ? last : Count - 1;
+
     /// <summary>Whether an earlier run with the same cursor may already have delivered it.</summary>
     public bool IsRedelivery { get; }
 
@@ -58,6 +72,7 @@ public sealed class DeliveredBatch
     public VerifiedCertificate Certificate => _covered.Range.Certificate;
 
     /// <summary>All messages, in the order in which they were published.</summary>
+    /// <remarks>Those that do not match the subscription's subjects have the error <see cref="DecodeError.NotSelected"/>.</remarks>
     public ReadOnlySpan<DecodedMessage> Messages => _messages.AsSpan(0, Count);
 
     internal long Cost => ReceiverDriver.CostOf(_covered.Batch);
@@ -75,10 +90,22 @@ public sealed class DeliveredBatch
         return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _) ? copy : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
     }
 
+    /// <summary>Returns the first position from this one on that matches the filter, or <see cref="Count"/>.</summary>
+    internal int NextSelected(int position)
+    {
+        if (_selected is null)
+        {
+            return position;
+        }
+
+        int found = Array.BinarySearch(_selected, position);
+        return found >= 0 ? position : ~found < _selected.Length ? _selected[~found] : Count;
+    }
+
     /// <summary>Where a cursor is that took the messages up to and with this position.</summary>
-    internal CursorPosition PositionAfter(int position) => position + 1 >= Count
+    internal CursorPosition PositionAfter(int position) => NextSelected(position + 1) is var next && next >= Count
         ? new CursorPosition(Sequence.Following, _covered.Batch.Digest)
-        : new CursorPosition(Sequence, MessagesTaken: position + 1);
+        : new CursorPosition(Sequence, MessagesTaken: next);
 
     /// <summary>The enumeration moved on.</summary>
     internal void GiveBack()

@@ -28,6 +28,12 @@ public readonly record struct Delivery(DeliveredBatch Batch, int Position, Decod
     /// <summary>The position of the message's batch in its stream.</summary>
     public Sequence Sequence => Batch.Sequence;
 
+    /// <summary>The stream, sequence and position together, which identify the message.</summary>
+    public MessagePosition MessagePosition => new(Stream, Sequence, Position);
+
+    /// <summary>What to keep in order to commit this message after the loop has moved on.</summary>
+    public CommitPoint CommitPoint => new(Stream, Batch.PositionAfter(Position));
+
     /// <summary>The message. It is empty if there is an <see cref="Error"/>.</summary>
     public Message Message => Content.Message;
 

@@ -9,7 +9,11 @@ namespace Bft.Client;
 /// <inheritdoc cref="ISubscription"/>
 public sealed class Subscription : ISubscription
 {
+    /// <summary>In a long backlog, the cursor moves over batches without a match in steps of this many.</summary>
+    private const int UnmatchedPerCommit = 256;
+
     private readonly ClusterLimits _limits;
+    private readonly UnmatchedBatches? _unmatched;
     private readonly SubscriberLoop _loop;
     private readonly CursorFile? _cursor;
     private readonly CursorReader _reader;
@@ -27,9 +31,11 @@ public sealed class Subscription : ISubscription
         Topic topic, ClusterLimits limits, SubscriberLoop loop, CursorFile? cursor, Cursor start, CancellationTokenSource ending, Task running, Action<Subscription> onDisposed)
     {
         Topic = topic;
+        Start = start;
         _limits = limits;
         _loop = loop;
         _cursor = cursor;
+        _unmatched = cursor is null || loop.Driver.Filter is null ? null : new UnmatchedBatches();
         _reader = new CursorReader(cursor?.Store, start);
         _ending = ending;
         _running = running;
@@ -45,6 +51,8 @@ public sealed class Subscription : ISubscription
 
     /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
     public bool IsNewCursor => _cursor is { Store.IsNew: true };
+
+    internal Cursor Start { get; }
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
@@ -62,7 +70,9 @@ public sealed class Subscription : ISubscription
                 while (_taken < _current!.Count)
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    yield return _current[_taken++];
+                    Delivery next = _current[_taken];
+                    _taken = _current.NextSelected(_taken + 1);
+                    yield return next;
                 }
 
                 GiveBack();
@@ -104,14 +114,18 @@ public sealed class Subscription : ISubscription
 
     /// <inheritdoc/>
     public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) =>
-        _cursor?.CommitAsync(delivery.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken) ?? Task.CompletedTask;
+        _cursor is null ? Task.CompletedTask : CommitAsync(delivery.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken);
 
     /// <inheritdoc/>
     public Task CommitAsync(DeliveredBatch batch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        return _cursor?.CommitAsync(batch.Header.Id, batch.PositionAfter(batch.Count - 1), cancellationToken) ?? Task.CompletedTask;
+        return _cursor is null ? Task.CompletedTask : CommitAsync(batch.Header.Id, batch.PositionAfter(batch.Count - 1), cancellationToken);
     }
+
+    /// <inheritdoc cref="ISubscription.CommitAsync(Delivery, CancellationToken)"/>
+    public Task CommitUpToAsync(CommitPoint point, CancellationToken cancellationToken = default) =>
+        _cursor is null ? Task.CompletedTask : CommitAsync(point.Stream, point.Position, cancellationToken);
 
     /// <summary>Ends the subscription. A running loop ends after its current batch, which stays valid.</summary>
     /// <remarks>
@@ -119,6 +133,14 @@ public sealed class Subscription : ISubscription
     /// If the loop has ended and all that it delivered is committed, this run causes no mark.
     /// </remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
+
+    private async Task CommitAsync(StreamId stream, CursorPosition position, CancellationToken cancellationToken)
+    {
+        await _cursor!.CommitAsync(stream, position, cancellationToken).ConfigureAwait(false);
+        _unmatched?.OnCommitted(stream, position);
+    }
+
+    private Task CommitUnmatchedAsync() => _unmatched?.Take() is { Count: > 0 } due ? _cursor!.TryCommitAsync(due) : Task.CompletedTask;
 
     private async Task EndAsync()
     {
@@ -140,6 +162,7 @@ public sealed class Subscription : ISubscription
 
         if (_cursor is not null)
         {
+            await CommitUnmatchedAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await _cursor.CloseAsync(delivered, unfinished).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _cursor.Dispose();
         }
@@ -170,6 +193,11 @@ public sealed class Subscription : ISubscription
     private async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        if (_unmatched is not null && (_unmatched.Count >= UnmatchedPerCommit || !_loop.Deliveries.TryPeek(out _)))
+        {
+            await CommitUnmatchedAsync().ConfigureAwait(false);
+        }
+
         while (await _loop.Deliveries.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
         {
             if (_ending.IsCancellationRequested)
@@ -193,8 +221,17 @@ public sealed class Subscription : ISubscription
                     }
 
                     _loop.Deliveries.TryRead(out _);
-                    _current = new DeliveredBatch(next.Covered, _reader.Take(stream, sequence), next.IsPossibleRepeat, _limits);
+                    _current = new DeliveredBatch(next.Covered, _reader.Take(stream, sequence), next.IsPossibleRepeat, _limits, _loop.Driver.Filter);
                     _taken = _current.FirstPosition;
+                    if (_taken < _current.Count)
+                    {
+                        _unmatched?.OnDelivered(stream, sequence);
+                    }
+                    else
+                    {
+                        _unmatched?.OnPassed(stream, _current.PositionAfter(_current.Count - 1));
+                    }
+
                     return true;
                 }
             }

@@ -1,4 +1,6 @@
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
 
@@ -26,6 +28,22 @@ public sealed record SubscriptionOptions
     /// <value>The default is null: commits do nothing, and no message is marked as a redelivery.</value>
     public string? CursorName { get; init; }
 
+    /// <summary>The positions to begin at. Streams that it does not list are read from their beginning.</summary>
+    /// <value>The default is null. It excludes <see cref="CursorName"/> and <see cref="StartFrom.Latest"/>.</value>
+    public Cursor? StartAt { get; init; }
+
+    /// <summary>Delivers only messages whose subject matches one of these patterns, such as <c>fx/+/usd</c>.</summary>
+    /// <remarks>
+    /// See <see cref="SubjectFilter"/>. Witnesses leave out the rest and prove that nothing matching is missing. A named
+    /// cursor belongs to its patterns: with other patterns, the same name is a new cursor.
+    /// </remarks>
+    /// <value>The default is null, which delivers all messages.</value>
+    public IReadOnlyList<string>? Subjects { get; init; }
+
+    /// <summary>Is told of messages that retention has deleted before this subscription could read them.</summary>
+    /// <remarks>It is called on any thread, and must not block or throw. The client's own handler is told as well.</remarks>
+    public Action<SlotsSkipped>? OnSkipped { get; init; }
+
     /// <summary>
     /// How many bytes are received ahead of the application. Beyond it, the subscription stops reading from the
     /// witness.
@@ -47,7 +65,10 @@ public sealed record SubscriptionOptions
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
         CursorName is { Length: 0 or > 255 } ? "CursorName must have 1 to 255 characters."
+        : StartAt is not null && (CursorName is not null || From == StartFrom.Latest) ? "StartAt excludes CursorName and StartFrom.Latest."
         : QueueBytesMax < 1 ? "QueueBytesMax must be at least 1."
         : SilenceMax < TimeSpan.FromMilliseconds(1200) || SilenceMax > TimeSpan.FromMinutes(1) ? "SilenceMax must be from 1.2 s to 1 minute."
-        : null;
+        : Subjects is null ? null : SubjectFilter.WhyIllegal(Subjects);
+
+    internal SubjectFilter? ToFilter() => Subjects is null ? null : new SubjectFilter(Subjects);
 }

@@ -42,6 +42,7 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         }),
         new("refusal_bare", new RefusalFrame(new Slot(Stream, Sequence.Zero), RefusalReason.UnknownTopic), 8, new V1.Refusal { Stream = Of(32, 10), Reason = V1.RefusalReason.UnknownTopic }),
         new("body", new BodyFrame(Slot, Bytes(200, 3)), 9, new V1.Body { Stream = Of(32, 10), Sequence = 300, Body_ = Of(200, 3) }),
+        new("body_selection", new BodyFrame(Slot, Bytes(20, 3)) { IsSelection = true }, 9, new V1.Body { Stream = Of(32, 10), Sequence = 300, Body_ = Of(20, 3), Selection = true }),
         new("heartbeat", new HeartbeatFrame(), 10, new V1.Heartbeat()),
         new("heartbeat_with_digest", new HeartbeatFrame(new Digest(Bytes(32, 4))), 10, new V1.Heartbeat { TipsDigest = Of(32, 4) }),
         new("heartbeat_with_offenders", new HeartbeatFrame(null, new Digest(Bytes(32, 9))), 10, new V1.Heartbeat { OffendersDigest = Of(32, 9) }),
@@ -49,6 +50,9 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         {
             Topic = "orders/ä", From = V1.StartPosition.Cursor, Cursors = { new V1.Cursor { Stream = Of(32, 10), Next = 300 }, new V1.Cursor { Stream = Of(32, 5) } }, Bodies = true,
         }),
+        new(
+            "start_subjects", new StartFrame(Topic, StartPosition.Latest, [], WithBodies: true) { Subjects = new(["a/+", "b/#"]) }, 11,
+            new V1.Start { Topic = "orders/ä", From = V1.StartPosition.Latest, Bodies = true, Subjects = { "a/+", "b/#" } }),
         new("start_latest_tips", new StartFrame(Topic, StartPosition.Latest, [], WithBodies: false), 11, new V1.Start { Topic = "orders/ä", From = V1.StartPosition.Latest }),
         new("fetch", new FetchFrame(Stream, new Sequence(1), new Sequence(Sequence.MaxValue), WithBodies: true), 12, new V1.Fetch { Stream = Of(32, 10), From = 1, To = Sequence.MaxValue, Bodies = true }),
         new("fetch_one", new FetchFrame(Stream, new Sequence(1), new Sequence(1), WithBodies: true, new Digest(Bytes(32, 5))), 12, new V1.Fetch { Stream = Of(32, 10), From = 1, To = 1, Bodies = true, Batch = Of(32, 5) }),

@@ -1,5 +1,6 @@
 using System.Text;
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Client;
@@ -9,8 +10,12 @@ internal static class DataFolders
 {
     public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) => Path.Combine(folder, "journal", NameOf(cluster, identity, topic.Name));
 
-    public static string CursorOf(string folder, ClusterId cluster, PublicKey identity, Topic topic, string name) =>
-        Path.Combine(folder, "cursors", NameOf(cluster, identity, topic.Name, name));
+    public static string CursorOf(string folder, ClusterId cluster, PublicKey identity, Topic topic, string name, SubjectFilter? filter = null) =>
+        Path.Combine(folder, "cursors", NameOf(cluster, identity, topic.Name, name) + SuffixOf(filter));
+
+    /// <summary>A filtered cursor has moved past messages that another filter wants, so each filter has its own.</summary>
+    private static string SuffixOf(SubjectFilter? filter) =>
+        filter is null ? "" : $"-{NameOf([.. filter.SortedPatterns.Select(pattern => $"{pattern.Length}:{pattern}")])}";
 
     private static string NameOf(params object[] parts) => Sha256.Hash(Encoding.UTF8.GetBytes(string.Join('\n', parts))).ToString()[..32];
 }

@@ -8,7 +8,8 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
     /// <summary>Serves until the token fires, then says so.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        long heard = Environment.TickCount64;
+        // A heartbeat follows the first tips at once, because a reader that starts at the latest message waits for it.
+        long heard = Environment.TickCount64 - (feed.IsTipsOnly ? (long)heartbeat.TotalMilliseconds : 0);
         while (!stopping.IsCancellationRequested)
         {
             // Taken before the store is looked at, so that nothing falls between history and live.

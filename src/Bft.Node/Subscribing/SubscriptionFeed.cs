@@ -22,6 +22,7 @@ internal sealed class SubscriptionFeed
     private readonly Func<ClusterFile> _cluster;
     private readonly Topic _topic;
     private readonly bool _withBodies;
+    private readonly SubjectSelector? _selector;
     private readonly Dictionary<StreamId, Sequence> _asked; // bound: UnknownMax
     private readonly List<Cursor> _cursors = [];            // bound: the topic's streams
     private readonly List<Cursor> _behind = [];             // those that may have something new
@@ -41,6 +42,7 @@ internal sealed class SubscriptionFeed
         _store = store;
         _cluster = cluster;
         (_topic, _withBodies) = (start.Topic, start.WithBodies);
+        _selector = start.Subjects is { } subjects ? new SubjectSelector(subjects, cluster().Limits) : null;
         _asked = start.Cursors.DistinctBy(cursor => cursor.Stream).ToDictionary(cursor => cursor.Stream, cursor => cursor.Sequence);
         _present = start.From == StartPosition.Latest ? store.StreamCountOf(start.Topic) : 0;
         AddStreams();
@@ -51,6 +53,9 @@ internal sealed class SubscriptionFeed
 
         _asked.TrimExcess();
     }
+
+    /// <summary>Whether the call is sent tips and no bodies.</summary>
+    public bool IsTipsOnly => !_withBodies;
 
     /// <summary>Why a client may not subscribe; null when it may.</summary>
     /// <param name="cluster">Its policies.</param>
@@ -113,7 +118,7 @@ internal sealed class SubscriptionFeed
             while (turn < TurnBytes && cursor.TryServe(out Served<ISubscribeReply> next))
             {
                 turn += FrameBytes.Of(next.Frame);
-                yield return next with { IsLast = next.IsLast || turn >= TurnBytes };
+                yield return new Served<ISubscribeReply>(_selector?.Select(next.Frame, cursor.Log) ?? next.Frame, next.IsLast || turn >= TurnBytes);
             }
 
             cursor.IsWaiting = cursor.HasNews;

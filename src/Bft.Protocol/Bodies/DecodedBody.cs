@@ -1,3 +1,4 @@
+using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Bodies;
@@ -19,6 +20,9 @@ public enum DecodeError
 
     /// <summary>The chunk that contains the message does not match its entry in the chunk table.</summary>
     BadChunk,
+
+    /// <summary>The message does not match the subscription's subjects. Only readers of whole batches meet this.</summary>
+    NotSelected,
 }
 
 /// <summary>A decoded message, or the error that prevented decoding it.</summary>
@@ -66,6 +70,38 @@ public static class DecodedBody
         {
             bool fits = entry.Length <= body.Length - entry.Offset;
             ReadChunk(description.Encoding, entry, fits ? body.Slice(entry.Offset, entry.Length) : default, limits, ref free, messages);
+        }
+    }
+
+    /// <summary>Decodes the messages that match a filter. All other positions get <see cref="DecodeError.NotSelected"/>.</summary>
+    /// <param name="batch">A whole batch, or the selection for the same filter.</param>
+    /// <param name="filter">The subjects to decode.</param>
+    /// <param name="limits">The cluster's limits.</param>
+    /// <param name="messages">One place for each message of the batch.</param>
+    public static void ReadSelected(VerifiedBatch batch, SubjectFilter filter, ClusterLimits limits, Span<DecodedMessage> messages)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        ArgumentNullException.ThrowIfNull(filter);
+        ArgumentNullException.ThrowIfNull(limits);
+        BodyDescription description = batch.Statement.Statement.Body;
+        messages.Fill(new DecodedMessage(default, DecodeError.NotSelected));
+        if (batch.Selection is { } selection)
+        {
+            foreach (ReceiptChunk chunk in selection.Chunks)
+            {
+                ReadChunk(description.Encoding, selection.Table.Entries[chunk.Index - 1], chunk.Bytes, limits, messages);
+            }
+        }
+        else if (ChunkTable.TryRead(batch.Body.Span, description.MessageCount, limits.TableBytesMax, out ChunkTable? table))
+        {
+            foreach (ChunkEntry entry in table.Entries.Where(entry => filter.Matches(entry.Subject)))
+            {
+                ReadChunk(description.Encoding, entry, batch.Body.Slice(entry.Offset, entry.Length), limits, messages);
+            }
+        }
+        else
+        {
+            messages.Fill(new DecodedMessage(default, DecodeError.BadTable));
         }
     }
 

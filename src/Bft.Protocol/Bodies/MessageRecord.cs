@@ -113,7 +113,7 @@ internal static class MessageRecord
     }
 
     /// <summary>As UTF-8 it stays what it is: an unpaired surrogate would become another character.</summary>
-    private static bool IsUnicode(ReadOnlySpan<char> text)
+    public static bool IsUnicode(ReadOnlySpan<char> text)
     {
         while (text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and int surrogate)
         {

@@ -73,25 +73,15 @@ public sealed record Receipt(
             throw new ArgumentException("The batch has no message at one of these positions.", nameof(positions));
         }
 
-        if (!ChunkTable.TryRead(batch.Body.Span, description.MessageCount, limits.TableBytesMax, out ChunkTable? table))
-        {
-            throw new ArgumentException("The batch's chunk table is invalid.", nameof(batch));
-        }
-
-        MerkleTree tree = BodyRoot.TreeOf(batch.Body.Span, table);
         SortedSet<int> wanted = [.. positions];
-        ReceiptChunk[] chunks =
-        [
-            .. table.Entries
-                .Select((entry, index) => (Entry: entry, Leaf: index + 1))
-                .Where(chunk => wanted.Count == 0 || Holds(chunk.Entry, wanted))
-                .Select(chunk => new ReceiptChunk(chunk.Leaf, batch.Body.Slice(chunk.Entry.Offset, chunk.Entry.Length), tree.PathOf(chunk.Leaf))),
-        ];
+        (ReceiptChunk table, ReceiptChunk[] chunks) = batch.Selection is { } selection
+            ? ChunksOf(selection, wanted)
+            : ChunksOf(batch, limits, wanted);
         return new Receipt(
             SignedStatement.From(batch.Statement),
             range.Certificate.Certificate,
             [.. range.ChainDownTo(batch.Sequence).Select(statement => statement.Statement.Bytes)],
-            new ReceiptChunk(0, batch.Body[..table.Length], tree.PathOf(0)),
+            table,
             chunks,
             [.. wanted]);
     }
@@ -178,6 +168,35 @@ public sealed record Receipt(
 
         receipt = reader.IsComplete ? new Receipt(statement, certificate!, chain, table, chunks, positions) : null;
         return receipt is not null;
+    }
+
+    private static (ReceiptChunk Table, ReceiptChunk[] Chunks) ChunksOf(VerifiedBatch batch, ClusterLimits limits, SortedSet<int> positions)
+    {
+        if (!ChunkTable.TryRead(batch.Body.Span, batch.Statement.Statement.Body.MessageCount, limits.TableBytesMax, out ChunkTable? table))
+        {
+            throw new ArgumentException("The batch's chunk table is invalid.", nameof(batch));
+        }
+
+        MerkleTree tree = BodyRoot.TreeOf(batch.Body.Span, table);
+        ReceiptChunk[] chunks =
+        [
+            .. table.Entries
+                .Select((entry, index) => (Entry: entry, Leaf: index + 1))
+                .Where(chunk => positions.Count == 0 || Holds(chunk.Entry, positions))
+                .Select(chunk => new ReceiptChunk(chunk.Leaf, batch.Body.Slice(chunk.Entry.Offset, chunk.Entry.Length), tree.PathOf(chunk.Leaf))),
+        ];
+        return (new ReceiptChunk(0, batch.Body[..table.Length], tree.PathOf(0)), chunks);
+    }
+
+    private static (ReceiptChunk Table, ReceiptChunk[] Chunks) ChunksOf(BodySelection selection, SortedSet<int> positions)
+    {
+        ReceiptChunk[] chunks = [.. selection.Chunks.Where(chunk => positions.Count == 0 || Holds(EntryOf(chunk), positions))];
+        int held = chunks.SelectMany(chunk => EntryOf(chunk).Runs).Sum(run => positions.GetViewBetween(run.First, run.First + run.Count - 1).Count);
+        return chunks.Length > 0 && held == positions.Count
+            ? (selection.TableChunk, chunks)
+            : throw new ArgumentException("A message that does not match the subject filter was not received.", nameof(positions));
+
+        ChunkEntry EntryOf(ReceiptChunk chunk) => selection.Table.Entries[chunk.Index - 1];
     }
 
     private static bool Holds(ChunkEntry entry, SortedSet<int> positions) =>

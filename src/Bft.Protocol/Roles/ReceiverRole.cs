@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -164,9 +165,15 @@ public sealed class ReceiverRole
 
     /// <summary>The body of a slot whose statement came before.</summary>
     /// <returns>True when the role took the body; otherwise its memory stays with the host.</returns>
-    public bool OnBody(WitnessIndex from, StreamId stream, Sequence sequence, ReadOnlyMemory<byte> body, IDisposable? owner, ReceiverEffects effects)
+    public bool OnBody(WitnessIndex from, StreamId stream, Sequence sequence, ReadOnlyMemory<byte> body, IDisposable? owner, ReceiverEffects effects) =>
+        OnBody(from, new Slot(stream, sequence), body, owner, filter: null, effects);
+
+    /// <summary>R8: a body, or with a filter the <see cref="BodySelection"/> that the witness made for that filter.</summary>
+    /// <returns>True when the role took the bytes; otherwise their memory stays with the host.</returns>
+    public bool OnBody(WitnessIndex from, Slot slot, ReadOnlyMemory<byte> body, IDisposable? owner, SubjectFilter? filter, ReceiverEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
+        (StreamId stream, Sequence sequence) = slot;
         if (WhyBodyIgnored(stream, sequence, body.Length) is { } ignored)
         {
             effects.Ignored.Add(ignored);
@@ -175,7 +182,10 @@ public sealed class ReceiverRole
 
         ReceivedStream received = _streams.Find(stream)!;
         BufferedBatch buffered = received.Find(sequence)!;
-        if (!_verifier.TryVerifyBody(buffered.Statement, body, owner, out VerifiedBatch? batch, out RejectReason reason))
+        bool isVerified = filter is null
+            ? _verifier.TryVerifyBody(buffered.Statement, body, owner, out VerifiedBatch? batch, out RejectReason reason)
+            : _verifier.TryVerifySelection(buffered.Statement, body, owner, filter, out batch, out reason);
+        if (!isVerified)
         {
             effects.Misbehaved.Add(new Misbehaved(from, reason));
             return false;

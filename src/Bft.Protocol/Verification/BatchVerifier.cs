@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
@@ -51,6 +52,17 @@ public sealed class BatchVerifier(ClusterId cluster, ClusterLimits limits, ISign
         ArgumentNullException.ThrowIfNull(statement);
         reason = BodyCheck.WhyRejected(statement.Statement.Body, body.Span, limits);
         verified = reason == RejectReason.None ? new VerifiedBatch(statement, body, bodyOwner) : null;
+        return verified is not null;
+    }
+
+    /// <summary>R8: verifies that a selection holds every chunk of the statement's body that matches the filter.</summary>
+    internal bool TryVerifySelection(
+        VerifiedStatement statement, ReadOnlyMemory<byte> bytes, IDisposable? owner, SubjectFilter filter,
+        [NotNullWhen(true)] out VerifiedBatch? verified, out RejectReason reason)
+    {
+        verified = BodySelection.TryVerify(statement.Statement.Body, bytes, limits, filter, out BodySelection? selection, out reason)
+            ? new VerifiedBatch(statement, bytes, owner) { Selection = selection }
+            : null;
         return verified is not null;
     }
 

@@ -63,4 +63,7 @@ public enum RejectReason
 
     /// <summary>The batch's link to its predecessor does not match its sequence number (P1).</summary>
     BadAncestor,
+
+    /// <summary>A filtered body lacks a chunk that matches the filter, or has another in its place (R8).</summary>
+    IncompleteSelection,
 }

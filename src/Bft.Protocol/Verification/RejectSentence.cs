@@ -28,6 +28,7 @@ public static class RejectSentence
         RejectReason.OtherTopic => "it belongs to another topic",
         RejectReason.BadAncestor => "the batch's link to its predecessor is invalid (a first batch links to nothing or "
             + "to an earlier incarnation, and any other batch to the one before it)",
+        RejectReason.IncompleteSelection => "messages that match the subject filter are missing or changed",
         _ => $"it was rejected ({reason})",
     };
 }

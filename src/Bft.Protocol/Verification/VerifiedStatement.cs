@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
@@ -49,6 +50,9 @@ public sealed class VerifiedBatch
     public ReadOnlyMemory<byte> Body { get; }
 
     public IDisposable? BodyOwner { get; }
+
+    /// <summary>Null for a whole batch. Otherwise <see cref="Body"/> holds only these chunks, for a filtered reader (R8).</summary>
+    public BodySelection? Selection { get; internal init; }
 
     public BatchRef Reference => Statement.Reference;
 

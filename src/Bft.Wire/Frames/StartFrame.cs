@@ -1,5 +1,6 @@
 using System.Buffers;
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Wire.Encoding;
 
@@ -28,6 +29,9 @@ public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<S
     /// <summary>The stream's field.</summary>
     private const int CursorBytesMin = 2 + Digest.Length;
 
+    /// <summary>The subjects that the reader wants, or null for all. Older witnesses ignore it and send whole bodies.</summary>
+    public SubjectFilter? Subjects { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Start;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -40,6 +44,10 @@ public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<S
         }
 
         writer.Flag(4, WithBodies);
+        foreach (string pattern in Subjects?.Patterns ?? [])
+        {
+            writer.Text(5, pattern);
+        }
     }
 
     internal static StartFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -57,9 +65,13 @@ public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<S
             && topic.TryTopic(out Topic value)
             && (StartPosition)from is StartPosition.Earliest or StartPosition.Latest or StartPosition.Cursor
             && bytes.TryList(3, FrameLimits.CursorsMax, CursorBytesMin, TryCursor, out Slot[] cursors)
-            ? new StartFrame(value, (StartPosition)from, cursors, bodies)
+            && bytes.TryList(5, SubjectFilter.PatternsMax, lengthMin: 1, TryPattern, out string[] patterns)
+            && (patterns.Length == 0 || SubjectFilter.WhyIllegal(patterns) is null)
+            ? new StartFrame(value, (StartPosition)from, cursors, bodies) { Subjects = patterns.Length == 0 ? null : new SubjectFilter(patterns) }
             : null;
     }
+
+    private static bool TryPattern(in ReadOnlySequence<byte> bytes, out string pattern) => bytes.TryText(out pattern);
 
     private static bool TryCursor(in ReadOnlySequence<byte> bytes, out Slot cursor)
     {

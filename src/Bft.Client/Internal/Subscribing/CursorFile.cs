@@ -54,6 +54,10 @@ internal sealed class CursorFile : IDisposable
     public async Task CommitAsync(StreamId stream, CursorPosition position, CancellationToken cancellationToken) =>
         ObjectDisposedException.ThrowIf(!await TryWriteAsync(() => Store.Commit(stream, position), isLast: false, cancellationToken).ConfigureAwait(false), typeof(Subscription));
 
+    /// <summary>Commits positions in several streams with one flush. It does nothing if the cursor was closed before.</summary>
+    public Task TryCommitAsync(IReadOnlyList<KeyValuePair<StreamId, CursorPosition>> positions) =>
+        TryWriteAsync(() => Store.CommitAll(positions), isLast: false, CancellationToken.None);
+
     /// <inheritdoc cref="CursorStore.Close"/>
     public Task CloseAsync(IReadOnlyDictionary<StreamId, Sequence> delivered, (StreamId Stream, CursorPosition Seen)? unfinished = null) =>
         TryWriteAsync(() => Store.Close(delivered, unfinished), isLast: true, CancellationToken.None);

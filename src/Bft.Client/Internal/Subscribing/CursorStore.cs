@@ -85,6 +85,17 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         Flush();
     }
 
+    /// <summary>Makes positions in several streams durable together.</summary>
+    public void CommitAll(IEnumerable<KeyValuePair<StreamId, CursorPosition>> positions)
+    {
+        foreach ((StreamId stream, CursorPosition position) in positions)
+        {
+            Append(stream, position);
+        }
+
+        Flush();
+    }
+
     /// <summary>A clean end: only what was delivered, by this run or an earlier one, may come twice.</summary>
     /// <param name="delivered">Per stream, the slot above the last one delivered.</param>
     /// <param name="unfinished">The batch that the application stopped in, and how many of its messages it has seen.</param>

@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -76,6 +77,7 @@ internal sealed class ReceiverDriver
         _topic = topic;
         _cursor = cursor;
         _options = options;
+        Filter = options.ToFilter();
         _outputs = outputs;
         _isWithheld = stream => _role!.IsWithheld(stream);
         _full = new FullWitnesses(committee.Size.Responsive, FullPatienceMs);
@@ -94,12 +96,15 @@ internal sealed class ReceiverDriver
         }
         else
         {
-            Begin(cursor?.Cursor.Copy() ?? new Cursor(topic));
+            Begin(cursor?.Cursor.Copy() ?? options.StartAt?.Copy() ?? new Cursor(topic));
         }
     }
 
     /// <summary>Bytes that move between a witness and the application. The host reads no further frame of <see cref="SubscriptionChannel.Bodies"/> while there is no room (R6).</summary>
     public ByteCredit Credit { get; }
+
+    /// <summary>The subjects that the subscription wants, or null for all.</summary>
+    public SubjectFilter? Filter { get; }
 
     /// <summary>Statements that wait for delivery, in the stream with the most of them.</summary>
     public int BufferedSlotsMax => _role?.BufferedSlotsMax ?? 0;
@@ -310,7 +315,7 @@ internal sealed class ReceiverDriver
         }
 
         Slot[] slots = [.. wanted];
-        return new StartFrame(_topic, slots.Length > 0 ? StartPosition.Cursor : StartPosition.Earliest, slots, WithBodies: true);
+        return new StartFrame(_topic, slots.Length > 0 ? StartPosition.Cursor : StartPosition.Earliest, slots, WithBodies: true) { Subjects = Filter };
     }
 
     /// <summary>The link that this is about; null when the driver gave it up.</summary>
@@ -323,7 +328,10 @@ internal sealed class ReceiverDriver
     private void OnBody(WitnessIndex from, SubscriptionChannel channel, BodyFrame body)
     {
         Credit.Remove(body.Body.Length);
-        if (_role is null || channel != SubscriptionChannel.Bodies || !_role.OnBody(from, body.Slot.Stream, body.Slot.Sequence, body.Body, body.BodyOwner, _effects))
+
+        // A selection that nobody asked for is verified as a whole body, and fails.
+        if (_role is null || channel != SubscriptionChannel.Bodies
+            || !_role.OnBody(from, body.Slot, body.Body, body.BodyOwner, body.IsSelection ? Filter : null, _effects))
         {
             body.BodyOwner?.Dispose();
         }

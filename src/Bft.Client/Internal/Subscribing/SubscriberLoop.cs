@@ -30,6 +30,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly Topic _topic;
     private readonly WriteBackSender _writeBacks;
     private readonly Action<ClientNotice> _notify;
+    private readonly Action<SlotsSkipped>? _onSkipped;
     private readonly Channel<ReceiverInput> _inputs = Channel.CreateBounded<ReceiverInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateUnbounded<DeliveryInOrder>(new UnboundedChannelOptions { SingleReader = true, SingleWriter = true });
     private readonly TaskCompletionSource<Cursor> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -47,6 +48,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _session = session;
         _topic = topic;
         _notify = notify;
+        _onSkipped = options.OnSkipped;
         _writeBacks = new WriteBackSender(connections, session, PostAsync, AllowanceOf);
         ulong chance = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, chance, this);
@@ -162,7 +164,14 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Refused(string why) => _end = new SubscriptionRefusedException(_topic, why);
 
-    void IReceiverOutputs.Notify(ClientNotice notice) => _notify(notice);
+    void IReceiverOutputs.Notify(ClientNotice notice)
+    {
+        _notify(notice);
+        if (notice is SlotsSkipped skipped)
+        {
+            _onSkipped?.Invoke(skipped);
+        }
+    }
 
     private void OnTick(ReceiverDriver driver)
     {

@@ -21,7 +21,7 @@ internal static class SubscriptionFactory
         {
             Cursor start = isNew && options.From == StartFrom.Latest
                 ? await loop.StartedFrom.WaitAsync(cancellationToken).ConfigureAwait(false)
-                : cursor?.Store.Cursor.Copy() ?? new Cursor(topic);
+                : cursor?.Store.Cursor.Copy() ?? options.StartAt?.Copy() ?? new Cursor(topic);
             if (cursor is not null && isNew)
             {
                 await cursor.BeginAsync(start).ConfigureAwait(false);
