@@ -11,6 +11,7 @@ Usage: ./bft pack
 
 Writes these files to artifacts/:
   Bft.Client.VERSION.nupkg     the client library, with the Bft.* packages that it depends on
+  Bft.Messaging.VERSION.nupkg  messaging patterns. Bft.Hosting adds them to a host, and Bft.Testing runs a cluster in a test
   Bft.Cli.VERSION.nupkg        the .NET tool with the command bft
   Bft.Bench.VERSION.nupkg      the .NET tool bft-bench, which `bft bench` and `bft plan` start
   *.snupkg                     the symbols of each package
@@ -36,6 +37,7 @@ portable=("${packaging_options[@]}" -p:UseAppHost=false)
 # A tool package takes everything in its publish folder, including files from earlier builds.
 rm -rf "$packaging/publish"
 quietly dotnet build tools/Bft.Bench "${portable[@]}"
+quietly dotnet build src/Bft.Hosting "${portable[@]}"
 for project in src/*/*.csproj tools/*/*.csproj; do
   quietly dotnet pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
 done

@@ -4,4 +4,7 @@ namespace Bft.Cli;
 internal sealed class CommandException(ExitCode code, string message) : Exception(message)
 {
     public ExitCode Code { get; } = code;
+
+    /// <summary>Whether the message's line feeds are its own. Any text from users in it must then be escaped already.</summary>
+    public bool HasLines { get; init; }
 }

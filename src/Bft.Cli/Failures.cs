@@ -2,6 +2,7 @@ using Bft.Cli.Files;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Messaging;
 using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Storage;
@@ -21,7 +22,8 @@ internal static class Failures
             (ExitCode.Machine, $"cannot write the publisher's journal {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         _ when DiskOf(error) is { } disk => (ExitCode.Machine, $"cannot use {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         PublisherJournalException or CursorInUseException => (ExitCode.Machine, error.Message),
-        PublishException or SubscriptionException => (ExitCode.Invalid, error.Message),
+        ReplyTimeoutException => (ExitCode.Timeout, error.Message),
+        PublishException or SubscriptionException or MessagingException => (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
         CryptoLibraryException => (ExitCode.Machine, error.Message),
         IOException or UnauthorizedAccessException =>

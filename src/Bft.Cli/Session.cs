@@ -98,18 +98,18 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
             catch (Exception error)
             {
                 (ExitCode code, string message) = Failures.Of(error);
-                session.Report(code, message);
+                session.Report(code, message, hasLines: error is CommandException { HasLines: true });
                 return (int)code;
             }
         });
 
     /// <summary>Says what ended the command; with --json on both outputs.</summary>
-    public void Report(ExitCode code, string message)
+    public void Report(ExitCode code, string message, bool hasLines = false)
     {
         Command command = parse.CommandResult.Command;
 
-        // Only the report of a bug has several lines: its stack trace.
-        TerminalText text = code == ExitCode.Bug ? TerminalText.Lines(message.Split('\n')) : TerminalText.Line(message);
+        // The report of a bug has several lines: its stack trace.
+        TerminalText text = hasLines || code == ExitCode.Bug ? TerminalText.Lines(message.Split('\n')) : TerminalText.Line(message);
         ProgressLine.Note($"bft{UsageProblem.PathOf(command)}: {text}");
         if (!IsJson)
         {

@@ -14,9 +14,12 @@ public sealed class DoorTests
         ["Bft.Storage"] = ["Bft.Protocol"],
         ["Bft.Wire"] = ["Bft.Protocol"],
         ["Bft.Client"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
+        ["Bft.Messaging"] = ["Bft.Client"],
         ["Bft.Node"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
-        ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Storage", "Bft.Wire"],
-        ["Bft.Cli"] = ["Bft.Client", "Bft.Configuration", "Bft.Node", "Bft.Storage"],
+        ["Bft.Hosting"] = ["Bft.Messaging"],
+        ["Bft.Testing"] = ["Bft.Messaging", "Bft.Node"],
+        ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Storage", "Bft.Testing", "Bft.Wire"],
+        ["Bft.Cli"] = ["Bft.Client", "Bft.Configuration", "Bft.Messaging", "Bft.Node", "Bft.Storage"],
     };
 
     [Fact]

@@ -66,6 +66,12 @@ internal static class SimCommand
             return ProveMode.RunAsync;
         }
 
+        if (sim.Get(SimOptions.Profile) == Profiles.Groups)
+        {
+            SimInvocation.Refuse(sim.Get(SimOptions.PrintPlan), "--profile groups has no plans.");
+            return GroupsMode.RunAsync;
+        }
+
         if (sim.Get(SimOptions.PrintPlan))
         {
             return Lists.PlanAsync;

@@ -8,6 +8,8 @@ internal static class Profiles
     /// <summary>Not drawn from seeds: a search of its own.</summary>
     public const string Exhaustive = "exhaustive";
 
+    public const string Groups = "groups";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -20,11 +22,12 @@ internal static class Profiles
         ("byzantine", "f Byzantine witnesses and Byzantine publishers"),
         ("liveness", "faults that never heal around a core that does"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
+        (Groups, "consumer groups with crashes, delays and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
     ];
 
     /// <summary>The plan of a seed: the same on every machine.</summary>
-    /// <param name="name">One of <see cref="All"/>, but <see cref="Exhaustive"/>.</param>
+    /// <param name="name">One of <see cref="All"/>, but <see cref="Exhaustive"/> and <see cref="Groups"/>.</param>
     /// <param name="seed">All chance.</param>
     /// <exception cref="ArgumentOutOfRangeException">There is no such profile.</exception>
     public static RunPlan Draw(string name, ulong seed)

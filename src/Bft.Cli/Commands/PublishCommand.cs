@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Threading.Channels;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
+using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Cli.Publishing;
 using Bft.Cli.Subscribing;
@@ -25,21 +26,27 @@ internal static class PublishCommand
         {
             PublishOptions.Topic, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Encoding,
             PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, PublishOptions.Compress, PublishOptions.Timeout,
+            MessageOptions.Id,
         };
         HelpWithExamples.Add(command, """
             Examples:
               bft publish news --cluster cluster/cluster.yaml --message hello
               bft publish rates --cluster cluster/cluster.yaml --lines rates.log --receipt rates.receipt
+              bft publish rates --message 1.08 --subject fx/eur/usd --key EURUSD --header source=ecb --id quote-17
               tail -f app.log | bft publish log --lines -
               bft publish orders --lines export.txt --encoding utf-16
+              bft publish docs --file big.iso --chunked --encrypt-to bob
+              bft publish jobs --lines - --group mill --capacity 8
 
             Without --lines, --message or --file, all of standard input is published as one message.
 
             Successive runs with the same identity and topic append to the same stream; the publisher keeps its
             position in a journal next to identity.key. Concurrent runs each get a stream of their own.
             """);
+        MessageOptions.AddTo(command);
+        PatternOptions.AddTo(command);
         HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
+        Session.Bind(command, interruption, session => BusConnection.ExplainingAsync(() => RunAsync(session)));
         return command;
     }
 
@@ -70,7 +77,9 @@ internal static class PublishCommand
             : await Task.Run(() => new ReplacedFile(receiptPath, "the receipt file", flushesEachWrite: true)).WaitAsync(session.Interrupted);
         try
         {
-            await PublishAsync(session, connection, topic, source, receipts);
+            await (session.Get(PatternOptions.Chunked)
+                ? new ChunkedPublish(session, source).RunAsync(connection, topic, receipts)
+                : PublishAsync(session, connection, topic, source, receipts));
             return ExitCode.Ok;
         }
         catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
@@ -100,8 +109,10 @@ internal static class PublishCommand
                 DisposeTimeout = TimeSpan.Zero,
             },
             session.Interrupted);
+        await using PublishRoute route = new(publisher, source.Template, PatternOptions.SendOptionsOf(session));
+        await route.OpenAsync(session, connection);
         Patience? patience = null;
-        await using PublishRun run = new(publisher, receipts, batch =>
+        await using PublishRun run = new(publisher, route, receipts, batch =>
         {
             Volatile.Read(ref patience)?.OnProgress();
             Show(session, batch);

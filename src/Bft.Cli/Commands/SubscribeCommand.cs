@@ -4,6 +4,7 @@ using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Client;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Storage;
 
@@ -17,17 +18,20 @@ internal static class SubscribeCommand
         Command command = new("subscribe", "Print a topic's messages after verifying that a quorum certified them.")
         {
             SubscribeOptions.Topic, Options.Cluster, Options.Identity, SubscribeOptions.From, SubscribeOptions.Cursor, SubscribeOptions.Count,
-            SubscribeOptions.Raw, SubscribeOptions.Output, SubscribeOptions.Timeout,
+            SubscribeOptions.Subject, SubscribeOptions.Raw, SubscribeOptions.Output, SubscribeOptions.Timeout,
+            SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
         };
         HelpWithExamples.Add(command, """
             Examples:
               bft subscribe news --cluster cluster/cluster.yaml
               bft subscribe rates --from earliest --count 12000 --raw > rates.log
               bft subscribe orders --cursor ledger --json | ledger
+              bft subscribe rates --subject 'fx/+/usd' --subject 'bond/#'
 
             Each line starts with the publisher, the batch number and the position in the batch, such as
             "client 4:17". Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex.
-            Use --raw to get the exact bytes in a pipe or a file.
+            Use --raw to get the exact bytes in a pipe or a file. Messages that are encrypted for this client
+            are decrypted, and large messages are assembled from their parts.
             """);
         HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
@@ -44,8 +48,15 @@ internal static class SubscribeCommand
             : from == SubscribeOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
             : cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
             : count < 1 ? "--count must be at least 1."
+            : session.Get(SubscribeOptions.Dedupe) is < 1 or > DuplicateFilter.WindowMax ? "--dedupe must be from 1 to 10,000,000."
+            : LastValues.ConflictIn(session) is { } other ? $"--last-per-key cannot be used with {other.Name}."
             : null;
-        SubscriptionOptions options = new() { From = from == SubscribeOptions.Latest ? StartFrom.Latest : StartFrom.Earliest, CursorName = cursor };
+        SubscriptionOptions options = new()
+        {
+            From = from == SubscribeOptions.Latest ? StartFrom.Latest : StartFrom.Earliest,
+            CursorName = cursor,
+            Subjects = session.Get(SubscribeOptions.Subject) is { Length: > 0 } subjects ? subjects : null,
+        };
         if ((problem ?? options.WhyIllegal()) is { } wrong)
         {
             throw new CommandException(ExitCode.Usage, wrong);
@@ -54,6 +65,11 @@ internal static class SubscribeCommand
         if (Wildcards.NoteFor(session.Get(SubscribeOptions.Topic)) is { } wildcard)
         {
             session.Note(wildcard);
+        }
+
+        if (options.Subjects?.Select(Wildcards.NoteForSubject).FirstOrDefault(note => note is not null) is { } foreign)
+        {
+            session.Note(foreign);
         }
 
         await using Connection connection = Connection.Open(session);
@@ -67,6 +83,11 @@ internal static class SubscribeCommand
         }
 
         MessageFormat format = isRaw ? MessageFormat.Raw : session.IsJson ? MessageFormat.Json : MessageFormat.Text;
+        if (session.Get(SubscribeOptions.LastPerKey))
+        {
+            return await LastValues.PrintAsync(session, connection, topic, options.Subjects, format);
+        }
+
         using IRecordOutput output = await MessageOutput.OpenAsync(session, format);
         using MessageWriter writer = new(output, format, connection.Cluster);
         connection.Watch.OnSkipped = writer.Skip;

@@ -20,12 +20,12 @@ internal sealed class AppendMarker : IDisposable
     public AppendMarker(string path) =>
         _file = new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None, bufferSize: 0);
 
-    /// <summary>Records on disk that these bytes are about to be written at this position.</summary>
-    public void Begin(long start, ReadOnlySpan<byte> records)
+    /// <summary>Records on disk that so many bytes, which begin with these, are about to be written at this position.</summary>
+    public void Begin(long start, long length, ReadOnlySpan<byte> records)
     {
         Span<byte> marker = stackalloc byte[RangeBytes + SampleBytes];
         BinaryPrimitives.WriteInt64LittleEndian(marker, start);
-        BinaryPrimitives.WriteInt64LittleEndian(marker[8..], start + records.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(marker[8..], start + length);
         records[..Math.Min(SampleBytes, records.Length)].CopyTo(marker[RangeBytes..]);
         _file.Position = 0;
         _file.Write(marker);

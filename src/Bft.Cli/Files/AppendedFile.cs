@@ -44,13 +44,39 @@ internal sealed class AppendedFile : IRecordOutput
         try
         {
             _unfinishedAt = _file.Length;
-            _marker?.Begin(_unfinishedAt.Value, records);
+            _marker?.Begin(_unfinishedAt.Value, records.Length, records);
             _file.Append(records, flush: true);
             _unfinishedAt = null;
             _marker?.End();
         }
         catch (Exception error) when (FileProblem.Is(error))
         {
+            throw FileProblem.Of(Action, _path, error);
+        }
+    }
+
+    public void WritePieces(IEnumerable<ReadOnlyMemory<byte>> pieces, long length)
+    {
+        try
+        {
+            foreach (ReadOnlyMemory<byte> piece in pieces)
+            {
+                if (_unfinishedAt is null)
+                {
+                    _unfinishedAt = _file.Length;
+                    _marker?.Begin(_unfinishedAt.Value, length, piece.Span);
+                }
+
+                _file.Append(piece.Span, flush: false);
+            }
+
+            _file.Flush();
+            _unfinishedAt = null;
+            _marker?.End();
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            _ = _unfinishedAt is { } start && _file.IsOrdinary && FileProblem.Try(() => _file.Truncate(start));
             throw FileProblem.Of(Action, _path, error);
         }
     }

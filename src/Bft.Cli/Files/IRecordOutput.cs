@@ -9,4 +9,14 @@ internal interface IRecordOutput : IDisposable
     /// <summary>Writes one or more whole records.</summary>
     /// <exception cref="CommandException">The write failed. The message names the file and the cause.</exception>
     void Write(ReadOnlySpan<byte> records);
+
+    /// <summary>Writes one record that is too large for memory. Only an appended file takes back half of one.</summary>
+    /// <exception cref="CommandException">The write failed.</exception>
+    void WritePieces(IEnumerable<ReadOnlyMemory<byte>> pieces, long length)
+    {
+        foreach (ReadOnlyMemory<byte> piece in pieces)
+        {
+            Write(piece.Span);
+        }
+    }
 }

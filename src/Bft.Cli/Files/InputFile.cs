@@ -8,6 +8,11 @@ internal sealed class InputFile(Stream source, string role, string path) : ReadO
     /// <summary>The name that stands for standard input.</summary>
     public const string StandardInput = "-";
 
+    private volatile bool _isReading;
+
+    /// <summary>Whether an asynchronous read is waiting for input. Any thread may ask.</summary>
+    public bool IsReading => _isReading;
+
     /// <param name="path">The file, as the user named it.</param>
     /// <param name="role">What errors call the file, such as "the input file".</param>
     /// <param name="code">The exit code if the file cannot be opened.</param>
@@ -62,11 +67,16 @@ internal sealed class InputFile(Stream source, string role, string path) : ReadO
     {
         try
         {
+            _isReading = true;
             return await Source.ReadAsync(buffer, cancellationToken);
         }
         catch (Exception error) when (FileProblem.Is(error))
         {
             throw FileProblem.Of($"read {role}", path, error);
+        }
+        finally
+        {
+            _isReading = false;
         }
     }
 }

@@ -1,4 +1,5 @@
 using Bft.Cli.Files;
+using Bft.Messaging;
 
 namespace Bft.Cli.Proofs;
 
@@ -30,6 +31,11 @@ internal sealed class PayloadComparison(string path) : IDisposable
             payload = payload[same..];
         }
     }
+
+    /// <exception cref="CommandException">The file does not go on with the large message.</exception>
+    public void Append(Manifest manifest) => _compared += manifest.Matches(_file)
+        ? manifest.Length
+        : throw new CommandException(ExitCode.Invalid, $"the receipt is valid, but {path} differs from the large message of {manifest.Length} bytes.");
 
     /// <exception cref="CommandException">The file goes on.</exception>
     public void Complete()

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Security.Cryptography;
 using Bft.Cli.Output;
 using Bft.Configuration;
+using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
@@ -19,6 +20,7 @@ internal sealed class ReceiptSummary
     private long _bytes;
     private int _witnessesMin = int.MaxValue;
     private bool _isCompared;
+    private bool _hasLarge;
 
     /// <summary>Counts what a receipt proves.</summary>
     /// <param name="receipt">The next one of the file.</param>
@@ -52,8 +54,15 @@ internal sealed class ReceiptSummary
 
             ReadOnlySpan<byte> payload = message.Content.Message.Payload.Span;
             _messages++;
-            _bytes += payload.Length;
             _digest.AppendData(payload);
+            if (Manifest.In(message.Content.Message) is { } manifest)
+            {
+                (_bytes, _hasLarge) = (_bytes + manifest.Length, true);
+                comparison?.Append(manifest);
+                continue;
+            }
+
+            _bytes += payload.Length;
             comparison?.Append(payload);
         }
 
@@ -101,6 +110,11 @@ internal sealed class ReceiptSummary
 
         session.Say($"  Certified by at least {_witnessesMin} of {cluster.Committee.Size.Count} witnesses (a quorum is {quorum}).");
         session.Say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
+        if (_hasLarge)
+        {
+            session.Say("  For a large message, this hash covers the list of its parts' hashes, not its content.");
+        }
+
         if (_unreadable > 0)
         {
             session.Say($"  Also certified, but malformed and unreadable: {Counted.Messages(_unreadable)}.");

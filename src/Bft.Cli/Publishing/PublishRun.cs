@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Threading.Channels;
 using Bft.Cli.Files;
 using Bft.Client;
-using Bft.Protocol.Bodies;
 
 namespace Bft.Cli.Publishing;
 
@@ -17,6 +16,7 @@ internal sealed class PublishRun : IAsyncDisposable
     private const int ReceiptBytesMax = 4 * 1024 * 1024;
 
     private readonly Publisher _publisher;
+    private readonly PublishRoute _route;
     private readonly IRecordOutput? _receipts;
     private readonly ArrayBufferWriter<byte> _encoded = new();
 #pragma warning disable CA2213 // It has no timer, and its token is still read after the run is disposed.
@@ -31,11 +31,13 @@ internal sealed class PublishRun : IAsyncDisposable
     private long _certified;
 
     /// <param name="publisher">Keeps receipts if <paramref name="receipts"/> is given.</param>
+    /// <param name="route">Sends through that publisher.</param>
     /// <param name="receipts">Gets each batch's receipt before the batch counts as certified; null for none.</param>
     /// <param name="onCertified">Told of each batch, in order.</param>
-    public PublishRun(Publisher publisher, IRecordOutput? receipts, Action<CertifiedBatch> onCertified)
+    public PublishRun(Publisher publisher, PublishRoute route, IRecordOutput? receipts, Action<CertifiedBatch> onCertified)
     {
         _publisher = publisher;
+        _route = route;
         _receipts = receipts;
         _onCertified = onCertified;
         _following = Task.Run(FollowAsync);
@@ -80,7 +82,7 @@ internal sealed class PublishRun : IAsyncDisposable
     public ValueTask SendAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
     {
         // A million lines must not cost a state machine each.
-        ValueTask<PublishTicket> sending = _publisher.SendAsync(new Message(payload), cancellationToken);
+        ValueTask<PublishTicket> sending = _route.SendAsync(payload, cancellationToken);
         if (!sending.IsCompletedSuccessfully)
         {
             return new ValueTask(AcceptAsync(sending, payload.Length, cancellationToken));

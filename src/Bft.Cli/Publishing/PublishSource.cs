@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Bft.Cli.Files;
+using Bft.Messaging;
 
 namespace Bft.Cli.Publishing;
 
@@ -18,6 +19,8 @@ internal sealed class PublishSource(Session session)
     {
         int given = (Lines is null ? 0 : 1) + (Message is null ? 0 : 1) + (OneFile is null ? 0 : 1);
         string? problem = given > 1 ? "use only one of --lines, --message and --file."
+            : Lines is not null && session.Has(MessageOptions.Id) ? "--id names one message, so it cannot be used with --lines."
+            : PatternOptions.ProblemIn(session) is { } misfit ? misfit
             : EncodingName is null ? null
             : Lines is null ? "--encoding applies only to --lines. A single message is always published unchanged."
             : LineEncoding.TryParse(EncodingName) is null
@@ -29,6 +32,10 @@ internal sealed class PublishSource(Session session)
             throw new CommandException(ExitCode.Usage, problem);
         }
 
+        // The bus writes the envelope of an encrypted or large message.
+        bool isByBus = session.Has(PatternOptions.EncryptTo) || session.Get(PatternOptions.Chunked);
+        Envelope envelope = new() { Id = MessageOptions.IdOf(session), IsDelete = session.Get(PatternOptions.Delete) };
+        Template = MessageOptions.TemplateOf(session, isByBus ? null : envelope);
         if ((Lines ?? OneFile) is { } path and not StandardInput)
         {
             InputFile.CheckExists(path, Role);
@@ -39,6 +46,9 @@ internal sealed class PublishSource(Session session)
         }
     }
 
+    /// <summary>The subject, key and headers of every message. <see cref="Check"/> sets it.</summary>
+    public Protocol.Bodies.Message Template { get; private set; }
+
     /// <summary>Somebody types it: what is written beside would be in the way.</summary>
     public bool IsTyped => (Lines ?? OneFile ?? StandardInput) == StandardInput && Message is null && !Console.IsInputRedirected;
 
@@ -46,7 +56,7 @@ internal sealed class PublishSource(Session session)
 
     private string? EncodingName => session.Get(PublishOptions.Encoding);
 
-    private string? Message => session.Get(PublishOptions.Message);
+    private string? Message => session.Get(PatternOptions.Delete) ? "" : session.Get(PublishOptions.Message);
 
     private string? OneFile => session.Get(PublishOptions.OneFile);
 
@@ -54,6 +64,17 @@ internal sealed class PublishSource(Session session)
     /// <returns>Why it ended early; null when all was sent.</returns>
     public Task<string?> SendAsync(PublishRun run, int messageBytesMax, CancellationToken cancellationToken) =>
         Lines is { } path ? SendLinesAsync(path, run, messageBytesMax, cancellationToken) : SendOneAsync(run, messageBytesMax, cancellationToken);
+
+    /// <summary>Returns the text, or else the file, or else standard input. It is null if the input is too long.</summary>
+    /// <exception cref="CommandException">The file cannot be read, or standard input is empty.</exception>
+    public async Task<byte[]?> ReadOneAsync(string? text, string? file, int bytesMax, CancellationToken cancellationToken)
+    {
+        byte[]? payload = text is not null ? Encoding.UTF8.GetBytes(text) : await ReadOneAsync(file ?? StandardInput, bytesMax, cancellationToken);
+        return payload is [] && text is null && file is null
+            ? throw new CommandException(
+                ExitCode.Usage, "standard input is empty, so there is nothing to publish. Pipe a message in, or use --message or --file.")
+            : payload;
+    }
 
     /// <summary>The file that a path leads to over symbolic links.</summary>
     private static string Target(string path) => (File.Exists(path) ? File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName : null) ?? Path.GetFullPath(path);
@@ -102,16 +123,11 @@ internal sealed class PublishSource(Session session)
 
     private async Task<string?> SendOneAsync(PublishRun run, int messageBytesMax, CancellationToken cancellationToken)
     {
-        byte[]? payload = Message is { } text ? Encoding.UTF8.GetBytes(text) : await ReadOneAsync(OneFile ?? StandardInput, messageBytesMax, cancellationToken);
+        byte[]? payload = await ReadOneAsync(Message, OneFile, messageBytesMax, cancellationToken);
         string tooLong = $"the message exceeds the cluster's limit of {messageBytesMax} bytes, which includes a few bytes of framing.";
         if (payload is null)
         {
             return tooLong;
-        }
-
-        if (payload.Length == 0 && Message is null && OneFile is null)
-        {
-            throw new CommandException(ExitCode.Usage, "standard input is empty, so there is nothing to publish. Pipe a message in, or use --message, --file or --lines.");
         }
 
         try
@@ -154,7 +170,7 @@ internal sealed class PublishSource(Session session)
     }
 
     /// <summary>Opening a named pipe waits for its writer, and cannot be cancelled.</summary>
-    private static Task<InputFile> OpenAsync(string path, CancellationToken cancellationToken) => path == StandardInput
+    public static Task<InputFile> OpenAsync(string path, CancellationToken cancellationToken) => path == StandardInput
         ? Task.FromResult(InputFile.OpenStandardInput())
         : Task.Run(() => InputFile.Open(path, Role, ExitCode.Machine), cancellationToken).WaitAsync(cancellationToken);
 

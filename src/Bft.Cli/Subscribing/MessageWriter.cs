@@ -3,12 +3,13 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
-using System.Text.Unicode;
 using Bft.Cli.Files;
+using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -71,13 +72,19 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         }
     }
 
-    public void Write(in Delivery delivery)
+    /// <param name="delivery">The message as it was certified.</param>
+    /// <param name="decoded">The same message, if it was decrypted or assembled, or was checked for being a duplicate.</param>
+    public void Write(in Delivery delivery, ReceivedMessage? decoded = null)
     {
         _isBusy = true;
         WriteSkipped();
         Count++;
-        ReadOnlyMemory<byte> payload = delivery.Message.Payload;
-        if (delivery.Error == DecodeError.None)
+        ReadOnlyMemory<byte> payload = decoded?.Payload ?? delivery.Message.Payload;
+        if (decoded is { IsLarge: true, Error: null })
+        {
+            WriteLarge(decoded);
+        }
+        else if (delivery.Error == DecodeError.None && decoded?.Error is null)
         {
             Bytes += payload.Length;
             _digest.AppendData(payload.Span);
@@ -89,6 +96,9 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
 
         switch (format)
         {
+            case MessageFormat.Raw when decoded is { Error: not null } || (decoded is { IsLarge: true } && _isTerminal):
+                Session.Warn($"Left out a message from {NameOf(delivery.Publisher)}: {Contents.LineOf(decoded)}");
+                break;
             case MessageFormat.Raw when _isTerminal:
                 byte[] shown = Encoding.UTF8.GetBytes(PayloadText.WithLineEnds(payload.Span));
                 HasEscapedRaw |= shown.Length != payload.Length;
@@ -98,10 +108,10 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
                 _pending.Write(payload.Span);
                 break;
             case MessageFormat.Json:
-                WriteJson(delivery);
+                WriteJson(delivery, decoded);
                 break;
             default:
-                WriteText(delivery);
+                WriteText(delivery, decoded);
                 break;
         }
 
@@ -136,11 +146,26 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         }
     }
 
+    /// <summary>Only raw output gets the content, but the count of bytes and the digest include it in every format.</summary>
+    private void WriteLarge(ReceivedMessage message)
+    {
+        WritePending();
+        Bytes += message.Length;
+        IEnumerable<ReadOnlyMemory<byte>> pieces = Contents.PiecesOf(message).Select(piece =>
+        {
+            _digest.AppendData(piece.Span);
+            return piece;
+        });
+        output.WritePieces(pieces.Where(_ => format == MessageFormat.Raw && !_isTerminal), message.Length);
+    }
+
     private string NameOf(PublicKey key) => _names.TryGetValue(key, out string? name) ? PlainText.Escape(name) : key.ToString()[..8];
 
-    private void WriteText(in Delivery delivery)
+    private void WriteText(in Delivery delivery, ReceivedMessage? decoded)
     {
-        string text = delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span) : $"(malformed message: {delivery.Error})";
+        string text = decoded is not null ? Contents.LineOf(decoded)
+            : delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span)
+            : $"(malformed message: {delivery.Error})";
         _pending.Write(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {delivery.Sequence.Value}:{delivery.Position}  {text}\n")));
     }
 
@@ -158,16 +183,15 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         }
     }
 
-    private void WriteJson(in Delivery delivery)
+    private void WriteJson(in Delivery delivery, ReceivedMessage? decoded)
     {
         Delivery one = delivery;
         _json ??= new JsonLines(_pending);
-        _json.Write("message", fields => Describe(fields, one));
+        _json.Write("message", fields => Describe(fields, one, decoded));
     }
 
-    private void Describe(Utf8JsonWriter fields, in Delivery delivery)
+    private void Describe(Utf8JsonWriter fields, in Delivery delivery, ReceivedMessage? decoded)
     {
-        Message message = delivery.Message;
         fields.WriteString("publisher", delivery.Publisher.ToString());
         fields.WriteString("name", _names.GetValueOrDefault(delivery.Publisher));
         fields.WriteString("stream", delivery.Stream.ToString());
@@ -178,31 +202,14 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         if (delivery.Error != DecodeError.None)
         {
             fields.WriteString("error", delivery.Error.ToString());
-            return;
         }
-
-        if (message.Subject.Length > 0)
+        else if (decoded is not null)
         {
-            fields.WriteString("subject", message.Subject);
-        }
-
-        if (message.ContentType.Length > 0)
-        {
-            fields.WriteString("contentType", message.ContentType);
-        }
-
-        if (!message.Key.IsEmpty)
-        {
-            fields.WriteBase64String("keyBase64", message.Key.Span);
-        }
-
-        if (Utf8.IsValid(message.Payload.Span))
-        {
-            fields.WriteString("payload", message.Payload.Span);
+            MessageJson.Write(fields, decoded);
         }
         else
         {
-            fields.WriteBase64String("payloadBase64", message.Payload.Span);
+            MessageJson.Write(fields, delivery.Message);
         }
     }
 }

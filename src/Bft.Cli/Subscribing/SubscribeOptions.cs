@@ -11,6 +11,13 @@ internal static class SubscribeOptions
 
     public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to read. There are no wildcards." };
 
+    public static Option<string[]> Subject { get; } = new("--subject", "-s")
+    {
+        HelpName = "PATTERN",
+        Description = "Read only messages with a matching subject. + matches one level and # the rest, as in "
+            + "fx/+/usd or fx/#. You can repeat this option.",
+    };
+
     public static Option<string> From { get; } = FromOption();
 
     public static Option<string?> Cursor { get; } = new("--cursor")
@@ -24,6 +31,17 @@ internal static class SubscribeOptions
     {
         HelpName = "N",
         Description = "Exit after this many messages. Default: keep reading.",
+    };
+
+    public static Option<int?> Dedupe { get; } = new("--dedupe")
+    {
+        HelpName = "N",
+        Description = "Drop a message if one of its publisher's last N had the same --id and payload.",
+    };
+
+    public static Option<bool> LastPerKey { get; } = new("--last-per-key")
+    {
+        Description = "Print only each publisher's last message for each key, and then the changes.",
     };
 
     public static Option<bool> Raw { get; } = new("--raw")

@@ -1,6 +1,7 @@
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Client;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 
 namespace Bft.Cli.Subscribing;
@@ -19,7 +20,9 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         {
             await using Subscription subscription = await client.SubscribeAsync(topic, options, patience.Token);
             NoteStart(subscription, options);
-            await ReadAsync(subscription, count);
+            await using MessageBus bus = client.CreateBus();
+            using ReaderState state = new(bus, topic, options.CursorName, options.Subjects, session.Get(SubscribeOptions.Dedupe) ?? 0);
+            await ReadAsync(subscription, state, count);
             return true;
         }
         catch (OperationCanceledException) when (patience.Token.IsCancellationRequested)
@@ -28,18 +31,18 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         }
     }
 
-    private async Task ReadAsync(Subscription subscription, long count)
+    private async Task ReadAsync(Subscription subscription, ReaderState state, long count)
     {
         try
         {
             // Reading message by message tells the cursor that the rest of the last batch was never seen.
             await foreach (Delivery delivery in subscription.WithCancellation(patience.Token))
             {
-                writer.Write(delivery);
+                Write(delivery, state);
                 _uncommitted = delivery;
-                if (writer.Count >= count || delivery.Position == delivery.Batch.Count - 1)
+                if (writer.Count >= count || delivery.Position == delivery.Batch.LastPosition)
                 {
-                    await CommitAsync(subscription);
+                    await CommitAsync(subscription, state);
                 }
 
                 if (writer.Count >= count)
@@ -50,20 +53,34 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         }
         catch (OperationCanceledException) when (!patience.WasUnwanted)
         {
-            await CommitAsync(subscription);
+            await CommitAsync(subscription, state);
             throw;
         }
     }
 
+    private void Write(in Delivery delivery, ReaderState state)
+    {
+        // A message with a malformed reserved header is shown as it is.
+        if (!state.Affects(delivery) || Envelope.Read(delivery.Message, out _) is not null)
+        {
+            writer.Write(delivery);
+        }
+        else if (state.Next(delivery) is { } message)
+        {
+            writer.Write(delivery, message);
+            state.OnDone(message);
+        }
+    }
+
     /// <summary>R3: messages are written first and committed afterwards, so a crash in between repeats them.</summary>
-    private async Task CommitAsync(Subscription subscription)
+    private async Task CommitAsync(Subscription subscription, ReaderState state)
     {
         patience.OnProgress();
         writer.Flush();
         if (_uncommitted is { } last)
         {
             _uncommitted = null;
-            await subscription.CommitAsync(last, CancellationToken.None);
+            await state.CommitAsync(subscription, last.CommitPoint);
         }
 
         if (writer.HasEscapedRaw && !_hasNotedEscapes)
@@ -78,7 +95,8 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         if (subscription.IsNewCursor)
         {
             string start = options.From == StartFrom.Latest ? "with new messages only" : "at the earliest message";
-            session.Note($"The cursor '{options.CursorName}' is new for topic '{subscription.Topic}', so reading starts {start}.");
+            string subjects = options.Subjects is null ? "" : " and these subjects";
+            session.Note($"The cursor '{options.CursorName}' is new for topic '{subscription.Topic}'{subjects}, so reading starts {start}.");
         }
         else if (options.CursorName is { } name && session.Has(SubscribeOptions.From)
             && session.Get(SubscribeOptions.From) is var from and not SubscribeOptions.AtCursor)

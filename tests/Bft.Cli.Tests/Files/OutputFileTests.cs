@@ -71,7 +71,7 @@ public sealed class OutputFileTests : IDisposable
     {
         using (AppendMarker marker = new(_folder[".out.bft-append"]))
         {
-            marker.Begin(6, "first\nsecond\n"u8);
+            marker.Begin(6, 13, "first\nsecond\n"u8);
         }
 
         Assert.Equal(kept + "next", AppendTo(found, holdsLines: false));

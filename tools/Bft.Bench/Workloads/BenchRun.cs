@@ -21,6 +21,7 @@ public static class BenchRun
         ("receipt", ReceiptWorkload.RunAsync),
         ("transport", TransportWorkload.RunAsync),
         ("idle-streams", IdleStreamsWorkload.RunAsync),
+        ("messaging", MessagingWorkload.RunAsync),
     ];
 
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];

@@ -1,0 +1,116 @@
+using System.CommandLine;
+using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
+using Bft.Cli.Subscribing;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft consume`: takes jobs from a topic, alone or as a member of a group.</summary>
+internal static class ConsumeCommand
+{
+    private const int ConcurrencyMax = 256;
+
+    private static readonly TimeSpan AckWaitMax = TimeSpan.FromHours(12);
+
+    private static readonly Argument<string> Topic = new("TOPIC") { Description = "The topic with the jobs." };
+
+    private static readonly Option<string?> Exec = new("--exec", "-e")
+    {
+        HelpName = "COMMAND",
+        Description = "Run this shell command for each job, with the job as its input. Exit code 0 acknowledges it. Default: print the jobs.",
+    };
+
+    private static readonly Option<string?> Group = new("--group", "-g")
+    {
+        HelpName = "NAME",
+        Description = "Share the jobs with the other members of this group. The cluster keeps the group's progress.",
+    };
+
+    private static readonly Option<string?> Name = new("--name")
+    {
+        HelpName = "NAME",
+        Description = "Without --group, the name under which this machine keeps the progress. Default: consume.",
+    };
+
+    private static readonly Option<int?> Concurrency = new("--concurrency")
+    {
+        HelpName = "N",
+        Description = "Run this many commands at once. Jobs with the same key run in order. Default: 1.",
+    };
+
+    private static readonly Option<int?> MaxDeliver = new("--max-deliver")
+    {
+        HelpName = "N",
+        Description = "Move a job to the dead letters after this many failed deliveries. Default: 5.",
+    };
+
+    private static readonly Option<TimeSpan?> AckWait = Options.Time("--ack-wait", "Kill the command after this long, and count a failure. Default: 30s.");
+
+    private static readonly Option<TimeSpan?> RetryDelay = Options.Time("--retry-delay", "Wait this long before a failed job comes again. Default: 1s.");
+
+    private static readonly Option<string?> DeadLetters = new("--dead-letters")
+    {
+        HelpName = "TOPIC",
+        Description = "The topic for jobs that keep failing. Default: dead/ followed by the group or the name.",
+    };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command command = new("consume", "Work on a topic's jobs, alone or in a group, with retries and dead letters.")
+        {
+            Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, RetryDelay, DeadLetters,
+            MessageLoop.Count, SubscribeOptions.Raw, MessageLoop.Timeout,
+        };
+        HostOptions.AddToClient(command);
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft consume jobs --exec ./resize.sh
+              bft consume jobs --group mill --concurrency 8 --exec ./resize.sh
+              bft subscribe dead/mill --json
+
+            The command finds BFT_SENDER, BFT_SUBJECT, BFT_KEY, BFT_ID, BFT_REDELIVERY and BFT_DELIVERIES in its
+            environment. A job can come more than once. --count counts deliveries, including those that fail.
+            """);
+        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
+        return command;
+    }
+
+    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    {
+        ConsumeOptions defaults = new();
+        ConsumeOptions options = new()
+        {
+            Group = session.Get(Group),
+            Name = session.Get(Name) ?? defaults.Name,
+            Concurrency = session.Get(Concurrency) ?? defaults.Concurrency,
+            MaxDeliver = session.Get(MaxDeliver) ?? defaults.MaxDeliver,
+            AckWait = session.Get(AckWait) ?? defaults.AckWait,
+            RetryDelay = session.Get(RetryDelay) ?? defaults.RetryDelay,
+        };
+        Topic topic = connection.Topic(session.Get(Topic));
+        Topic dead = connection.Topic(session.Get(DeadLetters) ?? $"dead/{options.Group ?? options.Name}");
+        if (ProblemWith(session, options, dead == topic) is { } problem)
+        {
+            throw new CommandException(ExitCode.Usage, problem);
+        }
+
+        options = options with { DeadLetterTopic = dead.Name };
+        _ = options.Group is null ? default : connection.Topic($"group/{options.Group}");
+        using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
+        return await new ConsumeRun(session, options, session.Get(Exec), printer).RunAsync(connection, bus, topic);
+    }
+
+    private static string? ProblemWith(Session session, ConsumeOptions options, bool isOwnDeadLetterTopic) =>
+        session.Has(Group) && session.Has(Name) ? "use only one of --group and --name."
+        : options.Group is "" || options.Name is "" ? "--group and --name must not be empty."
+        : session.Get(Exec) is { } exec && string.IsNullOrWhiteSpace(exec) ? "--exec is empty, which would acknowledge every job without any work."
+        : session.Has(Exec) && session.Has(SubscribeOptions.Raw) ? "use only one of --exec and --raw."
+        : session.Has(Concurrency) && !session.Has(Exec) ? "--concurrency needs --exec."
+        : options.Concurrency is < 1 or > ConcurrencyMax ? $"--concurrency must be from 1 to {ConcurrencyMax}."
+        : options.MaxDeliver < 1 ? "--max-deliver must be at least 1."
+        : options.AckWait > AckWaitMax || options.RetryDelay > AckWaitMax ? "--ack-wait and --retry-delay can be at most 12h."
+        : isOwnDeadLetterTopic ? "the dead letters need another topic than the jobs. Set --dead-letters."
+        : null;
+}

@@ -1,0 +1,107 @@
+using System.CommandLine;
+using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
+using Bft.Cli.Publishing;
+using Bft.Cli.Subscribing;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft request`: sends a request and prints the answer.</summary>
+internal static class RequestCommand
+{
+    private static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(30);
+
+    private static readonly Argument<string[]> Responders = new("RESPONDER")
+    {
+        Arity = ArgumentArity.OneOrMore,
+        Description = "The client whose answer counts. With --topic, you can name several.",
+    };
+
+    private static readonly Option<string?> Topic = new("--topic")
+    {
+        HelpName = "TOPIC",
+        Description = "Send the request to this topic instead of the responder's inbox.",
+    };
+
+    private static readonly Option<int?> Matching = new("--matching")
+    {
+        HelpName = "K",
+        Description = "Wait until this many responders have given the same answer. Default: 1.",
+    };
+
+    private static readonly Option<bool> All = new("--all") { Description = "Print every responder's answer, each on a line with its name." };
+
+    private static readonly Option<TimeSpan?> Timeout = Options.Timeout("Give up after this long. The request expires then. Default: 30s.");
+
+    public static Command Create(Interruption interruption)
+    {
+        Command command = new("request", "Send a request and print the answer.")
+        {
+            Responders, Options.Cluster, Options.Identity, OneMessage.Text, OneMessage.File, Topic, Matching, All, OneMessage.Encrypt, Timeout,
+        };
+        MessageOptions.AddTo(command);
+        HostOptions.AddToClient(command);
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft request bob --message ping --timeout 5s
+              bft request bob carol dave --topic quotes --matching 2 --message EURUSD
+
+            The responders run `bft reply`. Answers from any other client are ignored.
+            """);
+        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
+        return command;
+    }
+
+    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    {
+        string[] responders = [.. session.Get(Responders).Distinct(StringComparer.Ordinal)];
+        (string? topic, int matching, bool isAll) = (session.Get(Topic), session.Get(Matching) ?? 1, session.Get(All));
+        string? problem = topic is null && (responders.Length > 1 || isAll)
+                ? "several responders and --all need --topic. To give the request's text, use --message."
+            : isAll && session.Has(Matching) ? "use only one of --all and --matching."
+            : matching < 1 || matching > responders.Length ? $"--matching must be from 1 to the number of responders, which is {responders.Length}."
+            : null;
+        if (problem is not null)
+        {
+            throw new CommandException(ExitCode.Usage, problem);
+        }
+
+        Service? service = topic is null ? null : new Service(connection.Topic(topic).Name, responders) { Matching = matching };
+        Message request = await OneMessage.ReadAsync(session, connection);
+        TimeSpan timeout = session.Get(Timeout) ?? TimeoutDefault;
+        using MessagePrinter printer = new(MessagePrinter.FormatOf(session, isRaw: !isAll && !session.IsJson), isDurable: false);
+        if (isAll)
+        {
+            return await BusConnection.AnswerAsync(connection, timeout, PrintAllAsync(session, bus, service!, request, timeout, printer));
+        }
+
+        ReceivedMessage answer = await BusConnection.AnswerAsync(connection, timeout, service is null
+            ? bus.RequestAsync(responders[0], request, timeout, OptionsOf(session), session.Interrupted)
+            : bus.RequestAsync(service, request, timeout, OptionsOf(session), session.Interrupted));
+        if (answer.Envelope.IsFailure)
+        {
+            throw new CommandException(
+                ExitCode.Invalid, $"{MessagePrinter.SenderOf(answer)} could not handle the request: {PayloadText.AsLine(answer.Payload.Span)}");
+        }
+
+        printer.Print("reply", answer);
+        return ExitCode.Ok;
+    }
+
+    private static SendOptions OptionsOf(Session session) => new() { Encrypt = session.Get(OneMessage.Encrypt) };
+
+    private static async Task<ExitCode> PrintAllAsync(
+        Session session, MessageBus bus, Service service, Message request, TimeSpan timeout, MessagePrinter printer)
+    {
+        List<string> silent = [.. service.Responders];
+        await foreach (ReceivedMessage answer in bus.RequestManyAsync(service, request, timeout, OptionsOf(session), session.Interrupted))
+        {
+            printer.Print("reply", answer);
+            silent.Remove(answer.SenderName!);
+        }
+
+        return silent.Count == 0 ? ExitCode.Ok : throw new CommandException(ExitCode.Timeout, $"no answer came in time from {string.Join(", ", silent)}.");
+    }
+}

@@ -1,0 +1,93 @@
+using System.CommandLine;
+using Bft.Cli.Clusters;
+using Bft.Cli.Files;
+using Bft.Cli.Messaging;
+using Bft.Cli.Publishing;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft send`: puts one message into a client's inbox.</summary>
+internal static class SendCommand
+{
+    private static readonly Argument<string> Recipient = new("RECIPIENT") { Description = "The client's name in cluster.yaml." };
+
+    private static readonly Option<TimeSpan?> Wait = Options.Time(
+        "--wait", "Wait at most this long until the recipient has accepted the message. It expires afterwards.");
+
+    private static readonly Option<TimeSpan?> TimeToLive = Options.Time("--ttl", "Let the message expire after this long. Default: never.");
+
+    private static readonly Option<string?> Receipt = new("--receipt", "-r")
+    {
+        HelpName = "FILE",
+        Description = "Save the message's receipt for `bft verify`, or with --wait the receipt of the recipient's acceptance.",
+    };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command command = new("send", "Send a message to one client's inbox.")
+        {
+            Recipient, Options.Cluster, Options.Identity, OneMessage.Text, OneMessage.File, MessageOptions.Id, Wait, TimeToLive, Receipt,
+            OneMessage.Encrypt, PublishOptions.Timeout,
+        };
+        MessageOptions.AddTo(command);
+        HostOptions.AddToClient(command);
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft send bob --message hi
+              bft send bob --file order.json --wait 30s --receipt accepted.receipt
+
+            The recipient reads with `bft inbox`. To reach a group, all or none, publish to a topic that it may read.
+            """);
+        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
+        return command;
+    }
+
+    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    {
+        string recipient = session.Get(Recipient);
+        SendOptions options = new()
+        {
+            MsgId = MessageOptions.IdOf(session),
+            WaitForAck = session.Get(Wait),
+            TimeToLive = session.Get(TimeToLive),
+            Encrypt = session.Get(OneMessage.Encrypt),
+        };
+        Message message = await OneMessage.ReadAsync(session, connection);
+        using ReplacedFile? receipt = session.Get(Receipt) is { } path ? new ReplacedFile(path, "the receipt file", flushesEachWrite: true) : null;
+        try
+        {
+            SendResult sent = options.WaitForAck is { } wait
+                ? await BusConnection.AnswerAsync(connection, wait, bus.SendAsync(recipient, message, options, session.Interrupted))
+                : await BusConnection.CertifyAsync(
+                    session, connection, session.Get(PublishOptions.Timeout), token => bus.SendAsync(recipient, message, options, token));
+            receipt?.Write((sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
+            receipt?.Complete();
+            Report(session, recipient, sent);
+            return ExitCode.Ok;
+        }
+        finally
+        {
+            receipt?.DeleteIfUnused();
+        }
+    }
+
+    private static void Report(Session session, string recipient, SendResult sent)
+    {
+        string name = PlainText.Escape(recipient);
+        session.Say(sent.Acceptance is null ? $"✓ The message is certified in the inbox of {name}." : $"✓ {name} has accepted the message.");
+        if (session.IsJson)
+        {
+            session.Json.Write("sent", fields =>
+            {
+                fields.WriteString("recipient", recipient);
+                fields.WriteString("stream", sent.Published.Batch.Header.Id.ToString());
+                fields.WriteNumber("sequence", sent.Published.Sequence.Value);
+                fields.WriteNumber("position", sent.Published.Position);
+                fields.WriteBoolean("accepted", sent.Acceptance is not null);
+            });
+        }
+    }
+}

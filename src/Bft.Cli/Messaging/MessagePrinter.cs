@@ -1,0 +1,75 @@
+using System.Text;
+using Bft.Cli.Files;
+using Bft.Cli.Output;
+using Bft.Cli.Subscribing;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Messaging;
+
+/// <summary>Prints received messages on standard output as text, raw bytes or JSON.</summary>
+/// <param name="format">The format.</param>
+/// <param name="isDurable">Whether a redirected output is flushed to disk, because the message is acknowledged next.</param>
+internal sealed class MessagePrinter(MessageFormat format, bool isDurable) : IDisposable
+{
+    private readonly StandardRecords _output = new(isDurable);
+
+    /// <summary>Whether a line of text has the message's key before its payload.</summary>
+    public bool ShowsKeys { get; init; }
+
+    public static MessageFormat FormatOf(Session session, bool isRaw) =>
+        isRaw && session.IsJson ? throw new CommandException(ExitCode.Usage, "use only one of --raw and --json.")
+        : isRaw ? MessageFormat.Raw
+        : session.IsJson ? MessageFormat.Json
+        : MessageFormat.Text;
+
+    public static string SenderOf(ReceivedMessage message) => PlainText.Escape(message.SenderName ?? message.Sender.ToString()[..8]);
+
+    /// <param name="kind">The name of the JSON event.</param>
+    /// <param name="message">The message.</param>
+    public void Print(string kind, ReceivedMessage message)
+    {
+        if (format == MessageFormat.Raw && message.Error is { } error)
+        {
+            Session.Warn($"Left out a message from {SenderOf(message)}. {error.Description}");
+        }
+        else if (format == MessageFormat.Raw && message.IsLarge && !_output.IsTerminal)
+        {
+            ((IRecordOutput)_output).WritePieces(Contents.PiecesOf(message), message.Length);
+        }
+        else
+        {
+            _output.Write(format switch
+            {
+                MessageFormat.Json => Json(kind, message),
+                MessageFormat.Raw when !_output.IsTerminal => message.Payload.Span,
+                MessageFormat.Raw when !message.IsLarge => Encoding.UTF8.GetBytes(PayloadText.WithLineEnds(message.Payload.Span).TrimEnd('\n') + "\n"),
+                _ => Encoding.UTF8.GetBytes($"{SenderOf(message)}  {(ShowsKeys ? PayloadText.AsLine(message.Key.Span) + "  " : "")}{Contents.LineOf(message)}\n"),
+            });
+        }
+    }
+
+    public void Dispose() => _output.Dispose();
+
+    private static byte[] Json(string kind, ReceivedMessage message)
+    {
+        using MemoryStream line = new();
+        using JsonLines json = new(line);
+        json.Write(kind, fields =>
+        {
+            fields.WriteString("publisher", message.Sender.ToString());
+            fields.WriteString("name", message.SenderName);
+            fields.WriteString("stream", message.Position.Stream.ToString());
+            fields.WriteNumber("sequence", message.Position.Sequence.Value);
+            fields.WriteNumber("position", message.Position.Index);
+            fields.WriteBoolean("redelivery", message.IsRedelivery);
+            if (message is Job job)
+            {
+                fields.WriteNumber("deliveries", job.DeliveryCount);
+            }
+
+            MessageJson.Write(fields, message);
+        });
+        return line.ToArray();
+    }
+}

@@ -1,0 +1,53 @@
+using System.CommandLine;
+using Bft.Messaging;
+
+namespace Bft.Cli.Publishing;
+
+/// <summary>The options with which `bft publish` uses a messaging pattern.</summary>
+internal static class PatternOptions
+{
+    public static Option<string[]> EncryptTo { get; } = new("--encrypt-to")
+    {
+        HelpName = "NAME",
+        Description = "Encrypt for this client, which must have run `bft encryption-key`. You can repeat this option.",
+    };
+
+    public static Option<bool> Chunked { get; } = new("--chunked")
+    {
+        Description = "Publish --file or standard input as one large message, in parts. Readers get all of it or nothing.",
+    };
+
+    public static Option<bool> Delete { get; } = new("--delete") { Description = "Remove --key from what `bft subscribe --last-per-key` shows." };
+
+    public static Option<string?> Group { get; } = new("--group")
+    {
+        HelpName = "NAME",
+        Description = "The consumer group whose progress --capacity follows.",
+    };
+
+    public static Option<int?> Capacity { get; } = new("--capacity")
+    {
+        HelpName = "N",
+        Description = "Wait while --group has not acknowledged this many of the messages.",
+    };
+
+    public static void AddTo(Command command) => Array.ForEach<Option>([EncryptTo, Chunked, Delete, Group, Capacity], command.Add);
+
+    /// <summary>Returns why the options do not fit together, or null.</summary>
+    public static string? ProblemIn(Session session) =>
+        session.Has(Group) != session.Has(Capacity) ? "--group and --capacity need each other."
+        : session.Get(Capacity) < 1 ? "--capacity must be at least 1."
+        : session.Get(Delete) && string.IsNullOrEmpty(session.Get(MessageOptions.Key)) ? "--delete needs --key."
+        : Conflict(session, Delete, PublishOptions.Lines, PublishOptions.Message, PublishOptions.OneFile, Chunked, EncryptTo)
+            ?? Conflict(session, Chunked, PublishOptions.Lines, PublishOptions.Message, PublishOptions.Compress, Group);
+
+    /// <summary>Returns the id and the recipients. They go into the envelope, which the bus writes.</summary>
+    public static SendOptions SendOptionsOf(Session session) => new()
+    {
+        MsgId = MessageOptions.IdOf(session),
+        EncryptTo = session.Get(EncryptTo) is { Length: > 0 } recipients ? recipients : null,
+    };
+
+    private static string? Conflict(Session session, Option<bool> option, params Option[] others) =>
+        session.Get(option) && Array.Find(others, session.Has) is { } other ? $"{option.Name} cannot be used with {other.Name}." : null;
+}

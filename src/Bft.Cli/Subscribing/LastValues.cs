@@ -1,0 +1,43 @@
+using System.CommandLine;
+using System.Runtime.CompilerServices;
+using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Subscribing;
+
+/// <summary>`bft subscribe --last-per-key`: prints a topic as a table, and then its changes.</summary>
+internal static class LastValues
+{
+    /// <summary>Returns an option that was given but makes no sense for a table, or null.</summary>
+    public static Option? ConflictIn(Session session) => session.Get(SubscribeOptions.LastPerKey)
+        ? Array.Find<Option>([SubscribeOptions.Cursor, SubscribeOptions.From, SubscribeOptions.Output, SubscribeOptions.Dedupe], session.Has)
+        : null;
+
+    public static async Task<ExitCode> PrintAsync(Session session, Connection connection, Topic topic, IReadOnlyList<string>? subjects, MessageFormat format)
+    {
+        await using MessageBus bus = connection.Client.CreateBus();
+        using MessagePrinter printer = new(format, isDurable: false) { ShowsKeys = true };
+        return await MessageLoop.RunAsync(session, connection, token => WatchAsync(bus, topic, subjects, token), message =>
+        {
+            printer.Print("message", message);
+            return Task.CompletedTask;
+        }, SubscribeOptions.Count, SubscribeOptions.Timeout);
+    }
+
+    private static async IAsyncEnumerable<ReceivedMessage> WatchAsync(
+        MessageBus bus, Topic topic, IReadOnlyList<string>? subjects, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await using LastValueTable table = await LastValueTable.OpenAsync(bus, topic, MessageBus.TableBytesPerPublisherMax, cancellationToken, subjects);
+        if (!table.IsComplete)
+        {
+            Session.Warn("Keys may be missing, because retention has deleted messages or a publisher's values exceed 64 MiB.");
+        }
+
+        await foreach (ReceivedMessage message in table.WatchAsync(cancellationToken))
+        {
+            yield return message;
+        }
+    }
+}

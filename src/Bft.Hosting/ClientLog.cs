@@ -1,0 +1,38 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Hosting;
+
+/// <summary>The log events of a hosted client. Their ids never change.</summary>
+internal static partial class ClientLog
+{
+    public static void Notice(this ILogger logger, ClientNotice notice)
+    {
+        (LogLevel level, int id, string text) = notice switch
+        {
+            WitnessReached reached => (LogLevel.Debug, 1, $"Connected to witness {reached.Witness.Value}."),
+            WitnessLost lost => (LogLevel.Warning, 2, $"Witness {lost.Witness.Value} is unavailable: {lost.Reason}"),
+            WrongPin pin => (LogLevel.Error, 3, $"Witness {pin.Witness.Value} has the TLS pin {pin.Seen}, but cluster.yaml says {pin.Expected}."),
+            WitnessMisbehaved fault => (LogLevel.Warning, 4, $"Witness {fault.Witness.Value} misbehaved: {fault.What}"),
+            WitnessesNotAcknowledging quiet => (LogLevel.Warning, 5, $"The witnesses do not acknowledge messages in '{quiet.Topic}': {quiet.Reason}"),
+            SlotsSkipped gap => (LogLevel.Warning, 6, $"Retention has deleted batches of stream {gap.Stream}. Reading skips from {gap.First.Value} to {gap.Floor.Value}."),
+            EvidenceSeen => (LogLevel.Error, 7, "A publisher or witness was proven faulty. Run `bft evidence` for details."),
+            JournalTrouble trouble => (LogLevel.Warning, 8, $"The publisher's journal for '{trouble.Topic}' has a problem: {trouble.What}"),
+            ClockAhead clock => (LogLevel.Warning, 9, $"This machine's clock is ahead of the clock of witness {clock.Witness.Value}."),
+            _ => (LogLevel.Debug, 10, notice.ToString()),
+        };
+        if (logger.IsEnabled(level))
+        {
+            logger.Log(level, new EventId(id, notice.GetType().Name), PlainText.Escape(text), null, (line, _) => line);
+        }
+    }
+
+    public static void DeadLetter(this ILogger logger, MessagePosition job, string reason) => LogDeadLetter(logger, job, PlainText.Escape(reason));
+
+    [LoggerMessage(20, LogLevel.Warning, "Delivery {Delivery} of job {Job} failed.")]
+    public static partial void JobFailed(this ILogger logger, Exception error, int delivery, MessagePosition job);
+
+    [LoggerMessage(21, LogLevel.Error, "Job {Job} was moved to the dead letters: {Reason}")]
+    private static partial void LogDeadLetter(ILogger logger, MessagePosition job, string reason);
+}

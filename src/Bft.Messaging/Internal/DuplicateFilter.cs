@@ -1,0 +1,156 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+using Bft.Storage;
+
+namespace Bft.Messaging;
+
+/// <summary>Remembers each sender's last message ids with the hashes of their payloads. Thread-safe.</summary>
+/// <remarks>
+/// An id is saved when its message is acknowledged. If it were saved on arrival, a crash would lose the message. The file
+/// is a list of entries: 8 bytes of the sender's key, and 16 each of the id's hash and the payload's hash.
+/// </remarks>
+internal sealed class DuplicateFilter
+{
+    public const int WindowMax = 10_000_000;
+
+    private const string Name = "ids";
+    private const int EntryBytes = 40;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<ulong, Queue<Entry>> _windows = []; // bound: the window, for each client
+    private readonly HashSet<Entry> _known = []; // bound: those, and the messages that are not acknowledged yet
+    private readonly Dictionary<(ulong Sender, UInt128 Id), int> _ids = []; // bound: the same
+    private readonly List<Entry> _unsaved = []; // bound: the messages between two commits
+    private readonly int _window;
+    private readonly string? _folder;
+    private long _savedCount;
+
+    /// <param name="window">How many ids to remember for each sender.</param>
+    /// <param name="folder">The folder of the cursor's ids, or null if there is no cursor.</param>
+    public DuplicateFilter(int window, string? folder)
+    {
+        (_window, _folder) = (window, folder);
+        if (folder is null || !File.Exists(Path.Combine(folder, Name)))
+        {
+            return;
+        }
+
+        using FileStream file = File.OpenRead(Path.Combine(folder, Name));
+        byte[] bytes = new byte[EntryBytes];
+        for (; file.ReadAtLeast(bytes, EntryBytes, throwOnEndOfStream: false) == EntryBytes; _savedCount++)
+        {
+            Entry entry = new(
+                BinaryPrimitives.ReadUInt64LittleEndian(bytes),
+                BinaryPrimitives.ReadUInt128LittleEndian(bytes.AsSpan(8)),
+                BinaryPrimitives.ReadUInt128LittleEndian(bytes.AsSpan(24)));
+            if (TryAdd(entry))
+            {
+                Remember(entry);
+            }
+        }
+    }
+
+    /// <summary>Returns false for a duplicate. Otherwise it marks a message whose id came before with another payload.</summary>
+    public bool Admit(ReceivedMessage message)
+    {
+        if (EntryOf(message) is not { } entry)
+        {
+            return true;
+        }
+
+        lock (_gate)
+        {
+            message.IsIdReused = _ids.ContainsKey((entry.Sender, entry.Id));
+            return TryAdd(entry);
+        }
+    }
+
+    /// <summary>Call it once for each message that was admitted, when it is done.</summary>
+    public void OnDone(ReceivedMessage message)
+    {
+        if (EntryOf(message) is { } entry)
+        {
+            lock (_gate)
+            {
+                Remember(entry);
+                if (_folder is not null)
+                {
+                    _unsaved.Add(entry);
+                }
+            }
+        }
+    }
+
+    /// <summary>Makes the ids durable. Call it before the cursor moves past their messages.</summary>
+    public void Save()
+    {
+        lock (_gate)
+        {
+            if (_unsaved.Count == 0)
+            {
+                return;
+            }
+
+            if (_savedCount == 0 || _savedCount > (2L * _known.Count) + 1024)
+            {
+                Entry[] all = [.. _windows.Values.SelectMany(window => window)];
+                DurableFile.Replace(_folder!, Name, [.. all.Chunk(1 << 16).Select(Encode)]);
+                _savedCount = all.Length;
+            }
+            else
+            {
+                // Writing at a whole entry also replaces what a crash left of one.
+                using IDiskFile file = FileDisk.At(_folder!).Open(Name);
+                file.Write(_savedCount * EntryBytes, [Encode([.. _unsaved])]);
+                file.Flush();
+                _savedCount += _unsaved.Count;
+            }
+
+            _unsaved.Clear();
+        }
+    }
+
+    private static Entry? EntryOf(ReceivedMessage message) => message is { Envelope.Id: { } id, Error: null }
+        ? new Entry(
+            BinaryPrimitives.ReadUInt64LittleEndian(Convert.FromHexString(message.Sender.ToString().AsSpan(0, 16))),
+            BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes($"{message.Sender}{id}"))),
+            BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData((message.Manifest?.Hashes ?? message.Payload).Span)))
+        : null;
+
+    private static ReadOnlyMemory<byte> Encode(Entry[] entries)
+    {
+        byte[] bytes = new byte[entries.Length * EntryBytes];
+        for (int i = 0; i < entries.Length; i++)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(i * EntryBytes), entries[i].Sender);
+            BinaryPrimitives.WriteUInt128LittleEndian(bytes.AsSpan((i * EntryBytes) + 8), entries[i].Id);
+            BinaryPrimitives.WriteUInt128LittleEndian(bytes.AsSpan((i * EntryBytes) + 24), entries[i].Payload);
+        }
+
+        return bytes;
+    }
+
+    private bool TryAdd(Entry entry)
+    {
+        bool isNew = _known.Add(entry);
+        _ids[(entry.Sender, entry.Id)] = _ids.GetValueOrDefault((entry.Sender, entry.Id)) + (isNew ? 1 : 0);
+        return isNew;
+    }
+
+    private void Remember(Entry entry)
+    {
+        if (!_windows.TryGetValue(entry.Sender, out Queue<Entry>? window))
+        {
+            _windows.Add(entry.Sender, window = new Queue<Entry>());
+        }
+
+        window.Enqueue(entry);
+        if (window.Count > _window && window.Dequeue() is var oldest && _known.Remove(oldest) && --_ids[(oldest.Sender, oldest.Id)] == 0)
+        {
+            _ids.Remove((oldest.Sender, oldest.Id));
+        }
+    }
+
+    private readonly record struct Entry(ulong Sender, UInt128 Id, UInt128 Payload);
+}

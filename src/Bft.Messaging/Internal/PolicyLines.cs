@@ -1,0 +1,37 @@
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Words the errors that say which lines of cluster.yaml a pattern needs.</summary>
+internal static class PolicyLines
+{
+    private const string Put = "Put these lines under 'topics' in every copy of cluster.yaml, and reload the witnesses:";
+
+    private static readonly JsonSerializerOptions YamlString = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
+    public static string Quoted(string text) => PlainText.Escape(JsonSerializer.Serialize(text, YamlString));
+
+    public static PolicyException ForMailbox(string problem, string owner) => new(
+        $"{problem} {Put}\n"
+        + $"  {Quoted($"inbox/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}], retainAge: 30d}}\n"
+        + $"  {Quoted($"reply/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}], retainAge: 1h}}");
+
+    public static PolicyException ForGroup(BftClient client, string group) => new(
+        $"The group {Quoted(group)} needs a topic policy of its own that admits {NameOf(client)}. List its members under 'publish', "
+        + $"and its members and the writers of bounded channels under 'read'. {Put}\n"
+        + $"  {Quoted($"group/{group}")}: {{publish: [{NameOf(client)}], read: [\"*\"], retainBytes: 4000000}}\n"
+        + $"  {Quoted($"dead/{group}")}: {{publish: [{NameOf(client)}], read: [{NameOf(client)}]}}");
+
+    public static PolicyException ForDeadLetters(BftClient client, Topic topic) => new(
+        $"{NameOf(client)} may not publish dead letters to {Quoted(topic.Name)}. {Put}\n"
+        + $"  {Quoted(topic.Name)}: {{publish: [{NameOf(client)}], read: [{NameOf(client)}]}}");
+
+    public static PolicyException ForKeys(BftClient client, Topic topic) => new(
+        $"Encryption needs the topic {Quoted(topic.Name)}, which {NameOf(client)} may not use. {Put}\n"
+        + $"  {Quoted(topic.Name)}: {{publish: [\"*\"], read: [\"*\"]}}");
+
+    private static string NameOf(BftClient client) => Quoted(client.Cluster.ClientOf(client.Identity)?.Name ?? "NAME");
+}

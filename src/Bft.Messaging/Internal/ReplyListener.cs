@@ -1,0 +1,137 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Bft.Client;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+
+namespace Bft.Messaging;
+
+/// <summary>An answer, with its receipt if it is a confirmation.</summary>
+internal sealed record Reply(ReceivedMessage Message, Receipt? Receipt);
+
+/// <summary>Reads this client's reply topic with one subscription, and passes each answer to its request. Thread-safe.</summary>
+internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
+{
+    private readonly Lock _gate = new();
+    private readonly ConcurrentDictionary<string, Expectation> _expected = new(StringComparer.Ordinal); // bound: this process's open requests
+#pragma warning disable CA2213 // It has no timer, and a late caller may still read its token.
+    private readonly CancellationTokenSource _ending = new();
+#pragma warning restore CA2213
+    private Task _opened = Task.CompletedTask;
+    private Task _reading = Task.CompletedTask;
+    private bool _isReading;
+
+    /// <summary>Returns once no answer can be missed any more. Call it before the request is sent.</summary>
+    public async Task<Expectation> ExpectAsync(
+        Topic replies, string id, MessageType type, IEnumerable<PublicKey> responders, CancellationToken cancellationToken)
+    {
+        Expectation expectation = new(this, id, type, [.. responders]);
+        Task opened;
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_ending.IsCancellationRequested, typeof(MessageBus));
+            if (!_expected.TryAdd(id, expectation))
+            {
+                throw new ArgumentException("Another message with this id is still waiting for its answer.", nameof(id));
+            }
+
+            if (!_isReading)
+            {
+                Task<Subscription> opening = bus.Client.SubscribeAsync(replies, new SubscriptionOptions { From = StartFrom.Latest }, _ending.Token);
+                (_isReading, _opened, _reading) = (true, opening, Task.Run(() => ReadAsync(opening), CancellationToken.None));
+            }
+
+            opened = _opened;
+        }
+
+        try
+        {
+            await opened.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return expectation;
+        }
+        catch
+        {
+            expectation.Dispose();
+            throw;
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _ending.CancelAsync().ConfigureAwait(false);
+        Task reading;
+        lock (_gate)
+        {
+            reading = _reading;
+        }
+
+        await reading.ConfigureAwait(false);
+    }
+
+    private async Task ReadAsync(Task<Subscription> opening)
+    {
+        Exception end = new ObjectDisposedException(nameof(MessageBus));
+        try
+        {
+            Subscription subscription = await opening.ConfigureAwait(false);
+            await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+            {
+                await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
+                {
+                    Route(delivery);
+                }
+            }
+        }
+        catch (Exception error)
+        {
+            end = error is OperationCanceledException ? end : error;
+        }
+
+        // The next request subscribes again.
+        lock (_gate)
+        {
+            _isReading = false;
+            foreach (Expectation expectation in _expected.Values)
+            {
+                expectation.Fail(end);
+            }
+        }
+    }
+
+    /// <summary>Anybody may write to a reply topic, so everything but an expected responder's first answer is dropped.</summary>
+    private void Route(in Delivery delivery)
+    {
+        _ = Envelope.Read(delivery.Message, out Envelope envelope);
+        if (envelope.InReplyTo is { } id && _expected.TryGetValue(id, out Expectation? expectation)
+            && expectation.Accepts(envelope.Type, delivery.Publisher))
+        {
+            expectation.Add(new Reply(
+                MessageDecoder.DecodeWhole(bus, delivery),
+                envelope.Type == MessageType.Control ? delivery.Batch.ToReceipt(delivery.Position) : null));
+        }
+    }
+
+    /// <summary>The answers to one request. It ends when all responders have answered.</summary>
+    internal sealed class Expectation(ReplyListener listener, string id, MessageType type, HashSet<PublicKey> missing) : IDisposable
+    {
+        private readonly Channel<Reply> _replies = Channel.CreateUnbounded<Reply>(); // bound: one for each responder
+
+        public ChannelReader<Reply> Replies => _replies.Reader;
+
+        public bool Accepts(MessageType answer, PublicKey sender) => answer == type && missing.Remove(sender);
+
+        public void Add(Reply reply)
+        {
+            _replies.Writer.TryWrite(reply);
+            if (missing.Count == 0)
+            {
+                _replies.Writer.TryComplete();
+            }
+        }
+
+        public void Fail(Exception error) => _replies.Writer.TryComplete(error);
+
+        public void Dispose() => listener._expected.TryRemove(new KeyValuePair<string, Expectation>(id, this));
+    }
+}

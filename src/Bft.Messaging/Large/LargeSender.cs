@@ -1,0 +1,70 @@
+using System.Security.Cryptography;
+using Bft.Client;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Publishes a stream of any length as parts, and then as a manifest that lists their hashes.</summary>
+internal static class LargeSender
+{
+    private const int InFlightMax = 8;
+
+    public static async Task<PublishedMessage> PublishAsync(
+        MessageBus bus, Topic topic, Stream content, Envelope envelope, Message template, Sealer sealer, IProgress<long>? progress,
+        CancellationToken cancellationToken)
+    {
+        int partBytes = Math.Min(Manifest.PartBytesMax, bus.Client.Cluster.Limits.MessageBytesMax / 2);
+        envelope = envelope with { Transfer = Guid.NewGuid().ToString("n") };
+        if (new BodyBuilder(bus.Client.Cluster.Limits).WhyIllegal(sealer.Wrap(envelope, template with { Payload = new byte[partBytes] })) is { } reason)
+        {
+            throw new ArgumentException(reason, nameof(template));
+        }
+
+        List<byte> hashes = [];
+        Queue<(Task Certified, byte[] Buffer, long End)> inFlight = new();
+        long length = 0;
+        for (int part = 0; ; part++)
+        {
+            byte[] buffer = inFlight.Count < InFlightMax ? new byte[partBytes] : await NextCertifiedAsync().ConfigureAwait(false);
+
+            // Reading a pipe cannot be cancelled, only left alone.
+            int count = await content.ReadAtLeastAsync(buffer, partBytes, throwOnEndOfStream: false, cancellationToken).AsTask()
+                .WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (count == 0)
+            {
+                break;
+            }
+
+            hashes.AddRange(SHA256.HashData(buffer.AsSpan(0, count)));
+            if (Manifest.HeadBytes + hashes.Count > partBytes)
+            {
+                throw new ArgumentException($"A large message can have at most {length} bytes in this cluster.", nameof(content));
+            }
+
+            Message message = new(buffer.AsMemory(0, count)) { Subject = template.Subject, Key = template.Key };
+            Message wrapped = sealer.Wrap(new Envelope { Transfer = envelope.Transfer, Part = part }, message);
+            inFlight.Enqueue((bus.Publishers.SendAsync(topic, wrapped, cancellationToken), buffer, length += count));
+            if (count < partBytes)
+            {
+                break;
+            }
+        }
+
+        while (inFlight.Count > 0)
+        {
+            await NextCertifiedAsync().ConfigureAwait(false);
+        }
+
+        Message manifest = template with { Payload = new Manifest(length, partBytes, hashes.ToArray()).Encode() };
+        return await bus.Publishers.PublishAsync(topic, sealer.Wrap(envelope, manifest), cancellationToken).ConfigureAwait(false);
+
+        async Task<byte[]> NextCertifiedAsync()
+        {
+            (Task certified, byte[] buffer, long end) = inFlight.Dequeue();
+            await certified.ConfigureAwait(false);
+            progress?.Report(end);
+            return buffer;
+        }
+    }
+}

@@ -1,0 +1,326 @@
+using System.Collections.Concurrent;
+using System.Text;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Publishes and reads messages, sends them to mailboxes, and makes and serves requests. It is thread-safe.</summary>
+/// <remarks>Delivery is at least once. Keep one bus for each client, and dispose it before the client.</remarks>
+public sealed class MessageBus : IAsyncDisposable
+{
+    internal const long TableBytesPerPublisherMax = 64 << 20;
+
+    private const string InboxCursor = "inbox";
+    private const string ServeCursor = "serve";
+
+    private readonly ConcurrentDictionary<Topic, Lazy<TableWriter>> _tables = new(); // bound: the tables that the application writes
+    private readonly PrivateTopics _topics;
+    private readonly Requester _requester;
+
+    internal MessageBus(BftClient client, BusOptions options)
+    {
+        Client = client;
+        Options = options;
+        Publishers = new PublisherPool(client, options.Publishing);
+        _topics = new PrivateTopics(client.Cluster);
+        _requester = new Requester(this, _topics, options.Time);
+        Encryption = new Encryption(this);
+    }
+
+    internal BftClient Client { get; }
+
+    internal BusOptions Options { get; }
+
+    internal PublisherPool Publishers { get; }
+
+    internal Encryption Encryption { get; }
+
+    internal DateTimeOffset Now => Options.Time.GetUtcNow();
+
+    /// <summary>Publishes a message with the present time, and waits until a quorum has certified it.</summary>
+    /// <remarks>If the call is cancelled, the message may still be certified. Concurrent calls share batches.</remarks>
+    /// <exception cref="ArgumentException">The topic, the message or an option is invalid.</exception>
+    /// <exception cref="PublishException">The message was refused, or the publisher's journal failed.</exception>
+    /// <exception cref="MissingKeyException">A recipient of an encrypted message has published no key.</exception>
+    public async Task<PublishedMessage> PublishAsync(
+        string topic, Message message, SendOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        Sealer sealer = await SealerAsync(new Topic(topic), options, null, cancellationToken).ConfigureAwait(false);
+        return await Publishers.PublishAsync(new Topic(topic), sealer.Wrap(EnvelopeOf(options), With(message, options)), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Publishes content of up to 32 GiB in parts. Readers get all of it or nothing.</summary>
+    /// <param name="topic">The topic. Its retention must hold a whole message.</param>
+    /// <param name="content">It is read to its end.</param>
+    /// <param name="options">The subject, key, id, recipients and the like.</param>
+    /// <param name="progress">Is told how many bytes are certified.</param>
+    /// <param name="cancellationToken">Ends the transfer. Readers never deliver its parts.</param>
+    /// <returns>The manifest, whose receipt proves the whole content.</returns>
+    public async Task<PublishedMessage> PublishLargeAsync(
+        string topic, Stream content, SendOptions? options = null, IProgress<long>? progress = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(content);
+        Sealer sealer = await SealerAsync(new Topic(topic), options, null, cancellationToken).ConfigureAwait(false);
+        return await LargeSender.PublishAsync(
+            this, new Topic(topic), content, EnvelopeOf(options), With(default, options), sealer, progress, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns a function that prepares messages for a <see cref="Publisher"/>, which can keep many in flight and in order.</summary>
+    /// <remarks>It applies the options to each message. Ask for a new one every minute or so, to follow the recipients' keys.</remarks>
+    public async Task<Func<Message, Message>> CreateEncoderAsync(string topic, SendOptions options, CancellationToken cancellationToken = default)
+    {
+        Sealer sealer = await SealerAsync(new Topic(topic), options, null, cancellationToken).ConfigureAwait(false);
+        return message => sealer.Wrap(EnvelopeOf(options), With(message, options));
+    }
+
+    /// <summary>Publishes this client's encryption key, after making one if there is none. Senders need it before they can encrypt.</summary>
+    /// <param name="rotate">Whether to make a new key. The old ones are kept for old messages.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The X25519 public key.</returns>
+    public Task<byte[]> PublishEncryptionKeyAsync(bool rotate = false, CancellationToken cancellationToken = default) =>
+        Encryption.PublishKeyAsync(rotate, cancellationToken);
+
+    /// <summary>Sets this client's value for a key in a table.</summary>
+    /// <remarks>If the topic has a <c>retainAge</c>, the bus publishes its values again at half that age, for as long as it is open.</remarks>
+    public Task<PublishedMessage> PutAsync(string topic, string key, Message value, CancellationToken cancellationToken = default) =>
+        WriteRowAsync(topic, key, new Envelope { Time = Now }, value, cancellationToken);
+
+    /// <summary>Removes this client's value for a key from a table.</summary>
+    public Task<PublishedMessage> DeleteAsync(string topic, string key, CancellationToken cancellationToken = default) =>
+        WriteRowAsync(topic, key, new Envelope { Time = Now, IsDelete = true }, default, cancellationToken);
+
+    /// <summary>Reads a topic up to its present end, and returns the last value for each key. The table then follows the topic.</summary>
+    /// <exception cref="SubscriptionException">The key may not read the topic.</exception>
+    public Task<LastValueTable> OpenTableAsync(string topic, CancellationToken cancellationToken = default) =>
+        LastValueTable.OpenAsync(this, new Topic(topic), TableBytesPerPublisherMax, cancellationToken);
+
+    /// <summary>Serializes a value and publishes it. See <see cref="BusOptions.Serializer"/>.</summary>
+    /// <inheritdoc cref="PublishAsync(string, Message, SendOptions?, CancellationToken)"/>
+    public Task<PublishedMessage> PublishAsync<T>(string topic, T value, SendOptions? options = null, CancellationToken cancellationToken = default)
+        where T : notnull
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        IMessageSerializer serializer = Options.SerializerFor<T>();
+        return PublishAsync(topic, new Message(serializer.Serialize(value)) { ContentType = serializer.ContentType }, options, cancellationToken);
+    }
+
+    /// <summary>Reads a topic until the loop ends or the token is cancelled. Expired messages are skipped.</summary>
+    /// <remarks>A faulty message comes with its <see cref="ReceivedMessage.Error"/>, and does not end the loop.</remarks>
+    /// <exception cref="ArgumentException">The topic or an option is invalid.</exception>
+    /// <exception cref="SubscriptionException">The key may not read the topic, or the cursor is in use.</exception>
+    public IAsyncEnumerable<ReceivedMessage> ReadAsync(string topic, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+        Read(new Topic(topic), options ?? new ReadOptions(), isWanted: null, cancellationToken);
+
+    /// <summary>Reads a topic and deserializes each payload, whatever content type its sender claims.</summary>
+    /// <inheritdoc cref="ReadAsync(string, ReadOptions?, CancellationToken)"/>
+    public IAsyncEnumerable<ReceivedMessage<T>> ReadAsync<T>(string topic, ReadOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        IMessageSerializer serializer = Options.SerializerFor<T>();
+        return ReadAsync(topic, options, cancellationToken).Select(message => ReceivedMessage<T>.Of(message, serializer));
+    }
+
+    /// <summary>Puts a message into a client's inbox, which only that client may read.</summary>
+    /// <remarks>The call returns when the message is certified, or with <see cref="SendOptions.WaitForAck"/> when it is accepted.</remarks>
+    /// <param name="recipient">The client's name in cluster.yaml.</param>
+    /// <param name="message">The message.</param>
+    /// <param name="options">Its id, expiry and the like.</param>
+    /// <param name="cancellationToken">Ends the wait. The message may still be delivered.</param>
+    /// <exception cref="PolicyException">There is no such client, or it has no private inbox.</exception>
+    /// <exception cref="ReplyTimeoutException">The recipient did not accept the message in time.</exception>
+    public async Task<SendResult> SendAsync(string recipient, Message message, SendOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ClientEntry owner = _topics.ClientNamed(recipient);
+        Topic inbox = _topics.InboxOf(owner, Client.Identity);
+        (Envelope envelope, message) = (EnvelopeOf(options), With(message, options));
+        if (options?.WaitForAck is { } timeout)
+        {
+            Question question = new(inbox, message, envelope with { IsAckRequested = true }, [owner], timeout, options with { WaitForAck = null });
+            return await _requester.SendAndWaitAsync(question, cancellationToken).ConfigureAwait(false);
+        }
+
+        Sealer sealer = await SealerAsync(inbox, options, [owner], cancellationToken).ConfigureAwait(false);
+        return new SendResult(await Publishers.PublishAsync(inbox, sealer.Wrap(envelope, message), cancellationToken).ConfigureAwait(false), null);
+    }
+
+    /// <summary>Reads this client's inbox. Messages that are not acknowledged come again in the next run.</summary>
+    /// <remarks>The cursor is named <c>inbox</c> unless the options name another. Each sender's messages are in order.</remarks>
+    /// <exception cref="PolicyException">This client has no private inbox.</exception>
+    /// <exception cref="ArgumentException">The client has no data directory for the cursor.</exception>
+    public IAsyncEnumerable<ReceivedMessage> ReadInboxAsync(ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+        Read(OwnInbox(), WithCursor(options, InboxCursor), isWanted: null, cancellationToken);
+
+    /// <summary>Sends a request to a client's inbox and returns that client's answer.</summary>
+    /// <remarks>The request expires with the timeout. Check the answer's <see cref="Envelope.IsFailure"/>.</remarks>
+    /// <exception cref="PolicyException">The recipient has no private inbox, or this client has no private reply topic.</exception>
+    /// <exception cref="ReplyTimeoutException">No answer came in time.</exception>
+    public Task<ReceivedMessage> RequestAsync(
+        string recipient, Message message, TimeSpan timeout, SendOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ClientEntry owner = _topics.ClientNamed(recipient);
+        Question question = new(_topics.InboxOf(owner, Client.Identity), With(message, options), EnvelopeOf(options), [owner], timeout, options);
+        return _requester.AgreeAsync(question, matching: 1, cancellationToken);
+    }
+
+    /// <summary>Sends a request to a service and returns the first answer that <see cref="Service.Matching"/> responders give.</summary>
+    /// <remarks>Answers match if their payload, content type and <see cref="Envelope.IsFailure"/> are equal.</remarks>
+    /// <exception cref="PolicyException">A responder may not read the topic, or this client has no private reply topic.</exception>
+    /// <exception cref="ReplyTimeoutException">Too few answers came in time.</exception>
+    /// <exception cref="NoAgreementException">The answers differ too much.</exception>
+    public Task<ReceivedMessage> RequestAsync(
+        Service service, Message message, TimeSpan timeout, SendOptions? options = null, CancellationToken cancellationToken = default) =>
+        _requester.AgreeAsync(QuestionTo(service, message, timeout, options), service.Matching, cancellationToken);
+
+    /// <summary>Sends a request to a service and yields each responder's first answer, until all have answered or the time is over.</summary>
+    /// <exception cref="PolicyException">A responder may not read the topic, or this client has no private reply topic.</exception>
+    /// <exception cref="ReplyTimeoutException">The request itself was not certified in time.</exception>
+    public IAsyncEnumerable<ReceivedMessage> RequestManyAsync(
+        Service service, Message message, TimeSpan timeout, SendOptions? options = null, CancellationToken cancellationToken = default) =>
+        _requester.AskAsync(QuestionTo(service, message, timeout, options), cancellationToken).Select(reply => reply.Message);
+
+    /// <summary>Yields the requests that have not expired. Answer each with <see cref="ReceivedMessage.ReplyAsync(Message, CancellationToken)"/>.</summary>
+    /// <remarks>Other messages are passed over, and so are requests whose sender cannot be answered.</remarks>
+    /// <param name="topic">The service's topic, or null for this client's inbox.</param>
+    /// <param name="options">The cursor is named <c>serve</c> unless these name another.</param>
+    /// <param name="cancellationToken">Ends the loop.</param>
+    public IAsyncEnumerable<ReceivedMessage> ServeAsync(string? topic = null, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+        Read(
+            topic is null ? OwnInbox() : new Topic(topic),
+            WithCursor(options, ServeCursor),
+            message => message.Envelope is { Type: MessageType.Request, Id: not null, IsAckRequested: false } && CanAnswer(message),
+            cancellationToken);
+
+    /// <summary>Closes the bus's publishers, after waiting briefly for messages in flight. The client stays open.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _requester.DisposeAsync().ConfigureAwait(false);
+        foreach (Topic topic in _tables.Keys)
+        {
+            if (_tables.TryRemove(topic, out Lazy<TableWriter>? table))
+            {
+                await table.Value.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+
+        await Encryption.DisposeAsync().ConfigureAwait(false);
+        await Publishers.DisposeAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Returns a folder in the client's data directory for the state that belongs to a topic and a name.</summary>
+    internal string FolderFor(string kind, Topic topic, params IEnumerable<string> name)
+    {
+        string all = $"{Client.Cluster.Committee.Cluster}\n{Client.Identity}\n{topic}\n{string.Concat(name.Select(part => $"{part.Length}:{part}"))}";
+        return Client.DataDirectory is { } data
+            ? Path.Combine(data, kind, Sha256.Hash(Encoding.UTF8.GetBytes(all)).ToString()[..32])
+            : throw new ArgumentException("Saved progress needs a data directory. Set BftClientOptions.DataDirectory.", nameof(name));
+    }
+
+    internal ValueTask<Sealer> SealerAsync(Topic topic, SendOptions? options, IReadOnlyList<ClientEntry>? recipients, CancellationToken cancellationToken) =>
+        options switch
+        {
+            { WaitForAck: not null } => throw new ArgumentException("WaitForAck works only with SendAsync.", nameof(options)),
+            { Encrypt: true, EncryptTo: null } when recipients is null =>
+                throw new ArgumentException("A topic has no recipient to encrypt for. Set EncryptTo.", nameof(options)),
+            { Encrypt: true } or { EncryptTo: not null } => Encryption.SealerAsync(
+                topic, [.. (recipients ?? []).Union((options.EncryptTo ?? []).Select(_topics.ClientNamed))], cancellationToken),
+            _ => new ValueTask<Sealer>(Sealer.Plain),
+        };
+
+    /// <summary>A requester without a key is told so, because the answer to an encrypted request must not be readable.</summary>
+    internal async Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
+    {
+        Topic replies = RepliesTo(request);
+        Sealer sealer = Sealer.Plain;
+        try
+        {
+            SendOptions options = new() { Encrypt = request is { IsEncrypted: true, Error: null } };
+            sealer = await SealerAsync(replies, options, [_topics.ClientWith(request.Sender)], cancellationToken).ConfigureAwait(false);
+        }
+        catch (MissingKeyException missing)
+        {
+            (answer, isFailure) = (new Message(Encoding.UTF8.GetBytes(missing.Message)), true);
+        }
+
+        Envelope envelope = new() { Type = MessageType.Response, InReplyTo = request.Envelope.Id, Time = Now, IsFailure = isFailure };
+        await Publishers.SendAsync(replies, sealer.Wrap(envelope, answer), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>A sender that cannot be answered must not keep its message from being acknowledged.</summary>
+    internal Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken) => CanAnswer(message)
+        ? Publishers.SendAsync(
+            RepliesTo(message),
+            new Envelope { Type = MessageType.Control, InReplyTo = message.Envelope.Id, Time = Now }
+                .Wrap(Acceptance.Of(message.Topic.Name, message.Position, message.PublishedHash)),
+            cancellationToken)
+        : Task.CompletedTask;
+
+    private static ReadOptions WithCursor(ReadOptions? options, string name) =>
+        (options ?? new ReadOptions()) with { CursorName = options?.CursorName ?? name };
+
+    private static Message With(Message message, SendOptions? options) => message with
+    {
+        Subject = options?.Subject ?? message.Subject,
+        Key = options?.Key is { } key ? Encoding.UTF8.GetBytes(key) : message.Key,
+        Headers = options?.Headers is { } more ? [.. message.Headers ?? [], .. more] : message.Headers,
+    };
+
+    private Envelope EnvelopeOf(SendOptions? options)
+    {
+        DateTimeOffset now = Now;
+        return options?.TimeToLive <= TimeSpan.Zero ? throw new ArgumentException("TimeToLive must be positive.", nameof(options)) : new Envelope
+        {
+            Id = options?.MsgId,
+            Time = now,
+            Expires = options?.TimeToLive is { } life && life < DateTimeOffset.MaxValue - now ? now + life : null,
+        };
+    }
+
+    private IAsyncEnumerable<ReceivedMessage> Read(Topic topic, ReadOptions options, Predicate<ReceivedMessage>? isWanted, CancellationToken cancellationToken) =>
+        options.MaxAckPending < 1 || options.DuplicateWindow is < 0 or > DuplicateFilter.WindowMax
+            ? throw new ArgumentException("MaxAckPending must be at least 1, and DuplicateWindow from 0 to 10,000,000.", nameof(options))
+            : TopicReader.ReadAsync(this, topic, options, isWanted, cancellationToken);
+
+    private Task<PublishedMessage> WriteRowAsync(string topic, string key, Envelope envelope, Message value, CancellationToken cancellationToken)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(key);
+        TableWriter writer = _tables.GetOrAdd(new Topic(topic), table => new Lazy<TableWriter>(() => new TableWriter(this, table))).Value;
+        return writer.WriteAsync(envelope, value with { Key = Encoding.UTF8.GetBytes(key) }, cancellationToken);
+    }
+
+    private Topic OwnInbox() => _topics.InboxOf(_topics.ClientWith(Client.Identity));
+
+    private Topic RepliesTo(ReceivedMessage request) => _topics.RepliesOf(_topics.ClientWith(request.Sender), Client.Identity);
+
+    private bool CanAnswer(ReceivedMessage request)
+    {
+        try
+        {
+            _ = RepliesTo(request);
+            return true;
+        }
+        catch (PolicyException problem)
+        {
+            Options.OnUnanswerable?.Invoke(request, problem);
+            return false;
+        }
+    }
+
+    private Question QuestionTo(Service service, Message message, TimeSpan timeout, SendOptions? options)
+    {
+        ArgumentNullException.ThrowIfNull(service);
+        Topic topic = new(service.Topic);
+        ClientEntry[] responders = [.. service.Responders.Select(_topics.ClientNamed).Distinct()];
+        if (service.Matching < 1 || service.Matching > responders.Length)
+        {
+            throw new ArgumentException("A service needs a responder, and Matching must be from 1 to the number of responders.", nameof(service));
+        }
+
+        return Array.Find(responders, responder => !Client.Cluster.MayRead(topic, responder.Key)) is { } barred
+            ? throw new PolicyException(PlainText.Escape(
+                $"The responder '{barred.Name}' may not read the topic '{topic}'. Add it to that topic's 'read' list in every copy of cluster.yaml."))
+            : new Question(topic, With(message, options), EnvelopeOf(options), responders, timeout, options);
+    }
+}

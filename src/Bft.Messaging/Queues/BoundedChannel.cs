@@ -1,0 +1,102 @@
+using Bft.Client;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Writes jobs for a group, and waits while too many of them are not acknowledged. One task writes at a time.</summary>
+/// <remarks>The bound is for this writer alone, and the writer keeps it voluntarily.</remarks>
+public sealed class BoundedChannel : IAsyncDisposable
+{
+    private readonly Publisher _publisher;
+    private readonly int _capacity;
+    private readonly OffsetTable _done = new();
+    private readonly List<Written> _open = []; // bound: the capacity
+    private readonly Lock _gate = new();
+    private readonly Pulse _changed = new();
+    private readonly CancellationTokenSource _ending = new();
+    private readonly Task _following;
+    private bool _hasWritten;
+
+    internal BoundedChannel(Publisher publisher, GroupTopic group, int capacity)
+    {
+        (_publisher, _capacity) = (publisher, capacity);
+        _following = Task.Run(() => group.FollowAsync(OnRecord, _ => { }, _ending.Token));
+    }
+
+    /// <summary>Waits until there is room, and sends a message. The ticket tells when it is certified.</summary>
+    /// <exception cref="PublishException">An earlier message failed.</exception>
+    /// <exception cref="SubscriptionException">The group's progress cannot be read.</exception>
+    public async ValueTask<PublishTicket> WriteAsync(Message message, CancellationToken cancellationToken = default)
+    {
+        while (MustWait(out Task change))
+        {
+            await (await Task.WhenAny(change, _following).WaitAsync(cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+        }
+
+        PublishTicket ticket = await _publisher.SendAsync(message, cancellationToken).ConfigureAwait(false);
+        lock (_gate)
+        {
+            _open.Add(new Written(ticket, message.Key.ToArray(), IsFirst: !_hasWritten));
+            _hasWritten = true;
+        }
+
+        return ticket;
+    }
+
+    /// <summary>Waits until all that was written is certified.</summary>
+    public Task FlushAsync(CancellationToken cancellationToken = default) => _publisher.FlushAsync(cancellationToken);
+
+    /// <summary>Closes the channel, after waiting briefly for messages that are not certified yet.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _publisher.DisposeAsync().ConfigureAwait(false);
+        if (!_ending.IsCancellationRequested)
+        {
+            await _ending.CancelAsync().ConfigureAwait(false);
+            await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _ending.Dispose();
+        }
+    }
+
+    private void OnRecord(StreamId from, GroupRecord record, bool isLive)
+    {
+        lock (_gate)
+        {
+            _done.Merge(record.Done);
+            _changed.Fire();
+        }
+    }
+
+    /// <summary>Returns true if the channel is full, with what to wait for before asking again.</summary>
+    private bool MustWait(out Task change)
+    {
+        lock (_gate)
+        {
+            change = _changed.Next;
+            if (!IsFull())
+            {
+                return false;
+            }
+
+            _open.RemoveAll(IsDone);
+            change = _open.Find(written => written.Position is null)?.Ticket.Certified ?? change;
+            return IsFull();
+        }
+
+        // An earlier run may have filled the channel, so a writer that continues a stream first waits for all of that.
+        bool IsFull() => _open.Count >= _capacity || (_open is [{ IsFirst: true } first, ..] && first.Position?.Sequence.IsFirst != true);
+    }
+
+    private bool IsDone(Written written) => written.Position is { } position && (written.IsFirst && !position.Sequence.IsFirst
+        ? Partitions.In(Partitions.All).All(partition => _done.Covers(position, partition))
+        : _done.Covers(position, Partitions.Of(written.Key, position)));
+
+    private sealed record Written(PublishTicket Ticket, byte[] Key, bool IsFirst)
+    {
+        /// <summary>It is known once the message is certified.</summary>
+        public MessagePosition? Position => Ticket.Certified.IsCompletedSuccessfully
+            ? new PublishedMessage(Ticket.Certified.Result, Ticket.Position).MessagePosition
+            : null;
+    }
+}

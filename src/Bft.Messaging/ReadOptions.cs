@@ -1,0 +1,32 @@
+using Bft.Client;
+
+namespace Bft.Messaging;
+
+/// <summary>How a <see cref="MessageBus"/> reads a topic.</summary>
+public sealed record ReadOptions
+{
+    /// <inheritdoc cref="SubscriptionOptions.From"/>
+    public StartFrom From { get; init; }
+
+    /// <summary>The name of a durable cursor. The next run resumes at the first message that was not acknowledged.</summary>
+    /// <value>The default is null, which remembers nothing.</value>
+    public string? CursorName { get; init; }
+
+    /// <inheritdoc cref="SubscriptionOptions.Subjects"/>
+    public IReadOnlyList<string>? Subjects { get; init; }
+
+    /// <summary>With a cursor, reading pauses while this many messages are not acknowledged.</summary>
+    /// <value>At least 1. The default is 1,024.</value>
+    public int MaxAckPending { get; init; } = 1024;
+
+    /// <summary>Drops a message if one of its sender's last so many had the same id and payload.</summary>
+    /// <remarks>With a cursor, an id counts once its message is acknowledged, and is remembered on disk.</remarks>
+    /// <value>From 0 to 10,000,000. The default is 0, which drops nothing.</value>
+    public int DuplicateWindow { get; init; }
+
+    /// <summary>Whether to deliver messages that have expired.</summary>
+    public bool IncludeExpired { get; init; }
+
+    /// <inheritdoc cref="SubscriptionOptions.OnSkipped"/>
+    public Action<SlotsSkipped>? OnSkipped { get; init; }
+}

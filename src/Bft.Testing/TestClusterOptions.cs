@@ -1,0 +1,19 @@
+namespace Bft.Testing;
+
+/// <summary>Who and what a <see cref="BftTestCluster"/> has.</summary>
+public sealed record TestClusterOptions
+{
+    /// <summary>The clients' names. Each has a private inbox and reply topic, and may use every other topic.</summary>
+    /// <value>The default is alice, bob and carol.</value>
+    public IReadOnlyList<string> Clients { get; init; } = ["alice", "bob", "carol"];
+
+    /// <summary>The consumer groups. Every client may be a member of each.</summary>
+    /// <value>The default is one group named <c>workers</c>.</value>
+    public IReadOnlyList<string> Groups { get; init; } = ["workers"];
+
+    /// <summary>More entries for <c>topics</c> in cluster.yaml, one line each, such as <c>news: {publish: [alice], read: [bob]}</c>.</summary>
+    public IReadOnlyList<string> Topics { get; init; } = [];
+
+    /// <summary>Receives the witnesses' log lines, on several threads.</summary>
+    public Action<string>? Log { get; init; }
+}

@@ -1,0 +1,2 @@
+// Each class runs four witnesses, and several clusters at once would starve each other on a small machine.
+[assembly: CollectionBehavior(MaxParallelThreads = 2)]
