@@ -8,19 +8,20 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
     /// <summary>Serves until the token fires, then says so.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        // A heartbeat follows the first tips at once, because a reader that starts at the latest message waits for it.
-        long heard = Environment.TickCount64 - (feed.IsTipsOnly ? (long)heartbeat.TotalMilliseconds : 0);
+        // A heartbeat follows as soon as the first tips are complete, because a reader that starts at the latest message waits for it.
+        bool isFirstAwaited = feed.IsTipsOnly;
+        long heard = Environment.TickCount64;
         while (!stopping.IsCancellationRequested)
         {
             // Taken before the store is looked at, so that nothing falls between history and live.
             Task changed = signal.Next;
             bool served = await writer.WriteAsync(feed.NextRound(), CancellationToken.None);
             TimeSpan left = heartbeat - TimeSpan.FromMilliseconds(Environment.TickCount64 - heard);
-            if (left <= TimeSpan.Zero)
+            if (left <= TimeSpan.Zero || (isFirstAwaited && !changed.IsCompleted))
             {
                 // Also in a busy topic, for what it says about the tips (R4).
                 await writer.WriteAsync(feed.ToHeartbeat());
-                heard = Environment.TickCount64;
+                (heard, isFirstAwaited) = (Environment.TickCount64, false);
             }
             else if (!served)
             {

@@ -49,7 +49,10 @@ public sealed class PortableCommandTests(RunningCluster running)
 
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
-            ["check", "evidence", "identity", "init", "publish", "status", "subscribe", "verify", "witness"],
+            [
+                "check", "consume", "encryption-key", "evidence", "identity", "inbox", "init", "publish", "reply", "request", "send",
+                "status", "subscribe", "verify", "witness",
+            ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }
 
