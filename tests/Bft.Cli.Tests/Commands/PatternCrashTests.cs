@@ -89,7 +89,7 @@ public sealed class PatternCrashTests(ITestOutputHelper log)
             }
         }
 
-        string[] subscribe = ["subscribe", "docs", "--cursor", "c", "-n", "1", "--raw", "-o", cluster["out"], "-c", cluster.Yaml];
+        string[] subscribe = ["subscribe", "docs", "--cursor", "c", "-n", "1", "--raw", "-t", "180", "-o", cluster["out"], "-c", cluster.Yaml];
         using BftProcess first = BftProcess.Start(subscribe);
         using BftProcess writer = BftProcess.Start("publish", "docs", "--chunked", "--file", cluster["in"], "-c", cluster.Yaml);
         Task<long[]> peaks = Task.WhenAll(PeakAsync(first), PeakAsync(writer));
