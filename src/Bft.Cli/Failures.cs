@@ -22,6 +22,7 @@ internal static class Failures
             (ExitCode.Machine, $"cannot write the publisher's journal {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         _ when DiskOf(error) is { } disk => (ExitCode.Machine, $"cannot use {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         PublisherJournalException or CursorInUseException => (ExitCode.Machine, error.Message),
+        TooFewAnswersException few => (few.IsRefusal ? ExitCode.Invalid : few.Answers == 0 ? ExitCode.Unreachable : ExitCode.UnderQuorum, few.Message),
         ReplyTimeoutException => (ExitCode.Timeout, error.Message),
         PublishException or SubscriptionException or MessagingException => (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Storage;
 
@@ -28,6 +29,12 @@ internal static class HostOptions
     {
         HelpName = "DIR",
         Description = "The directory for this client's journals, cursors and evidence. Default: the key's directory.",
+    };
+
+    public static Option<string?> Otlp { get; } = new("--otlp")
+    {
+        HelpName = "URL",
+        Description = "Send metrics and spans to this OpenTelemetry collector. Default: $OTEL_EXPORTER_OTLP_ENDPOINT, or none.",
     };
 
     /// <summary>Adds the options of a command that connects to the cluster as a client.</summary>
@@ -69,8 +76,28 @@ internal static class HostOptions
                 ExitCode.Usage, $"{source} must have the form http://HOST:PORT or http://USER:PASSWORD@HOST:PORT.");
     }
 
+    /// <summary>Returns the OpenTelemetry collector that the option or the standard variable names, or null.</summary>
+    /// <exception cref="CommandException">The option is not an HTTP address. A variable that is none only gets a warning.</exception>
+    public static Uri? CollectorOf(Session session)
+    {
+        (string? value, string source) = ValueOf(session, Otlp, TelemetryExport.EndpointVariable);
+        if (string.IsNullOrWhiteSpace(value))
+        {
+            return null;
+        }
+
+        if (Uri.TryCreate(value, UriKind.Absolute, out Uri? collector) && collector.Scheme is "http" or "https")
+        {
+            return collector;
+        }
+
+        string problem = $"{source} must have the form http://HOST:PORT or https://HOST:PORT.";
+        Session.Warn(session.Has(Otlp) ? throw new CommandException(ExitCode.Usage, problem) : $"warning: {problem} No telemetry is sent.");
+        return null;
+    }
+
     /// <exception cref="CommandException">The value cannot be a directory.</exception>
-    public static string? DataOf(Session session) => session.Get(Data) switch
+    public static string? DataOf(Session session) => (session.Get(Data) ?? (session.Has(Options.Identity) ? null : session.Context?.Data)) switch
     {
         "" => throw new CommandException(ExitCode.Usage, "--data needs the path of a directory."),
         { } path when File.Exists(path) => throw new CommandException(

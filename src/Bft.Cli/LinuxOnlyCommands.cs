@@ -5,7 +5,7 @@ internal static class LinuxOnlyCommands
 {
     private const string NeedsLinux =
         "This command runs only on Linux, because witnesses do. Use a Linux machine, a container or WSL 2. "
-        + "On this system you can use init, witness init, identity, check, publish, subscribe, verify, status and evidence.";
+        + "On this system you can use every command except node, demo, bench and plan.";
 
     /// <summary>Says why a command cannot run on this system. Returns null if it can.</summary>
     public static string? WhyUnavailable(string command, bool isLinux) =>

@@ -23,10 +23,17 @@ internal static class Options
         Recursive = true,
     };
 
+    public static Option<string?> Context { get; } = new("--context")
+    {
+        HelpName = "NAME",
+        Description = "Use the cluster and identity that `bft context add` saved under this name.",
+        Recursive = true,
+    };
+
     public static Option<string?> Cluster { get; } = new("--cluster", "-c")
     {
         HelpName = "FILE",
-        Description = "Path of cluster.yaml, or of its directory. Default: $BFT_CLUSTER.",
+        Description = "Path of cluster.yaml, or of its directory. Default: $BFT_CLUSTER, or the current context.",
     };
 
     public static Option<string?> Identity { get; } = new("--identity", "-i")

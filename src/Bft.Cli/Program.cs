@@ -10,6 +10,7 @@ internal static class Program
     {
         StandardDescriptors.SilenceThoseClosed();
         using Interruption interruption = new();
+        args = HelpCommand.Rewrite(args, interruption);
         ParseResult parse = BftCommand.Parse(args.Length == 0 ? ["--help"] : args, interruption);
         if (parse.CommandResult.Command is BenchLauncher)
         {

@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.Text.Json;
+using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
 
@@ -8,6 +10,7 @@ namespace Bft.Cli;
 internal sealed class Session(ParseResult parse, Interruption interruption)
 {
     private JsonLines? _json;
+    private Lazy<NamedContext?>? _context;
 
     /// <summary>One object per line on standard output instead of sentences.</summary>
     public bool IsJson { get; } = parse.GetValue(Options.Json);
@@ -20,11 +23,24 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     /// <summary>Cancelled by SIGINT and SIGTERM.</summary>
     public CancellationToken Interrupted => interruption.Token;
 
+    /// <summary>The saved settings that apply to this run, if any.</summary>
+    /// <exception cref="CommandException">The context that is named does not exist.</exception>
+    public NamedContext? Context => (_context ??= new Lazy<NamedContext?>(() => ContextFile.For(this))).Value;
+
     public T Get<T>(Option<T> option) => parse.GetValue(option)!;
 
     public T Get<T>(Argument<T> argument) => parse.GetValue(argument)!;
 
     public bool Has(Option option) => parse.GetResult(option) is { Implicit: false };
+
+    /// <summary>Writes an object with --json, and nothing otherwise.</summary>
+    public void Event(string kind, Action<Utf8JsonWriter> fields)
+    {
+        if (IsJson)
+        {
+            Json.Write(kind, fields);
+        }
+    }
 
     /// <summary>A sentence on standard output, for people only. A plain string is escaped and stays one line.</summary>
     public void Say(string text) => Say(TerminalText.Line(text));

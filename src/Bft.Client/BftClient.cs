@@ -1,7 +1,6 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Cursor = Bft.Protocol.Receiving.Cursor;
@@ -14,7 +13,7 @@ namespace Bft.Client;
 /// the process share it. They are dialled with the first call, and again whenever they break. A publisher uses one call
 /// at each witness and a subscription one or two; by default a witness allows a key 128.
 /// </remarks>
-public sealed class BftClient : IBftClient
+public sealed partial class BftClient : IBftClient
 {
     private readonly BftClientOptions _options;
     private readonly Ed25519Signer? _ownKey;
@@ -53,6 +52,9 @@ public sealed class BftClient : IBftClient
     /// long. Publishing connections are shared, so their bytes count for every client of the process.
     /// </summary>
     public long BytesTransferred => _connections.Sum(connection => connection.BytesTransferred);
+
+    /// <summary>Lists, resets and deletes this client's durable cursors.</summary>
+    public SavedCursors Cursors => new(this);
 
     private Committee Committee => _options.Cluster.Committee;
 
@@ -94,20 +96,14 @@ public sealed class BftClient : IBftClient
     {
         SubscriptionOptions chosen = options ?? SubscriptionOptions.Default;
         ThrowIfIllegal(chosen.WhyIllegal(), nameof(options));
-        ThrowIfIllegal(chosen.StartAt is { } at && at.Topic != topic ? "StartAt belongs to another topic." : null, nameof(options));
-        if (!Cluster.MayRead(topic, Identity))
-        {
-            throw new SubscriptionRefusedException(topic, Cluster.HasPolicyFor(topic)
-                ? "cluster.yaml does not let this key read. Add it under topics in every witness's cluster.yaml."
-                : "cluster.yaml has no policy for this topic. Add one under topics in every witness's cluster.yaml.");
-        }
-
+        ThrowIfUnreadable(topic, chosen.StartAt, chosen.Until);
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
-        CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => OpenCursor(topic, name, chosen.ToFilter()), cancellationToken).ConfigureAwait(false) : null;
+        CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => Cursors.Open(topic, name, chosen.ToFilter()), cancellationToken).ConfigureAwait(false) : null;
         Subscription opened;
         try
         {
+            chosen = await ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
             opened = await SubscriptionFactory.SubscribeAsync(_connections, _session, Committee, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
@@ -134,6 +130,10 @@ public sealed class BftClient : IBftClient
     /// <inheritdoc/>
     public Task<WitnessHealth[]> GetStatusAsync(CancellationToken cancellationToken = default) =>
         Task.WhenAll(_connections.Select(connection => WitnessHealth.AskAsync(connection, _session, cancellationToken)));
+
+    /// <summary>Asks all witnesses for their status without the list of streams, which is cheap enough to repeat often.</summary>
+    public Task<WitnessHealth[]> GetBriefStatusAsync(CancellationToken cancellationToken = default) =>
+        Task.WhenAll(_connections.Select(connection => WitnessHealth.AskAsync(connection, _session, cancellationToken, isBrief: true)));
 
     /// <inheritdoc/>
     public Task<WitnessEvidence[]> GetEvidenceAsync(CancellationToken cancellationToken = default) =>
@@ -177,6 +177,17 @@ public sealed class BftClient : IBftClient
         }
     }
 
+    private void ThrowIfUnreadable(Topic topic, params Cursor?[] positions)
+    {
+        ThrowIfIllegal(Array.Exists(positions, at => at is not null && at.Topic != topic) ? "The positions belong to another topic." : null, nameof(topic));
+        if (!Cluster.MayRead(topic, Identity))
+        {
+            throw new SubscriptionRefusedException(topic, Cluster.HasPolicyFor(topic)
+                ? "cluster.yaml does not let this key read. Add it under topics in every witness's cluster.yaml."
+                : "cluster.yaml has no policy for this topic. Add one under topics in every witness's cluster.yaml.");
+        }
+    }
+
     private Task<Publisher> OpenAsync(Topic topic, PublisherOptions options)
     {
         string? journal = options.KeepJournal && _options.DataFolder is { } folder ? DataFolders.JournalOf(folder, Committee.Cluster, Identity, topic) : null;
@@ -206,12 +217,6 @@ public sealed class BftClient : IBftClient
         return (
             Committee.Limits with { MessageCountMax = (int)Math.Clamp(messages, 1, Committee.Limits.MessageCountMax) },
             options with { BatchBytesTarget = (int)Math.Min(options.BatchBytesTarget, Math.Max(bytes, BytesMin)) });
-    }
-
-    private CursorFile OpenCursor(Topic topic, string name, SubjectFilter? filter)
-    {
-        string folder = _options.DataFolder ?? throw new ArgumentException("A durable cursor needs a data directory: set BftClientOptions.DataDirectory.", nameof(name));
-        return CursorFile.Open(DataFolders.CursorOf(folder, Committee.Cluster, Identity, topic, name, filter), name, topic);
     }
 
     private async Task<T> KeepAsync<T>(T opened)

@@ -48,6 +48,9 @@ public sealed class DeliveredBatch
     /// <summary>The batch's position in its stream, from 0.</summary>
     public Sequence Sequence => _covered.Batch.Sequence;
 
+    /// <summary>The size of the whole batch as it was certified, in bytes.</summary>
+    public int BodyLength => _covered.Batch.Statement.Statement.Body.Length;
+
     /// <summary>The number of messages in the batch.</summary>
     public int Count => _covered.Batch.Statement.Statement.Body.MessageCount;
 
@@ -74,6 +77,11 @@ public sealed class DeliveredBatch
     /// <summary>All messages, in the order in which they were published.</summary>
     /// <remarks>Those that do not match the subscription's subjects have the error <see cref="DecodeError.NotSelected"/>.</remarks>
     public ReadOnlySpan<DecodedMessage> Messages => _messages.AsSpan(0, Count);
+
+    internal ReceivedBatch Covered => _covered;
+
+    /// <summary>The messages from the first position on that match the filter.</summary>
+    internal int UnreadCount => _selected?.Count(position => position >= FirstPosition) ?? Count - FirstPosition;
 
     internal long Cost => ReceiverDriver.CostOf(_covered.Batch);
 

@@ -101,7 +101,7 @@ public sealed class Publisher : IPublisher
             return ValueTask.FromCanceled<PublishTicket>(cancellationToken);
         }
 
-        AddOutcome outcome = _filler.TryAdd(message, keepBody, out PublishTicket ticket);
+        AddOutcome outcome = TryAdd(message, keepBody, out PublishTicket ticket);
         if (outcome == AddOutcome.NoRoom)
         {
             return _options.WhenFull == WhenFull.Fail ? throw new PublisherFullException(Topic) : WaitAndSendAsync(message, keepBody, cancellationToken);
@@ -115,12 +115,25 @@ public sealed class Publisher : IPublisher
         return ValueTask.FromResult(ticket);
     }
 
+    private AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket)
+    {
+        AddOutcome outcome = _options.PropagateTraceContext
+            ? _filler.TryAdd(Telemetry.WithTraceContext(message), keepBody, out ticket)
+            : _filler.TryAdd(message, keepBody, out ticket);
+        if (outcome == AddOutcome.AddedFirst && ticket.Position == 0)
+        {
+            ClientTelemetry.OnBatchBegun(Topic, ticket.Certified);
+        }
+
+        return outcome;
+    }
+
     private async ValueTask<PublishTicket> WaitAndSendAsync(Message message, bool keepBody, CancellationToken cancellationToken)
     {
         while (true)
         {
             await _filler.RoomFreed.WaitAsync(cancellationToken).ConfigureAwait(false);
-            AddOutcome outcome = _filler.TryAdd(message, keepBody, out PublishTicket ticket);
+            AddOutcome outcome = TryAdd(message, keepBody, out PublishTicket ticket);
             if (outcome != AddOutcome.NoRoom)
             {
                 _loop.Wake();

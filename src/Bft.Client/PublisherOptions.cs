@@ -75,6 +75,10 @@ public sealed record PublisherOptions
     /// <value>From 0 to 1 hour. The default is 5 s.</value>
     public TimeSpan DisposeTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>Adds the current activity's W3C trace context to each message, as the headers traceparent and tracestate.</summary>
+    /// <value>The default is false, because witnesses and readers can see the headers.</value>
+    public bool PropagateTraceContext { get; init; }
+
     /// <summary>See <see cref="PipelineDepth"/>.</summary>
     internal static TimeSpan BatchSpacing { get; } = TimeSpan.FromMilliseconds(20);
 

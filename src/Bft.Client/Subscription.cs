@@ -52,7 +52,11 @@ public sealed class Subscription : ISubscription
     /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
     public bool IsNewCursor => _cursor is { Store.IsNew: true };
 
-    internal Cursor Start { get; }
+    /// <summary>Where the subscription began. Do not change it.</summary>
+    public Cursor Start { get; }
+
+    /// <summary>Where its loop ends, or null if it follows the topic for ever. Do not change it.</summary>
+    public Cursor? End { get; internal init; }
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
@@ -226,6 +230,7 @@ public sealed class Subscription : ISubscription
                     if (_taken < _current.Count)
                     {
                         _unmatched?.OnDelivered(stream, sequence);
+                        ClientTelemetry.OnReceived(_current);
                     }
                     else
                     {

@@ -17,6 +17,9 @@ public enum StartFrom
 /// <summary>How a subscription reads.</summary>
 public sealed record SubscriptionOptions
 {
+    /// <summary>The largest value of <see cref="Tail"/>.</summary>
+    public const int TailMax = 1_000_000;
+
     /// <summary>The default options.</summary>
     public static SubscriptionOptions Default { get; } = new();
 
@@ -29,8 +32,29 @@ public sealed record SubscriptionOptions
     public string? CursorName { get; init; }
 
     /// <summary>The positions to begin at. Streams that it does not list are read from their beginning.</summary>
-    /// <value>The default is null. It excludes <see cref="CursorName"/> and <see cref="StartFrom.Latest"/>.</value>
+    /// <value>The default is null. A cursor that already exists takes precedence.</value>
     public Cursor? StartAt { get; init; }
+
+    /// <summary>Begins with the topic's last so many messages that match <see cref="Subjects"/>.</summary>
+    /// <remarks>Publishers have no common order, so "last" follows the order in which the witnesses stored the batches.</remarks>
+    /// <value>From 0 to 1,000,000. The default is null. A cursor that already exists takes precedence.</value>
+    public int? Tail { get; init; }
+
+    /// <summary>Begins with the messages that the witnesses stored at this time or later.</summary>
+    /// <remarks>
+    /// This machine's clock turns the time into an age, and the witnesses' clocks say how old each batch is. Up to f
+    /// lying witnesses cannot make the subscription skip a message. It may begin about a second early.
+    /// </remarks>
+    /// <value>The default is null. A cursor that already exists takes precedence.</value>
+    public DateTimeOffset? Since { get; init; }
+
+    /// <summary>Ends the loop at the end that the topic has when the subscription is opened.</summary>
+    /// <remarks><inheritdoc cref="BftClient.GetHeadAsync" path="/remarks"/></remarks>
+    public bool UntilEnd { get; init; }
+
+    /// <summary>Ends the loop before these batches. Streams that it does not list are not delivered.</summary>
+    /// <value>The default is null, which follows the topic for ever.</value>
+    public Cursor? Until { get; init; }
 
     /// <summary>Delivers only messages whose subject matches one of these patterns, such as <c>fx/+/usd</c>.</summary>
     /// <remarks>
@@ -65,7 +89,10 @@ public sealed record SubscriptionOptions
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
         CursorName is { Length: 0 or > 255 } ? "CursorName must have 1 to 255 characters."
-        : StartAt is not null && (CursorName is not null || From == StartFrom.Latest) ? "StartAt excludes CursorName and StartFrom.Latest."
+        : ((bool[])[StartAt is not null, Tail is not null, Since is not null, From == StartFrom.Latest]).Count(isSet => isSet) > 1
+            ? "Set only one of StartAt, Tail, Since and StartFrom.Latest."
+        : Tail is < 0 or > TailMax ? "Tail must be from 0 to 1,000,000."
+        : UntilEnd && Until is not null ? "Set only one of Until and UntilEnd."
         : QueueBytesMax < 1 ? "QueueBytesMax must be at least 1."
         : SilenceMax < TimeSpan.FromMilliseconds(1200) || SilenceMax > TimeSpan.FromMinutes(1) ? "SilenceMax must be from 1.2 s to 1 minute."
         : Subjects is null ? null : SubjectFilter.WhyIllegal(Subjects);

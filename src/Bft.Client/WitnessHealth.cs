@@ -1,5 +1,6 @@
 using Bft.Protocol.Membership;
 using Bft.Wire.Frames;
+using Bft.Wire.Services;
 using Grpc.Core;
 
 namespace Bft.Client;
@@ -16,7 +17,8 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
     /// </summary>
     public bool IsRefusal { get; init; }
 
-    internal static async Task<WitnessHealth> AskAsync(WitnessConnection connection, Session session, CancellationToken cancellationToken)
+    internal static async Task<WitnessHealth> AskAsync(
+        WitnessConnection connection, Session session, CancellationToken cancellationToken, bool isBrief = false)
     {
         long start = Environment.TickCount64;
         StatusFrame? status = null;
@@ -25,7 +27,8 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
             async limit =>
             {
                 Route route = connection.Receiving;
-                using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Status(new CallOptions(cancellationToken: limit));
+                using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Status(
+                    new CallOptions(isBrief ? new Metadata { { WitnessClient.WithoutStreamsHeader, "1" } } : null, cancellationToken: limit));
                 await session.OpenAsync(call, route, limit).ConfigureAwait(false);
                 status = await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) ? call.ResponseStream.Current as StatusFrame : null;
                 return status is null ? "The witness answered without a status." : null;

@@ -260,12 +260,15 @@ public sealed class MessageBus : IAsyncDisposable
     private static ReadOptions WithCursor(ReadOptions? options, string name) =>
         (options ?? new ReadOptions()) with { CursorName = options?.CursorName ?? name };
 
-    private static Message With(Message message, SendOptions? options) => message with
+    private Message With(Message message, SendOptions? options) => Traced(message with
     {
         Subject = options?.Subject ?? message.Subject,
         Key = options?.Key is { } key ? Encoding.UTF8.GetBytes(key) : message.Key,
         Headers = options?.Headers is { } more ? [.. message.Headers ?? [], .. more] : message.Headers,
-    };
+    });
+
+    /// <summary>The context is added here and not by the publisher, so that it is encrypted with the other headers.</summary>
+    private Message Traced(in Message message) => Options.Publishing.PropagateTraceContext ? Telemetry.WithTraceContext(message) : message;
 
     private Envelope EnvelopeOf(SendOptions? options)
     {

@@ -8,6 +8,15 @@ public sealed record ReadOptions
     /// <inheritdoc cref="SubscriptionOptions.From"/>
     public StartFrom From { get; init; }
 
+    /// <inheritdoc cref="SubscriptionOptions.Tail"/>
+    public int? Tail { get; init; }
+
+    /// <inheritdoc cref="SubscriptionOptions.Since"/>
+    public DateTimeOffset? Since { get; init; }
+
+    /// <inheritdoc cref="SubscriptionOptions.UntilEnd"/>
+    public bool UntilEnd { get; init; }
+
     /// <summary>The name of a durable cursor. The next run resumes at the first message that was not acknowledged.</summary>
     /// <value>The default is null, which remembers nothing.</value>
     public string? CursorName { get; init; }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using Bft.Client;
 using Bft.Crypto;
@@ -94,6 +95,9 @@ public class ReceivedMessage
 
     /// <summary>Returns the payload as UTF-8 text. Bytes that are not UTF-8 become U+FFFD.</summary>
     public string GetText() => Encoding.UTF8.GetString(Payload.Span);
+
+    /// <inheritdoc cref="Telemetry.StartProcessing(in Delivery)"/>
+    public Activity? StartProcessing() => Telemetry.StartProcessing(Topic, Position, Headers);
 
     /// <summary>Opens the content of any message, large or not.</summary>
     /// <remarks>A large message can be read until it is acknowledged, or without a cursor until the loop moves on.</remarks>

@@ -55,7 +55,7 @@ public static class FrameCodec
         FieldReader reader = new(message);
         while (reader.Next())
         {
-            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Info)
+            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Listing)
             {
                 continue;
             }
@@ -95,6 +95,8 @@ public static class FrameCodec
         FrameKind.Standing => StandingFrame.Read(content),
         FrameKind.Status => StatusFrame.Read(content),
         FrameKind.Info => InfoFrame.Read(content),
+        FrameKind.Query => QueryFrame.Read(content),
+        FrameKind.Listing => ListingFrame.Read(content),
         FrameKind.None or _ => EmptyFrame.Instance,
     };
 

@@ -33,6 +33,15 @@ public static class FrameLimits
     /// <summary>Most streams in one status.</summary>
     public const int StatusStreamsMax = 4 * KiB;
 
+    /// <summary>The most topics in one listing. A topic is much larger in memory than on the wire.</summary>
+    public const int ListingTopicsMax = 128;
+
+    /// <summary>The most streams in one listing, and the most topics in a whole answer.</summary>
+    public const int ListingEntriesMax = KiB;
+
+    /// <summary>The most certified ranges that a query can ask for.</summary>
+    public const int LastRangesMax = KiB * KiB;
+
     /// <summary>Most peers in one status.</summary>
     public const int StatusPeersMax = CommitteeSize.Max;
 

@@ -22,6 +22,8 @@ internal sealed record Envelope(string Name, Type Frames, MessageDescriptor Desc
         Of<IEvidenceReply>(EvidenceReply.Descriptor),
         Of<IStatusRequest>(StatusRequest.Descriptor),
         Of<IStatusReply>(StatusReply.Descriptor),
+        Of<IListRequest>(ListRequest.Descriptor),
+        Of<IListReply>(ListReply.Descriptor),
         Of<IExchangeRequest>(ExchangeRequest.Descriptor),
         Of<IExchangeReply>(ExchangeReply.Descriptor),
     ];

@@ -70,6 +70,25 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         {
             Topic = "orders/ä", Certificates = { Of(176, 20), Of(78, 7) }, Originals = { Generated(Statement), Generated(Longest) },
         }),
+        new("query_topics", new QueryFrame { Prefix = "a", After = "ab", Limit = 100 }, 22, new V1.Query { Prefix = "a", After = "ab", Limit = 100 }),
+        new("query_streams", new QueryFrame { Topic = Topic, Cursors = [Slot], SinceMs = 0, LastRanges = 7 }, 22, new V1.Query
+        {
+            Topic = "orders/ä", Cursors = { new V1.Cursor { Stream = Of(32, 10), Next = 300 } }, SinceMs = 0, LastRanges = 7,
+        }),
+        new(
+            "listing",
+            new ListingFrame([new(Topic, 1, 2, 3, 4, 5, true)], [new(Stream, Key, new Sequence(1), new Sequence(2), 3, 4, 5, true)], true, true),
+            23,
+            new V1.Listing
+            {
+                Topics = { new V1.TopicFigures { Topic = "orders/ä", Publishers = 1, Streams = 2, Messages = 3, Bytes = 4, AgeMs = 5, Estimated = true } },
+                Streams =
+                {
+                    new V1.StreamFigures { Stream = Of(32, 10), Publisher = Of(32, 80), Start = 1, End = 2, Messages = 3, FirstAge = 4, LastAge = 5, Estimated = true },
+                },
+                Last = true,
+                MoreTopics = true,
+            }),
         new("status", Status(), 20, GeneratedStatus()),
         new("info", new InfoFrame(new ClusterId(new Digest(Bytes(32, 8))), new WitnessIndex(3), Key, new Epoch(7), "bft 0.1.0", ClusterLimits.Default), 21, new V1.Info
         {

@@ -16,9 +16,12 @@ internal static class OutsideProgram
     public static string? SkipReason(string name, bool isInstalled) =>
         isInstalled || Environment.GetEnvironmentVariable("CI") == "true" ? null : $"{name} is not installed.";
 
-    public static bool IsOnPath(string name) => (Environment.GetEnvironmentVariable("PATH") ?? "")
+    public static bool IsOnPath(string name) => PathOf(name) is not null;
+
+    public static string? PathOf(string name) => (Environment.GetEnvironmentVariable("PATH") ?? "")
         .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
-        .Any(folder => File.Exists(Path.Combine(folder, name)));
+        .Select(folder => Path.Combine(folder, name))
+        .FirstOrDefault(File.Exists);
 
     /// <summary>Runs a program and returns its error output if it fails, or null if it succeeds.</summary>
     public static string? ErrorOf(string name, params string[] arguments)

@@ -28,7 +28,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
     /// <summary>The folder that --cluster or BFT_CLUSTER names.</summary>
     /// <exception cref="CommandException">Neither names one.</exception>
     public static ClusterFolder Of(Session session) => At(
-        session.Get(Options.Cluster) ?? Variable(ClusterVariable) ?? throw new CommandException(
+        session.Get(Options.Cluster) ?? session.Context?.Cluster ?? Variable(ClusterVariable) ?? throw new CommandException(
             ExitCode.Usage,
             "no cluster was given. Pass --cluster DIR/cluster.yaml or set BFT_CLUSTER. `bft init` creates a cluster."));
 
@@ -62,7 +62,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
     /// <exception cref="CommandException">There is none, or more than one.</exception>
     public string Identity(Session session)
     {
-        if ((session.Get(Options.Identity) ?? Variable(IdentityVariable)) is { } named)
+        if ((session.Get(Options.Identity) ?? session.Context?.Identity ?? Variable(IdentityVariable)) is { } named)
         {
             return File.Exists(named) ? named
                 : Directory.Exists(named) ? Path.Combine(named, IdentityFileName)
@@ -86,7 +86,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
             ? $"'{PlainText.Escape(name)}' is not a valid client name. Use 1 to 64 letters, digits, '-', '_' or '.', and do not start with '.'."
             : null;
 
-    private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+    public static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
 
     private string[] ClientNames() => Directory.Exists(Clients)
         ? [.. Directory.EnumerateDirectories(Clients, "*", new EnumerationOptions { IgnoreInaccessible = true, AttributesToSkip = FileAttributes.None })

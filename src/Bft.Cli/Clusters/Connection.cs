@@ -2,6 +2,7 @@ using System.CommandLine;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -32,6 +33,8 @@ internal sealed class Connection : IAsyncDisposable
 
     public WitnessWatch Watch { get; }
 
+    private TelemetryExport? Telemetry { get; init; }
+
     public EvidenceFolder Evidence { get; }
 
     public static Connection Open(Session session, TimeSpan? connectTimeout = null)
@@ -51,7 +54,10 @@ internal sealed class Connection : IAsyncDisposable
             Proxy = HostOptions.ProxyOf(session),
             OnNotice = watch.On,
         };
-        return new Connection(cluster, BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence);
+        return new Connection(cluster, BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
+        {
+            Telemetry = HostOptions.CollectorOf(session) is { } collector ? TelemetryExport.Start("bft", null, null, isScraped: false, collector) : null,
+        };
     }
 
     /// <summary>The same, for a command with <see cref="AnswerTime"/>.</summary>
@@ -79,6 +85,15 @@ internal sealed class Connection : IAsyncDisposable
                 + "Add it to this cluster.yaml and to every witness's copy.");
     }
 
+    /// <summary>A topic that this identity may read.</summary>
+    /// <exception cref="CommandException">It is not.</exception>
+    public Topic ReadableTopic(string name) => Topic(name) is var topic && Cluster.MayRead(topic, Client.Identity)
+        ? topic
+        : throw new CommandException(
+            ExitCode.Invalid,
+            $"{IdentityName} is not allowed to read topic '{topic}'. Use another --identity, "
+            + "or add this client to the topic's 'read' list in every copy of cluster.yaml.");
+
     /// <summary>What the identity is called in cluster.yaml, for messages.</summary>
     public string IdentityName => Cluster.ClientOf(Client.Identity)?.Name ?? $"key {Client.Identity} (not in cluster.yaml)";
 
@@ -92,7 +107,11 @@ internal sealed class Connection : IAsyncDisposable
             : throw new InvalidOperationException($"Two signed batches for one slot failed verification as evidence: {reason}.");
     }
 
-    public ValueTask DisposeAsync() => Client.DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await Client.DisposeAsync();
+        Telemetry?.Dispose();
+    }
 
     private string PatternList() => Cluster.Topics.Count == 0 ? "none" : string.Join(", ", Cluster.Topics.Select(policy => $"\"{policy.Pattern}\""));
 }

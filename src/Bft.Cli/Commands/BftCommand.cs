@@ -17,6 +17,7 @@ internal static class BftCommand
         {
             Options.Json,
             Options.Quiet,
+            Options.Context,
             InitCommand.Create(interruption),
             IdentityCommand.Create(interruption),
             NodeCommand.Create(interruption),
@@ -24,18 +25,26 @@ internal static class BftCommand
             CheckCommand.Create(interruption),
             PublishCommand.Create(interruption),
             SubscribeCommand.Create(interruption),
+            TopicsCommand.Create(interruption),
+            CursorsCommand.Create(interruption),
+            LagCommand.Create(interruption),
             SendCommand.Create(interruption),
             InboxCommand.Create(interruption),
             RequestCommand.Create(interruption),
             ReplyCommand.Create(interruption),
             ConsumeCommand.Create(interruption),
             EncryptionKeyCommand.Create(interruption),
+            ExportCommand.Create(interruption),
             VerifyCommand.Create(interruption),
             StatusCommand.Create(interruption),
             EvidenceCommand.Create(interruption),
+            DashboardCommand.Create(interruption),
             DemoCommand.Create(interruption),
             new BenchLauncher("bench", BenchLauncher.BenchDescription),
             new BenchLauncher("plan", BenchLauncher.PlanDescription),
+            ContextCommand.Create(interruption),
+            CompletionCommand.Create(interruption),
+            HelpCommand.Create(interruption),
         };
         NumberOptions.AddParsers(root);
         HelpWithExamples.Add(root, """
@@ -59,6 +68,7 @@ internal static class BftCommand
             Environment:
               BFT_CLUSTER   the default for --cluster
               BFT_IDENTITY  the default for --identity
+              BFT_CONTEXT   the default for --context
 
             Exit codes:
 

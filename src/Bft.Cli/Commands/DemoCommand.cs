@@ -18,15 +18,21 @@ internal static class DemoCommand
         Description = "Keep the demo's directory with its keys, journals and evidence.",
     };
 
+    private static readonly Option<bool> WithDashboard = new("--dashboard")
+    {
+        Description = "Instead of the tour, keep the cluster running under light load, and serve its dashboard until Ctrl-C.",
+    };
+
     public static Command Create(Interruption interruption)
     {
         Command command = new("demo", "Run a local four-witness cluster through a crash, forgeries and a faulty publisher.")
         {
-            Input, Keep,
+            Input, Keep, WithDashboard, DashboardCommand.Port,
         };
         HelpWithExamples.Add(command, """
             Examples:
               bft demo
+              bft demo --dashboard
               bft demo --input /var/log/syslog --keep
 
             The demo starts four witness processes on free ports of 127.0.0.1, with their data in a temporary
@@ -38,6 +44,19 @@ internal static class DemoCommand
 
     private static async Task<ExitCode> RunAsync(Session session)
     {
+        if (session.Get(WithDashboard) ? session.Has(Input) : session.Has(DashboardCommand.Port))
+        {
+            throw new CommandException(ExitCode.Usage, "--port needs --dashboard, and --input cannot be used with it.");
+        }
+
+        if (session.Get(WithDashboard))
+        {
+            int? port = DashboardCommand.PortOf(session);
+            await using DemoCluster live = new(session.Get(Keep));
+            await new DemoDashboard(session, live).RunAsync(port);
+            return ExitCode.Ok;
+        }
+
         string input = session.Get(Input) ?? Path.Combine(AppContext.BaseDirectory, "samples", "rates.log");
         InputFile.CheckExists(input, "the input file");
         if (new FileInfo(input).Length == 0)

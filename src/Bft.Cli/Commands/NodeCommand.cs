@@ -61,7 +61,7 @@ internal static class NodeCommand
     private static readonly Option<string?> Metrics = new("--metrics")
     {
         HelpName = "IP:PORT",
-        Description = "Serve Prometheus metrics at /metrics on this address, without TLS or authentication. "
+        Description = "Serve /metrics for Prometheus, /healthz and /readyz on this address, without TLS or authentication. "
             + "Default: off.",
     };
 
@@ -85,7 +85,7 @@ internal static class NodeCommand
         Command command = new("node", "Run a witness.")
         {
             Options.Cluster, Index, Key, HostOptions.KeyPermissions, Data, DataLost, Listen, HostOptions.Proxy, Metrics,
-            Format, Level, Scrub, StopWithInput,
+            HostOptions.Otlp, Format, Level, Scrub, StopWithInput,
         };
         HelpWithExamples.Add(command, """
             Examples:
@@ -150,6 +150,7 @@ internal static class NodeCommand
             KeyFile = key,
             KeyPermissions = AsSetting(() => HostOptions.KeyPermissionsOf(session)),
             Proxy = AsSetting(() => HostOptions.ProxyOf(session)),
+            OtlpEndpoint = AsSetting(() => HostOptions.CollectorOf(session)),
             LogFormat = FormatOf(session),
             LogLevel = LevelOf(session),
             TlsCertificateFile = CertificateIn(home),

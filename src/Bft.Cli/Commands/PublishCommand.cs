@@ -24,13 +24,13 @@ internal static class PublishCommand
     {
         Command command = new("publish", "Publish messages and wait until a quorum of witnesses has certified them.")
         {
-            PublishOptions.Topic, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Encoding,
+            PublishOptions.Topic, PublishOptions.Text, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Encoding,
             PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, PublishOptions.Compress, PublishOptions.Timeout,
             MessageOptions.Id,
         };
         HelpWithExamples.Add(command, """
             Examples:
-              bft publish news --cluster cluster/cluster.yaml --message hello
+              bft publish news hello --cluster cluster/cluster.yaml
               bft publish rates --cluster cluster/cluster.yaml --lines rates.log --receipt rates.receipt
               bft publish rates --message 1.08 --subject fx/eur/usd --key EURUSD --header source=ecb --id quote-17
               tail -f app.log | bft publish log --lines -
@@ -38,7 +38,7 @@ internal static class PublishCommand
               bft publish docs --file big.iso --chunked --encrypt-to bob
               bft publish jobs --lines - --group mill --capacity 8
 
-            Without --lines, --message or --file, all of standard input is published as one message.
+            Without TEXT, --lines, --message or --file, all of standard input is published as one message.
 
             Successive runs with the same identity and topic append to the same stream; the publisher keeps its
             position in a journal next to identity.key. Concurrent runs each get a stream of their own.

@@ -98,7 +98,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
 
     private static string ProblemOf(WitnessHealth answer) => PlainText.Escape(WitnessWatch.Sentence(answer.Problem ?? "no answer"));
 
-    private static string StateOf(StatusFrame status) => status.State switch
+    public static string StateOf(StatusFrame status) => status.State switch
     {
         WitnessState.Recovering => "recovering",
         WitnessState.Serving => "serving",
@@ -141,10 +141,10 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                 new Markup(status.State == WitnessState.Serving ? "[green]serving[/]" : $"[yellow]{StateOf(status)}[/]"),
                 Text(status.Mark.Value.ToString("N0", CultureInfo.InvariantCulture)),
                 Text(status.StreamCount.ToString("N0", CultureInfo.InvariantCulture)),
-                Text(SizeOf(status.JournalBytes)),
+                Text(Amounts.Size(status.JournalBytes)),
                 status.EvidenceCount == 0 ? Text("0") : new Markup(string.Create(CultureInfo.InvariantCulture, $"[yellow]{status.EvidenceCount:N0}[/]")),
                 Text(string.Create(CultureInfo.InvariantCulture, $"{status.Peers.Count(peer => peer.IsConnected)}/{answers.Length - 1}")),
-                Text(AgeOf(status.StartedUnixMs)));
+                Text(Amounts.Age(ListedTime(status.StartedUnixMs))));
         }
 
         return table;
@@ -210,6 +210,8 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         fields.WriteNumber("flushes", status.Work.Flushes);
         fields.WriteNumber("pauseMicroseconds", status.Work.PauseMicroseconds);
         fields.WriteNumber("allocatedBytes", status.Work.AllocatedBytes);
+        fields.WriteNumber("behindBatches", status.Load.BehindBatches);
+        fields.WriteNumber("queueLength", status.Load.QueueLength);
         fields.WriteStartArray("peers");
         foreach (PeerStatus peer in status.Peers)
         {
@@ -253,23 +255,10 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         return table;
     }
 
+    private static DateTimeOffset ListedTime(long unixMs) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(unixMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
+
     private static Text Text(string text) => new(text);
-
-    private static string SizeOf(long bytes) => bytes switch
-    {
-        < 1024 * 1024 => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1024.0:0.#} KiB"),
-        < 1024L * 1024 * 1024 => string.Create(CultureInfo.InvariantCulture, $"{bytes / (1024.0 * 1024):0.#} MiB"),
-        _ => string.Create(CultureInfo.InvariantCulture, $"{bytes / (1024.0 * 1024 * 1024):0.##} GiB"),
-    };
-
-    private static string AgeOf(long startedUnixMs)
-    {
-        TimeSpan age = TimeSpan.FromMilliseconds(Math.Max(0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - startedUnixMs));
-        return age.TotalDays >= 2 ? string.Create(CultureInfo.InvariantCulture, $"{age.TotalDays:0} d")
-            : age.TotalHours >= 1 ? string.Create(CultureInfo.InvariantCulture, $"{age.TotalHours:0.#} h")
-            : age.TotalMinutes >= 1 ? string.Create(CultureInfo.InvariantCulture, $"{age.TotalMinutes:0} min")
-            : string.Create(CultureInfo.InvariantCulture, $"{age.TotalSeconds:0} s");
-    }
 
     /// <param name="Topic">Its topic.</param>
     /// <param name="Publisher">Whose it is.</param>

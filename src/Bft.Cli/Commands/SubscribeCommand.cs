@@ -17,7 +17,7 @@ internal static class SubscribeCommand
     {
         Command command = new("subscribe", "Print a topic's messages after verifying that a quorum certified them.")
         {
-            SubscribeOptions.Topic, Options.Cluster, Options.Identity, SubscribeOptions.From, SubscribeOptions.Cursor, SubscribeOptions.Count,
+            SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.From, StartOptions.Tail, StartOptions.Since, SubscribeOptions.UntilEnd, SubscribeOptions.Cursor, SubscribeOptions.Count,
             SubscribeOptions.Subject, SubscribeOptions.Raw, SubscribeOptions.Output, SubscribeOptions.Timeout,
             SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
         };
@@ -25,13 +25,18 @@ internal static class SubscribeCommand
             Examples:
               bft subscribe news --cluster cluster/cluster.yaml
               bft subscribe rates --from earliest --count 12000 --raw > rates.log
+              bft subscribe rates --tail 10
+              bft subscribe rates --since 1h --until-end
               bft subscribe orders --cursor ledger --json | ledger
               bft subscribe rates --subject 'fx/+/usd' --subject 'bond/#'
 
-            Each line starts with the publisher, the batch number and the position in the batch, such as
-            "client 4:17". Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex.
-            Use --raw to get the exact bytes in a pipe or a file. Messages that are encrypted for this client
-            are decrypted, and large messages are assembled from their parts.
+            Each line starts with the publisher, the batch number and the position in the batch, such as "client 4:17".
+            Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex. Use --raw to get the
+            exact bytes in a pipe or a file. Messages that are encrypted for this client are decrypted, and large
+            messages are assembled from their parts.
+
+            --since trusts the witnesses' clocks to say how old a message is, and this machine's clock to turn a date into
+            an age. Up to f lying witnesses cannot make it skip a message. It may start about a second early.
             """);
         HostOptions.AddToClient(command);
         Session.Bind(command, interruption, RunAsync);
@@ -42,18 +47,17 @@ internal static class SubscribeCommand
     {
         bool isRaw = session.Get(SubscribeOptions.Raw);
         string? cursor = session.Get(SubscribeOptions.Cursor);
-        string from = session.Get(SubscribeOptions.From);
         long? count = session.Get(SubscribeOptions.Count);
         string? problem = isRaw && session.IsJson ? "use only one of --raw and --json."
-            : from == SubscribeOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
+            : session.Get(StartOptions.From) is StartOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
             : cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
             : count < 1 ? "--count must be at least 1."
             : session.Get(SubscribeOptions.Dedupe) is < 1 or > DuplicateFilter.WindowMax ? "--dedupe must be from 1 to 10,000,000."
             : LastValues.ConflictIn(session) is { } other ? $"--last-per-key cannot be used with {other.Name}."
             : null;
-        SubscriptionOptions options = new()
+        SubscriptionOptions options = StartOptions.Of(session) with
         {
-            From = from == SubscribeOptions.Latest ? StartFrom.Latest : StartFrom.Earliest,
+            UntilEnd = session.Get(SubscribeOptions.UntilEnd),
             CursorName = cursor,
             Subjects = session.Get(SubscribeOptions.Subject) is { Length: > 0 } subjects ? subjects : null,
         };
@@ -73,15 +77,8 @@ internal static class SubscribeCommand
         }
 
         await using Connection connection = Connection.Open(session);
-        Topic topic = connection.Topic(session.Get(SubscribeOptions.Topic));
-        if (!connection.Cluster.MayRead(topic, connection.Client.Identity))
-        {
-            throw new CommandException(
-                ExitCode.Invalid,
-                $"{connection.IdentityName} is not allowed to read topic '{topic}'. Use another --identity, "
-                + "or add this client to the topic's 'read' list in every copy of cluster.yaml.");
-        }
-
+        Topic topic = connection.ReadableTopic(session.Get(SubscribeOptions.Topic));
+        options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
         MessageFormat format = isRaw ? MessageFormat.Raw : session.IsJson ? MessageFormat.Json : MessageFormat.Text;
         if (session.Get(SubscribeOptions.LastPerKey))
         {

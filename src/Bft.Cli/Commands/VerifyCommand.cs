@@ -3,9 +3,14 @@ using System.CommandLine;
 using System.IO.Pipelines;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
+using Bft.Cli.Messaging;
+using Bft.Cli.Output;
 using Bft.Cli.Proofs;
+using Bft.Cli.Subscribing;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
 
@@ -16,7 +21,7 @@ internal static class VerifyCommand
 {
     private static readonly Argument<string> Proof = new("FILE")
     {
-        Description = "A receipt file from `bft publish --receipt`, or an evidence file. Use - for standard input.",
+        Description = "A receipt file, an export or an evidence file. Use - for standard input.",
     };
 
     private static readonly Option<string?> Payload = new("--payload", "-p")
@@ -25,18 +30,26 @@ internal static class VerifyCommand
         Description = "Also check that the concatenated messages equal this file, byte for byte.",
     };
 
+    private static readonly Option<bool> Show = new("--show") { Description = "Print the messages as `bft subscribe` does, each after it is verified." };
+    private static readonly Option<bool> Raw = new("--raw") { Description = "With --show, write only the payloads, byte for byte." };
+
     public static Command Create(Interruption interruption)
     {
-        Command command = new("verify", "Verify a receipt or evidence offline, using only cluster.yaml.") { Proof, Options.Cluster, Payload };
+        Command command = new("verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.")
+        {
+            Proof, Options.Cluster, Payload, Show, Raw,
+        };
         HelpWithExamples.Add(command, """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
               bft verify rates.receipt --cluster cluster/cluster.yaml --payload rates.log
+              bft verify orders.bft --show
               bft verify 0001.evidence --cluster cluster/cluster.yaml
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
-            A receipt proves that a quorum of witnesses certified the messages. It does not prove that any
-            subscriber read them. The exit code is 0 for a valid receipt or valid evidence, and 10 if invalid.
+            A receipt proves that a quorum of witnesses certified the messages. It does not prove that any subscriber read
+            them. An export also proves that each stream is complete and in order between its first and last batch. The exit
+            code is 0 for a valid file, and 10 for an invalid one, also if --show has printed some of its messages.
             """);
         Session.Bind(command, interruption, RunAsync);
         return command;
@@ -47,6 +60,11 @@ internal static class VerifyCommand
 
     private static async Task<ExitCode> CheckAsync(Session session)
     {
+        if (session.Get(Raw) && !session.Get(Show))
+        {
+            throw new CommandException(ExitCode.Usage, "--raw needs --show.");
+        }
+
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
         string path = session.Get(Proof);
@@ -57,14 +75,24 @@ internal static class VerifyCommand
         await using Stream receipts = file.AsStream();
         ReadResult begin = await file.ReadAtLeastAsync(Evidence.LengthMax + 1, session.Interrupted);
         Evidence? evidence = EvidenceIn(begin.Buffer, cluster);
+        bool isExport = ExportReader.IsExport(begin.Buffer.Slice(0, Math.Min(16, begin.Buffer.Length)).ToArray());
         file.AdvanceTo(begin.Buffer.Start);
+        using StandardRecords output = new(flushesEachWrite: false);
+        using MessageWriter? shown = session.Get(Show) ? new MessageWriter(output, MessagePrinter.FormatOf(session, session.Get(Raw)), cluster) : null;
         try
         {
-            return evidence is null ? Verify(session, cluster, receipts) : Verify(session, cluster, evidence);
+            if (isExport)
+            {
+                using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
+                await new ExportCheck(session, cluster).RunAsync(receipts, File.Exists(path) ? new FileInfo(path).Length : 0, shown, comparison);
+                return ExitCode.Ok;
+            }
+
+            return evidence is null ? Verify(session, cluster, receipts, shown) : Verify(session, cluster, evidence);
         }
         catch (CommandException error) when (error.Code == ExitCode.Invalid)
         {
-            throw new CommandException(error.Code, $"{path}: {error.Message}");
+            throw new CommandException(error.Code, $"{(error.HasLines ? PlainText.Escape(path) : path)}: {error.Message}") { HasLines = error.HasLines };
         }
     }
 
@@ -89,7 +117,7 @@ internal static class VerifyCommand
         return ExitCode.Ok;
     }
 
-    private static ExitCode Verify(Session session, ClusterFile cluster, Stream file)
+    private static ExitCode Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)
     {
         ReceiptFileReader receipts = new(file);
         ReceiptVerifier verifier = new(cluster.Committee, Ed25519.Instance);
@@ -98,18 +126,13 @@ internal static class VerifyCommand
         while (receipts.Next() is { } receipt)
         {
             session.Interrupted.ThrowIfCancellationRequested();
-            if (!verifier.TryVerify(receipt, out VerifiedReceipt? verified, out RejectReason reason))
+            VerifiedReceipt verified = summary.Verify(verifier, receipt, receipts, comparison);
+            foreach (ProvenMessage message in shown is null ? [] : verified.Messages)
             {
-                throw new CommandException(ExitCode.Invalid, $"receipt {receipts.Count} (at byte {receipts.Offset}) is invalid: {RejectSentence.Of(reason)}.");
+                shown!.Write(ShownMessage.Of(verified, message));
             }
 
-            if (summary.Add(verified, comparison) is { } repeated)
-            {
-                throw new CommandException(
-                    ExitCode.Invalid,
-                    $"receipt {receipts.Count} (at byte {receipts.Offset}) repeats message {repeated} of its batch. "
-                    + "A receipt file may contain each message only once.");
-            }
+            shown?.Flush();
         }
 
         if (receipts.Count == 0)
@@ -118,7 +141,7 @@ internal static class VerifyCommand
         }
 
         comparison?.Complete();
-        summary.Show(session, cluster);
+        summary.Show(session, cluster, shown is null ? session.Say : session.Note);
         return ExitCode.Ok;
     }
 }

@@ -69,7 +69,7 @@ internal sealed class ReceiptFileReader(Stream file)
     private CommandException NoReceipt() => new(
         ExitCode.Invalid,
         Count == 0
-            ? "the file is not a receipt or evidence file, or it is damaged."
+            ? "the file is not a receipt or evidence file, nor an export, or it is damaged."
             : $"the file is truncated or damaged at byte {Offset}, after receipt {Count}. "
                 + $"The receipts before that are valid, and `head -c {Offset}` makes a copy that has only them.");
 }

@@ -6,6 +6,7 @@ using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
+using Bft.Protocol.Verification;
 
 namespace Bft.Cli.Proofs;
 
@@ -21,6 +22,21 @@ internal sealed class ReceiptSummary
     private int _witnessesMin = int.MaxValue;
     private bool _isCompared;
     private bool _hasLarge;
+
+    /// <summary>Verifies and counts the receipt that the file's reader returned last.</summary>
+    /// <exception cref="CommandException">It is invalid, or repeats a message.</exception>
+    public VerifiedReceipt Verify(ReceiptVerifier verifier, Receipt receipt, ReceiptFileReader file, PayloadComparison? comparison)
+    {
+        if (!verifier.TryVerify(receipt, out VerifiedReceipt? verified, out RejectReason reason))
+        {
+            throw new CommandException(ExitCode.Invalid, $"receipt {file.Count} (at byte {file.Offset}) is invalid: {RejectSentence.Of(reason)}.");
+        }
+
+        return Add(verified, comparison) is not { } repeated ? verified : throw new CommandException(
+            ExitCode.Invalid,
+            $"receipt {file.Count} (at byte {file.Offset}) repeats message {repeated} of its batch. "
+            + "A receipt file may contain each message only once.");
+    }
 
     /// <summary>Counts what a receipt proves.</summary>
     /// <param name="receipt">The next one of the file.</param>
@@ -69,7 +85,7 @@ internal sealed class ReceiptSummary
         return null;
     }
 
-    public void Show(Session session, ClusterFile cluster)
+    public void Show(Session session, ClusterFile cluster, Action<string> say)
     {
         string sha256 = Convert.ToHexStringLower(_digest.GetHashAndReset());
         int quorum = cluster.Committee.Size.Quorum;
@@ -102,22 +118,22 @@ internal sealed class ReceiptSummary
             return;
         }
 
-        session.Say($"✓ Valid receipt: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(_proven.Count)}.");
+        say($"✓ Valid receipt: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(_proven.Count)}.");
         foreach (StreamHeader stream in _streams.Values.DistinctBy(stream => (stream.Topic, stream.Publisher)))
         {
-            session.Say($"  Topic {stream.Topic}, published by {cluster.ClientOf(stream.Publisher)?.Name ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
+            say($"  Topic {stream.Topic}, published by {cluster.ClientOf(stream.Publisher)?.Name ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
         }
 
-        session.Say($"  Certified by at least {_witnessesMin} of {cluster.Committee.Size.Count} witnesses (a quorum is {quorum}).");
-        session.Say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
+        say($"  Certified by at least {_witnessesMin} of {cluster.Committee.Size.Count} witnesses (a quorum is {quorum}).");
+        say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
         if (_hasLarge)
         {
-            session.Say("  For a large message, this hash covers the list of its parts' hashes, not its content.");
+            say("  For a large message, this hash covers the list of its parts' hashes, not its content.");
         }
 
         if (_unreadable > 0)
         {
-            session.Say($"  Also certified, but malformed and unreadable: {Counted.Messages(_unreadable)}.");
+            say($"  Also certified, but malformed and unreadable: {Counted.Messages(_unreadable)}.");
         }
     }
 }

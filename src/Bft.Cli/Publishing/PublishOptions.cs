@@ -7,6 +7,12 @@ internal static class PublishOptions
 {
     public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to publish to." };
 
+    public static Argument<string?> Text { get; } = new("TEXT")
+    {
+        Description = "The text of one message. It is the same as --message.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
     public static Option<string?> Lines { get; } = new("--lines", "-l")
     {
         HelpName = "FILE|-",

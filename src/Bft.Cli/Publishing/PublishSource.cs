@@ -1,3 +1,4 @@
+using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using Bft.Cli.Files;
@@ -18,7 +19,11 @@ internal sealed class PublishSource(Session session)
     public void Check()
     {
         int given = (Lines is null ? 0 : 1) + (Message is null ? 0 : 1) + (OneFile is null ? 0 : 1);
-        string? problem = given > 1 ? "use only one of --lines, --message and --file."
+        Option? other = Array.Find<Option>(
+            [PublishOptions.Lines, PublishOptions.Message, PublishOptions.OneFile, PatternOptions.Delete, PatternOptions.Chunked], session.Has);
+        string? problem = session.Get(PublishOptions.Text) is { } text && other is not null
+            ? $"unexpected argument '{text}': TEXT cannot be used with {other.Name}. Put quotes around values that contain spaces."
+            : given > 1 ? "use only one of --lines, --message and --file."
             : Lines is not null && session.Has(MessageOptions.Id) ? "--id names one message, so it cannot be used with --lines."
             : PatternOptions.ProblemIn(session) is { } misfit ? misfit
             : EncodingName is null ? null
@@ -56,7 +61,7 @@ internal sealed class PublishSource(Session session)
 
     private string? EncodingName => session.Get(PublishOptions.Encoding);
 
-    private string? Message => session.Get(PatternOptions.Delete) ? "" : session.Get(PublishOptions.Message);
+    private string? Message => session.Get(PatternOptions.Delete) ? "" : session.Get(PublishOptions.Message) ?? session.Get(PublishOptions.Text);
 
     private string? OneFile => session.Get(PublishOptions.OneFile);
 

@@ -12,7 +12,8 @@ internal static class LastValues
 {
     /// <summary>Returns an option that was given but makes no sense for a table, or null.</summary>
     public static Option? ConflictIn(Session session) => session.Get(SubscribeOptions.LastPerKey)
-        ? Array.Find<Option>([SubscribeOptions.Cursor, SubscribeOptions.From, SubscribeOptions.Output, SubscribeOptions.Dedupe], session.Has)
+        ? Array.Find<Option>([SubscribeOptions.Cursor, SubscribeOptions.Output, SubscribeOptions.Dedupe, SubscribeOptions.UntilEnd], session.Has)
+            ?? StartOptions.GivenIn(session)
         : null;
 
     public static async Task<ExitCode> PrintAsync(Session session, Connection connection, Topic topic, IReadOnlyList<string>? subjects, MessageFormat format)

@@ -74,7 +74,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
 
     /// <param name="delivery">The message as it was certified.</param>
     /// <param name="decoded">The same message, if it was decrypted or assembled, or was checked for being a duplicate.</param>
-    public void Write(in Delivery delivery, ReceivedMessage? decoded = null)
+    public void Write(in ShownMessage delivery, ReceivedMessage? decoded = null)
     {
         _isBusy = true;
         WriteSkipped();
@@ -161,7 +161,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
 
     private string NameOf(PublicKey key) => _names.TryGetValue(key, out string? name) ? PlainText.Escape(name) : key.ToString()[..8];
 
-    private void WriteText(in Delivery delivery, ReceivedMessage? decoded)
+    private void WriteText(in ShownMessage delivery, ReceivedMessage? decoded)
     {
         string text = decoded is not null ? Contents.LineOf(decoded)
             : delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span)
@@ -183,14 +183,14 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         }
     }
 
-    private void WriteJson(in Delivery delivery, ReceivedMessage? decoded)
+    private void WriteJson(in ShownMessage delivery, ReceivedMessage? decoded)
     {
-        Delivery one = delivery;
+        ShownMessage one = delivery;
         _json ??= new JsonLines(_pending);
         _json.Write("message", fields => Describe(fields, one, decoded));
     }
 
-    private void Describe(Utf8JsonWriter fields, in Delivery delivery, ReceivedMessage? decoded)
+    private void Describe(Utf8JsonWriter fields, in ShownMessage delivery, ReceivedMessage? decoded)
     {
         fields.WriteString("publisher", delivery.Publisher.ToString());
         fields.WriteString("name", _names.GetValueOrDefault(delivery.Publisher));

@@ -5,10 +5,6 @@ namespace Bft.Cli.Subscribing;
 /// <summary>The options of `bft subscribe`.</summary>
 internal static class SubscribeOptions
 {
-    public const string Earliest = "earliest";
-    public const string Latest = "latest";
-    public const string AtCursor = "cursor";
-
     public static Argument<string> Topic { get; } = new("TOPIC") { Description = "The topic to read. There are no wildcards." };
 
     public static Option<string[]> Subject { get; } = new("--subject", "-s")
@@ -18,13 +14,16 @@ internal static class SubscribeOptions
             + "fx/+/usd or fx/#. You can repeat this option.",
     };
 
-    public static Option<string> From { get; } = FromOption();
+    public static Option<bool> UntilEnd { get; } = new("--until-end")
+    {
+        Description = "Exit with 0 after the messages that the topic has now, instead of waiting for more.",
+    };
 
     public static Option<string?> Cursor { get; } = new("--cursor")
     {
         HelpName = "NAME",
         Description = "Save the read position under this name, next to the identity's key. The next run with the "
-            + "same name resumes there and ignores --from.",
+            + "same name resumes there and ignores --from, --tail and --since.",
     };
 
     public static Option<long?> Count { get; } = new("--count", "-n")
@@ -59,17 +58,4 @@ internal static class SubscribeOptions
 
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
         "Give up when no message arrives for this long. Default: never, or 10s if no witness has been reached yet.");
-
-    private static Option<string> FromOption()
-    {
-        Option<string> from = new("--from")
-        {
-            HelpName = $"{Earliest}|{Latest}|{AtCursor}",
-            Description = "Where to start: at the oldest retained message, with new messages only, or at the "
-                + "position saved by --cursor.",
-            DefaultValueFactory = _ => Earliest,
-        };
-        from.AcceptOnlyFromAmong(Earliest, Latest, AtCursor);
-        return from;
-    }
 }

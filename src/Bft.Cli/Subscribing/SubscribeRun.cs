@@ -12,7 +12,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
     private Delivery? _uncommitted;
     private bool _hasNotedEscapes;
 
-    /// <summary>Returns true when the count is reached, and false after a timeout or a signal.</summary>
+    /// <summary>Returns true when the count or the end is reached, and false after a timeout or a signal.</summary>
     /// <exception cref="ClosedOutputException">Nobody reads the output any more.</exception>
     public async Task<bool> ReadAsync(BftClient client, Topic topic, SubscriptionOptions options, long count)
     {
@@ -50,6 +50,8 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
                     return;
                 }
             }
+
+            await CommitAsync(subscription, state);
         }
         catch (OperationCanceledException) when (!patience.WasUnwanted)
         {
@@ -63,11 +65,11 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         // A message with a malformed reserved header is shown as it is.
         if (!state.Affects(delivery) || Envelope.Read(delivery.Message, out _) is not null)
         {
-            writer.Write(delivery);
+            writer.Write(ShownMessage.Of(delivery));
         }
         else if (state.Next(delivery) is { } message)
         {
-            writer.Write(delivery, message);
+            writer.Write(ShownMessage.Of(delivery), message);
             state.OnDone(message);
         }
     }
@@ -94,14 +96,15 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
     {
         if (subscription.IsNewCursor)
         {
-            string start = options.From == StartFrom.Latest ? "with new messages only" : "at the earliest message";
+            string start = options.From == StartFrom.Latest ? "with new messages only"
+                : options is { StartAt: null, Tail: null, Since: null } ? "at the earliest message"
+                : $"where {StartOptions.GivenIn(session)!.Name} says";
             string subjects = options.Subjects is null ? "" : " and these subjects";
             session.Note($"The cursor '{options.CursorName}' is new for topic '{subscription.Topic}'{subjects}, so reading starts {start}.");
         }
-        else if (options.CursorName is { } name && session.Has(SubscribeOptions.From)
-            && session.Get(SubscribeOptions.From) is var from and not SubscribeOptions.AtCursor)
+        else if (options.CursorName is { } name && StartOptions.GivenIn(session) is { } given && session.Get(StartOptions.From) is var from and not StartOptions.AtCursor)
         {
-            session.Note($"Resuming at the saved position of the cursor '{name}'. --from {from} applies only to a new cursor.");
+            session.Note($"Resuming at the saved position of the cursor '{name}'. {$"{given.Name} {from}".TrimEnd()} applies only to a new cursor.");
         }
     }
 }

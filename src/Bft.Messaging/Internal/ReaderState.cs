@@ -14,9 +14,18 @@ internal sealed class ReaderState : IDisposable
 
     public ReaderState(MessageBus bus, Topic topic, string? cursor, IReadOnlyList<string>? subjects, int duplicateWindow)
     {
-        string[] name = [cursor ?? "", .. subjects is null ? [] : new SubjectFilter(subjects).SortedPatterns];
+        string[] name = NameOf(cursor ?? "", subjects);
         _decoder = new MessageDecoder(bus, cursor is null ? null : bus.FolderFor("spool", topic, name));
         _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(duplicateWindow, cursor is null ? null : bus.FolderFor("seen", topic, name));
+    }
+
+    /// <summary>Deletes what was kept beside a cursor.</summary>
+    public static void Delete(MessageBus bus, Topic topic, string cursor, IReadOnlyList<string>? subjects)
+    {
+        foreach (string folder in ((string[])["spool", "seen"]).Select(kind => bus.FolderFor(kind, topic, NameOf(cursor, subjects))).Where(Directory.Exists))
+        {
+            Directory.Delete(folder, recursive: true);
+        }
     }
 
     /// <summary>Tells whether <see cref="Next"/> could change or drop this message.</summary>
@@ -60,6 +69,9 @@ internal sealed class ReaderState : IDisposable
     }
 
     public void Dispose() => _decoder.Dispose();
+
+    private static string[] NameOf(string cursor, IReadOnlyList<string>? subjects) =>
+        [cursor, .. subjects is null ? [] : new SubjectFilter(subjects).SortedPatterns];
 
     private void KeepUntilCommitted(ReceivedMessage message)
     {

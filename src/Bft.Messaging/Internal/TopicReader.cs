@@ -13,7 +13,16 @@ internal static class TopicReader
     {
         Subscription subscription = await bus.Client.SubscribeAsync(
             topic,
-            new SubscriptionOptions { From = options.From, CursorName = options.CursorName, Subjects = options.Subjects, OnSkipped = options.OnSkipped },
+            new SubscriptionOptions
+            {
+                From = options.From,
+                Tail = options.Tail,
+                Since = options.Since,
+                UntilEnd = options.UntilEnd,
+                CursorName = options.CursorName,
+                Subjects = options.Subjects,
+                OnSkipped = options.OnSkipped,
+            },
             cancellationToken).ConfigureAwait(false);
         await using ConfiguredAsyncDisposable ending = ((IAsyncDisposable)subscription).ConfigureAwait(false);
         using ReaderState state = new(bus, topic, options.CursorName, options.Subjects, options.DuplicateWindow);

@@ -10,6 +10,8 @@ namespace Bft.Messaging;
 /// <summary>Writes and reads the records of one group for one topic of jobs. A group can consume several topics.</summary>
 internal sealed class GroupTopic : IProgressStore
 {
+    private const int RecordsForLag = 64;
+
     private readonly BftClient _client;
     private readonly Topic _topic;
     private readonly string _subject;
@@ -19,13 +21,25 @@ internal sealed class GroupTopic : IProgressStore
     public GroupTopic(BftClient client, Topic jobs, string group, bool isMember)
     {
         (_client, _topic) = (client, new Topic($"group/{group}"));
-        _subject = Sha256.Hash(Encoding.UTF8.GetBytes(jobs.Name)).ToString()[..32];
+        _subject = SubjectOf(jobs);
 
         // Every member is trusted with the progress, so membership must be a decision and not the default.
         TopicPolicy? policy = client.Cluster.PolicyFor(_topic);
         if (policy is null or { Pattern: "*" } || !policy.Readers.Contains(client.Identity) || (isMember && !policy.Publishers.Contains(client.Identity)))
         {
             throw PolicyLines.ForGroup(client, group);
+        }
+    }
+
+    /// <summary>Returns those of some topics that a group's last records are about.</summary>
+    public static async Task<IReadOnlyList<Topic>> ConsumedAmongAsync(
+        BftClient client, Topic progress, IEnumerable<Topic> topics, CancellationToken cancellationToken)
+    {
+        Subscription records = await client.SubscribeAsync(progress, new() { Tail = RecordsForLag, UntilEnd = true }, cancellationToken).ConfigureAwait(false);
+        await using (((IAsyncDisposable)records).ConfigureAwait(false))
+        {
+            HashSet<string> subjects = await records.Select(record => record.Message.Subject).ToHashSetAsync(StringComparer.Ordinal, cancellationToken).ConfigureAwait(false);
+            return [.. topics.Where(topic => subjects.Contains(SubjectOf(topic)))];
         }
     }
 
@@ -71,5 +85,28 @@ internal sealed class GroupTopic : IProgressStore
         }
     }
 
+    /// <summary>Returns what the group has finished, or null if it has never worked on the topic.</summary>
+    public async Task<OffsetTable?> ReadDoneAsync(CancellationToken cancellationToken)
+    {
+        // Each record repeats all that its member knows, so the last few are enough.
+        SubscriptionOptions last = new() { Tail = RecordsForLag, UntilEnd = true, Subjects = [_subject] };
+        Subscription records = await _client.SubscribeAsync(_topic, last, cancellationToken).ConfigureAwait(false);
+        await using (((IAsyncDisposable)records).ConfigureAwait(false))
+        {
+            OffsetTable? done = null;
+            await foreach (Delivery delivery in records.WithCancellation(cancellationToken).ConfigureAwait(false))
+            {
+                if (GroupRecord.TryParse(delivery.Message.Payload.ToArray()) is { } record)
+                {
+                    (done ??= new OffsetTable()).Merge(record.Done);
+                }
+            }
+
+            return done;
+        }
+    }
+
     public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private static string SubjectOf(Topic jobs) => Sha256.Hash(Encoding.UTF8.GetBytes(jobs.Name)).ToString()[..32];
 }

@@ -117,7 +117,7 @@ internal sealed class JobReader(
     }
 
     /// <summary>Only what is not encrypted counts, because all members must agree, whether or not they can open the message.</summary>
-    private static int PartitionOf(in Delivery delivery) => Partitions.Of(
+    public static int PartitionOf(in Delivery delivery) => Partitions.Of(
         delivery.Message.Key.IsEmpty ? Envelope.TransferIn(delivery.Message) : delivery.Message.Key.Span, delivery.MessagePosition);
 
     private QueuedJob? JobOf(ReceivedMessage? message, SpooledMessage? large, MessagePosition position, Offset after, int partition)

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -76,6 +77,7 @@ public static class QueueExtensions
             while (true)
             {
                 Job job = (await consumer.FetchAsync(1, cancellationToken).ConfigureAwait(false))[0];
+                using Activity? span = job.StartProcessing();
                 try
                 {
                     await (job.Error is { } error ? job.TermAsync(error.Description) : handler(job, cancellationToken)).ConfigureAwait(false);

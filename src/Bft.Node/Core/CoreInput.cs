@@ -18,6 +18,9 @@ internal abstract class CoreInput
     /// <summary>What a peer's input keeps in memory. Unit: bytes.</summary>
     public int Bytes { get; init; }
 
+    /// <summary>When it was posted to the core, as a timestamp of the stopwatch.</summary>
+    public long PostedAt { get; set; }
+
     public abstract void Apply(WitnessRole role, WitnessEffects effects);
 
     /// <summary>What answers it, made now and sent when all that is appended by now is durable; null for nothing.</summary>
@@ -45,6 +48,8 @@ internal sealed class AcksInput(VerifiedAck[] acks) : CoreInput
 
 internal sealed class CertificateInput(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements) : CoreInput
 {
+    public Slot Slot => certificate.Batch.Slot;
+
     public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnCertificate(certificate, statements, effects);
 }
 

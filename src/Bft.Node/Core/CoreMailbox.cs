@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Bft.Storage;
 
 namespace Bft.Node;
@@ -25,8 +26,21 @@ internal sealed class CoreMailbox
         }
     }
 
+    /// <summary>The inputs that wait.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_monitor)
+            {
+                return _inputs.Count;
+            }
+        }
+    }
+
     public void Post(CoreInput input)
     {
+        input.PostedAt = Stopwatch.GetTimestamp();
         lock (_monitor)
         {
             _inputs.Add(input);

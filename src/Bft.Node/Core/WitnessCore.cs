@@ -28,6 +28,8 @@ internal sealed class WitnessCore
     private long _nextTick;
     private long _tellAt = long.MaxValue;
     private long _progress;
+    private long _openSince; // when the first batch of the next commit came; 0 if none has
+    private long _sealedSince;
     private bool _isCommitUnderWay;
 
     public WitnessCore(WitnessDriver driver, CoreMailbox mailbox)
@@ -37,6 +39,8 @@ internal sealed class WitnessCore
         _journalThread = new JournalThread(_mailbox);
         _thread = new Thread(Run) { Name = "core", IsBackground = true };
     }
+
+    public NodeInstruments? Instruments { get; init; }
 
     /// <summary>Ends when the core was stopped; fails when it had to stop.</summary>
     public Task Ended => _ended.Task;
@@ -88,7 +92,7 @@ internal sealed class WitnessCore
         if (performed is not null)
         {
             _isCommitUnderWay = false;
-            _driver.OnDurable(performed);
+            OnDurable(performed, isAlone: false);
         }
 
         if (!_isCommitUnderWay)
@@ -98,7 +102,7 @@ internal sealed class WitnessCore
 
         foreach (CoreInput input in _inputs)
         {
-            _driver.Apply(input);
+            Apply(input);
         }
 
         _inputs.Clear();
@@ -110,6 +114,7 @@ internal sealed class WitnessCore
 
         while (_driver.Seal(isStopping) is { } commit)
         {
+            (_sealedSince, _openSince) = (_openSince, 0);
             if (isStopping)
             {
                 _journalThread.Perform(commit);
@@ -120,7 +125,7 @@ internal sealed class WitnessCore
             if (commit.Bytes <= OwnCommitBytesMax && _mailbox.IsEmpty)
             {
                 commit.Perform();
-                _driver.OnDurable(commit, isAlone: true);
+                OnDurable(commit, isAlone: true);
             }
             else
             {
@@ -133,6 +138,32 @@ internal sealed class WitnessCore
             : _tellAt == long.MaxValue ? Stopwatch.GetTimestamp() + (Stopwatch.Frequency * HoldMilliseconds / 1000)
             : _tellAt;
         return false;
+    }
+
+    private void Apply(CoreInput input)
+    {
+        Instruments?.OnWaited(Stage.Core, input.PostedAt);
+        if (input is CertificateInput certificate && !_driver.IsStored(certificate.Slot))
+        {
+            Instruments?.Backlog.OnCertificate(certificate.Slot);
+        }
+
+        int unflushed = _driver.UnflushedBatches;
+        _driver.Apply(input);
+        if (_openSince == 0 && _driver.UnflushedBatches > unflushed)
+        {
+            _openSince = Stopwatch.GetTimestamp();
+        }
+    }
+
+    private void OnDurable(JournalCommit commit, bool isAlone)
+    {
+        if (_sealedSince != 0)
+        {
+            Instruments?.OnWaited(Stage.Journal, _sealedSince);
+        }
+
+        _driver.OnDurable(commit, isAlone);
     }
 
     private void Tick()

@@ -59,7 +59,7 @@ internal sealed class WitnessDriver
     /// <summary>S2: a checkpoint at the next tick that finds no commit under way, whether much was cut or not: for those who check.</summary>
     public bool IsCheckpointWanted { get; set; }
 
-    /// <summary>Sees what each input made the role decide, before any of it is performed: for those who check.</summary>
+    /// <summary>Sees what each input made the role decide, before any of it is performed: for checkers and metrics.</summary>
     public Action<WitnessEffects>? Decided { get; init; }
 
     /// <summary>Sees the certificates of repairs, which the role does not decide, when their records are appended: for those who check.</summary>
@@ -72,6 +72,9 @@ internal sealed class WitnessDriver
     public long EvidenceCount => _journal.EvidenceCount;
 
     public RecordCounts Recorded { get; } = new();
+
+    /// <summary>The batches whose records are not on disk yet. Any thread reads it.</summary>
+    public int UnflushedBatches => _open.Count + _sealed.Count;
 
     /// <summary>Acks wait for <see cref="TellPeers"/>.</summary>
     public bool IsHoldingAcks => !_heldAcks.IsEmpty;
@@ -92,6 +95,8 @@ internal sealed class WitnessDriver
 
         Perform();
     }
+
+    public bool IsStored(Slot slot) => _store.IsStored(slot);
 
     public void Apply(CoreInput input)
     {

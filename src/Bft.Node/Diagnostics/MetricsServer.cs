@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -8,7 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Bft.Node;
 
-/// <summary>Serves the metrics over HTTP, in plain text and to everybody who reaches the address: it is the operator's, and off unless one is given.</summary>
+/// <summary>Serves the metrics and the health checks over HTTP, in plain text and to everybody who reaches the address: it is the operator's, and off unless one is given.</summary>
 internal static class MetricsServer
 {
     public const int SocketsMax = ConnectionsMax + 1;
@@ -19,9 +20,9 @@ internal static class MetricsServer
 
     /// <summary>Null without an address.</summary>
     /// <exception cref="NodeFailure">The address is taken, or not this machine's.</exception>
-    public static async Task<WebApplication?> StartAsync(IPEndPoint? address, MetricsPage page)
+    public static async Task<WebApplication?> StartAsync(IPEndPoint? address, TelemetryExport? telemetry, Func<Probe> probe)
     {
-        if (address is null)
+        if (address is null || telemetry is null)
         {
             return null;
         }
@@ -38,7 +39,11 @@ internal static class MetricsServer
         });
         BoundedTransport.AddTo(builder.Services, SocketsMax);
         WebApplication server = builder.Build();
-        server.Run(context => AnswerAsync(context, page));
+        server.Use(KeepReleasedFormatAsync);
+        server.UseOpenTelemetryPrometheusScrapingEndpoint(
+            telemetry.Metrics, context => context.Request.Path == "/metrics" && HttpMethods.IsGet(context.Request.Method),
+            path: null, configureBranchedPipeline: null, optionsName: null);
+        server.Run(context => AnswerAsync(context, probe()));
         try
         {
             await server.StartAsync();
@@ -53,15 +58,40 @@ internal static class MetricsServer
         }
     }
 
-    private static Task AnswerAsync(HttpContext context, MetricsPage page)
+    /// <summary>Scripts search the page for "name value". The exporter would write "name{} value", or another format.</summary>
+    private static async Task KeepReleasedFormatAsync(HttpContext context, RequestDelegate next)
     {
-        if (context.Request.Path != "/metrics" || !HttpMethods.IsGet(context.Request.Method))
-        {
-            context.Response.StatusCode = StatusCodes.Status404NotFound;
-            return context.Response.WriteAsync("GET /metrics\n");
-        }
+        (context.Request.Headers.Accept, context.Request.Headers.AcceptEncoding) = (default, default);
+        Stream response = context.Response.Body;
+        using MemoryStream page = new();
+        context.Response.Body = page;
+        await next(context);
+        (context.Response.Body, context.Response.ContentLength) = (response, null);
+        await context.Response.WriteAsync(Encoding.UTF8.GetString(page.ToArray()).Replace("{} ", " ", StringComparison.Ordinal), context.RequestAborted);
+    }
 
-        context.Response.ContentType = MetricsPage.ContentType;
-        return context.Response.WriteAsync(page.Now());
+    private static Task AnswerAsync(HttpContext context, Probe probe)
+    {
+        bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
+        bool? isGood = !isRead ? null : context.Request.Path.Value switch
+        {
+            "/healthz" => probe.IsAlive,
+            "/readyz" => probe.IsReady,
+            _ => null,
+        };
+        context.Response.ContentType = "text/plain; charset=utf-8";
+        context.Response.StatusCode = isGood switch
+        {
+            true => StatusCodes.Status200OK,
+            false => StatusCodes.Status503ServiceUnavailable,
+            null => StatusCodes.Status404NotFound,
+        };
+        return context.Response.WriteAsync(isGood is null ? "GET /metrics, /healthz or /readyz\n" : $"{probe.State}\n");
     }
 }
+
+/// <summary>The answers to the health checks.</summary>
+/// <param name="IsAlive">Whether the process makes progress.</param>
+/// <param name="IsReady">Whether it does its job.</param>
+/// <param name="State">A word for people.</param>
+internal readonly record struct Probe(bool IsAlive, bool IsReady, string State);

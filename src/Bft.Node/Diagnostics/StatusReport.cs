@@ -1,4 +1,3 @@
-using System.Reflection;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Storage;
@@ -10,7 +9,8 @@ namespace Bft.Node;
 /// <summary>What a witness says about itself, to anyone (info) and to known clients (status).</summary>
 internal sealed class StatusReport(
     NodeIdentity identity, string dataDirectory, Run run, BatchStore store, WitnessDriver driver, PeerLinks peers,
-    StallDetector stalls, ConfigurationReload reload)
+    StallDetector stalls, ConfigurationReload reload,
+    NodeLoad load)
 {
     private const long LowSpace = 256L * 1024 * 1024; // free bytes from which on it is told
     internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
@@ -21,13 +21,16 @@ internal sealed class StatusReport(
         identity.Index,
         identity.Signer.PublicKey,
         identity.Committee.Epoch,
-        $"bft {typeof(StatusReport).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0]}",
+        $"bft {ProcessMetrics.Version}",
         identity.Committee.Limits);
 
     /// <summary>What the disk has left for this user; 0 when the data directory is gone. Unit: bytes.</summary>
     public long FreeBytes => Measured(() => new DriveInfo(dataDirectory).AvailableFreeSpace);
 
     public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
+
+    public Probe Probe() => new(
+        State != WitnessState.Stalled, State == WitnessState.Serving, (string)NodeInstruments.Tag("state", State).Value!);
 
     /// <summary>The status with the streams that this key may learn about.</summary>
     public StatusFrame For(PublicKey key)
@@ -49,6 +52,7 @@ internal sealed class StatusReport(
         return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed))
         {
             HasReloadFailed = hasReloadFailed,
+            Load = load.Now,
             Run = run,
             Mark = driver.DurableMark,
             StartedUnixMs = _startedUnixMs,

@@ -62,7 +62,10 @@ public static class NodeHost
         NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, LogQueue lines, ILogger log,
         CancellationToken cancellationToken)
     {
-        using NodeLifetime lifetime = new(log);
+        using NodeInstruments instruments = new();
+        using TelemetryExport? telemetry = TelemetryExport.Start(
+            "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint);
+        using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
         WitnessRole role = new(identity.Committee, identity.Index, identity.Signer, options.Limits);
         long begun = Stopwatch.GetTimestamp();
@@ -83,7 +86,10 @@ public static class NodeHost
 
         CoreMailbox mailbox = new();
         ByteBudget input = new(options.Edge.InputBytesMax);
-        AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone));
+        AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone))
+        {
+            Instruments = instruments,
+        };
         PublisherCalls publishers = new(options.Edge);
         TopicSignals topics = new();
         SlowReaders slowReaders = new(options.Edge);
@@ -93,21 +99,29 @@ public static class NodeHost
         using CatchUp catchUp = new(identity, dialer, fetches, mailbox, options.Edge, log, lifetime.Stopping);
         RepairFetches repairs = new(identity, store, dialer, fetches, mailbox, log, lifetime.Stopping);
         StoredOffers offers = new(new StoredAnswers(store, new BatchVerifier(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance)), publishers);
-        WitnessDriver driver = new(role, journal, store, new NodeOutputs(publishers, peers, topics, catchUp, repairs, offers, log), identity.Index, identity.Committee.Size.Count);
+        WitnessDriver driver = new(role, journal, store, new NodeOutputs(publishers, peers, topics, catchUp, repairs, offers, log), identity.Index, identity.Committee.Size.Count)
+        {
+            Decided = instruments.OnDecided,
+        };
         ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval);
-        WitnessCore core = new(driver, mailbox);
+        WitnessCore core = new(driver, mailbox) { Instruments = instruments };
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
         ConnectionLimiter limiter = new(options.Edge, log);
         StallDetector stalls = new(() => core.Progress, log);
         ConfigurationReload reload = new(options, identity, lifetime, limiter, log);
-        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload);
+        NodeLoad load = new(instruments, admissions, mailbox, driver, store);
+        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load);
+        new NodeGauges(instruments.Meter, status).Register(identity.Committee.Size, driver.Recorded, load, limiter, lines);
+        journal.SeparateRun();
+        StorageClock clock = new(Path.Combine(options.DataDirectory, "clock"), () => journal.ClockMs, TimeProvider.System);
+        ListCall listings = new(new Catalog(store, clock), options.Edge.MessagePatience);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,
             options.Edge,
             limiter,
-            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, lifetime),
+            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime),
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
 
         HealthService health = app.Services.GetRequiredService<HealthService>();
@@ -122,6 +136,7 @@ public static class NodeHost
             peers.RunAsync(lifetime.Stopping),
             lifetime.EverySecondAsync(limiter.Sweep),
             lifetime.EverySecondAsync(slowReaders.Relieve),
+            lifetime.EverySecondAsync(_ => clock.OnSecond()),
             lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),
             lifetime.EverySecondAsync(_ =>
             {
@@ -133,7 +148,7 @@ public static class NodeHost
         {
             await app.StartAsync(cancellationToken);
             ShowHealth(health, status.State);
-            await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, new MetricsPage(status, driver.Recorded, limiter, lines));
+            await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, status.Probe);
             string onSocket = identity.Self.Socket is { } socket ? $" and, without TLS, on unix:{socket}" : "";
             log.Ready($"https://{identity.Listen}{onSocket}", identity.Committee.Cluster, journal.Journal.DurableMark, store.StreamCount, loadMs);
             await await Task.WhenAny(core.Ended, inPlace, Task.Delay(Timeout.Infinite, cancellationToken));

@@ -13,6 +13,9 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
     /// <summary>Fires when the process begins to stop.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
+    /// <summary>Is told the status of each call that a service refuses or ends with an error.</summary>
+    public Action<StatusCode>? OnCallFailed { get; init; }
+
     /// <summary>Runs a call; one that ends because the process stops, or because who may call was replaced, ends with a status that says so.</summary>
     public async Task RunCallAsync(Func<CancellationToken, Task> call, CancellationToken over)
     {
@@ -32,6 +35,11 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
             throw new RpcException(new Status(StatusCode.Unavailable,
                 "The witness reloaded cluster.yaml. Open the call again."));
         }
+        catch (RpcException failure)
+        {
+            OnCallFailed?.Invoke(failure.StatusCode);
+            throw;
+        }
         catch (StoreDamageException damage)
         {
             log.DamageRead(damage.Message);
@@ -39,7 +47,7 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
                 "A stored record is damaged on this witness. Use another witness."));
         }
 #pragma warning disable CA1031 // A defect that one call runs into ends that call, and is seen.
-        catch (Exception defect) when (defect is not RpcException and not OperationCanceledException)
+        catch (Exception defect) when (defect is not OperationCanceledException)
         {
             log.CallDefect(defect);
             throw new RpcException(new Status(StatusCode.Internal,

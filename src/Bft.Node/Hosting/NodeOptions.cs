@@ -51,9 +51,13 @@ public sealed record NodeOptions
     /// </value>
     public IPEndPoint? Listen { get; init; }
 
-    /// <summary>The address on which to serve <c>GET /metrics</c>, over HTTP without TLS or authentication.</summary>
+    /// <summary>The address on which to serve /metrics, /healthz and /readyz, over HTTP without TLS or authentication.</summary>
     /// <value>The default is null, which serves no metrics.</value>
     public IPEndPoint? Metrics { get; init; }
+
+    /// <summary>The OpenTelemetry collector to which metrics and spans are sent with OTLP.</summary>
+    /// <value>The default is null, which sends nothing.</value>
+    public Uri? OtlpEndpoint { get; init; }
 
     /// <summary>The limits on the state that the protocol keeps in memory.</summary>
     public NodeLimits Limits { get; init; } = NodeLimits.Default;

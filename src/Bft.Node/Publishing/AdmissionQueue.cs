@@ -40,6 +40,20 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private RateLimiter _bytes;
     private bool _isPaused;
 
+    public NodeInstruments? Instruments { get; init; }
+
+    /// <summary>The frames that wait for admission.</summary>
+    public int WaitingCount
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _order.WaitingCount;
+            }
+        }
+    }
+
     /// <summary>Waits until the publisher's own rate limits allow the frame, then queues it for admission.</summary>
     /// <param name="publisher">Who sent the frame.</param>
     /// <param name="cost">Of the frame.</param>
@@ -111,6 +125,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
 
             _messages.Take(next.Cost.Messages, all.MessagesPerSecond, now);
             _bytes.Take(next.Cost.Bytes - next.Cost.Answer, all.BytesPerSecond, now);
+            Instruments?.OnWaited(Stage.Admission, next.AskedAt);
             next.Give();
         }
     }
@@ -168,6 +183,8 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         public Task Given => _given.Task;
 
         internal FairOrder<Admission>.Turn? Turn { get; set; }
+
+        internal long AskedAt { get; } = Stopwatch.GetTimestamp();
 
         internal PublishCost Cost { get; } = cost;
 

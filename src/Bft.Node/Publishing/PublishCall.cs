@@ -108,6 +108,10 @@ internal sealed class PublishCall(
             if (taken.Reply is { } reply)
             {
                 outbox.Post(reply, taken.ReplyBytes);
+                if (reply is RefusalFrame refusal)
+                {
+                    admissions.Instruments?.OnRefused(refusal.Reason);
+                }
             }
 
             if (taken.Offence is { } offence)

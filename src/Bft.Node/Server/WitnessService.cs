@@ -11,7 +11,9 @@ namespace Bft.Node;
 /// <summary>The calls that clients make.</summary>
 internal sealed class WitnessService(
     NodeIdentity identity, EdgeLimits limits, Sessions sessions, BatchStore store, CoreMailbox core, AdmissionQueue admissions,
-    PublisherCalls publishers, PendingWriteBacks writeBacks, TopicSignals topics, SlowReaders slowReaders, StatusReport status, NodeLifetime lifetime) : WitnessServiceBase
+    PublisherCalls publishers, PendingWriteBacks writeBacks, TopicSignals topics, SlowReaders slowReaders, StatusReport status,
+    ListCall listings,
+    NodeInstruments instruments, NodeLifetime lifetime) : WitnessServiceBase
 {
     /// <summary>How long a publisher's call goes on once the client closed its side: a flush, and what waits before it, take far less.</summary>
     private static readonly TimeSpan LastAnswersTime = TimeSpan.FromSeconds(1);
@@ -57,7 +59,17 @@ internal sealed class WitnessService(
             async over =>
             {
                 Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                await responseStream.WriteAsync(status.For(session.Client), over);
+                bool isBrief = context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.WithoutStreamsHeader);
+                await responseStream.WriteAsync(isBrief ? status.Summary() : status.For(session.Client), over);
+            },
+            context.CancellationToken);
+
+    public override Task List(IAsyncStreamReader<IListRequest> requestStream, IServerStreamWriter<IListReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity.Cluster, session, over);
             },
             context.CancellationToken);
 
@@ -109,7 +121,10 @@ internal sealed class WitnessService(
         where T : class, IFrame
     {
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
-        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.WindowUpdates);
+        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.WindowUpdates)
+        {
+            OnServed = instruments.OnServed,
+        };
     }
 
     private async Task SubscribeAsync(
@@ -132,6 +147,7 @@ internal sealed class WitnessService(
         }
 
         using TopicSignals.Watch watch = topics.WatchOf(start.Topic);
+        instruments.CountSubscription(start.WithBodies, 1);
         try
         {
             await new Subscription(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval, writer).RunAsync(cancellationToken);
@@ -141,6 +157,10 @@ internal sealed class WitnessService(
             await writer.WriteAsync(new EndFrame(EndReason.Faulted,
                 "a stored record is damaged on this witness; resume at another witness"));
             throw;
+        }
+        finally
+        {
+            instruments.CountSubscription(start.WithBodies, -1);
         }
     }
 }

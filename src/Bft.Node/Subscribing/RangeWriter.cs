@@ -17,6 +17,9 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
     private static readonly WriteOptions Gather = new(WriteFlags.BufferHint);
     private static readonly WriteOptions Send = new();
 
+    /// <summary>Is told the size of each body that is written.</summary>
+    public Action<int>? OnServed { get; init; }
+
     /// <returns>Whether there was anything.</returns>
     public async ValueTask<bool> WriteAsync(IEnumerable<Served<T>> frames, CancellationToken cancellationToken)
     {
@@ -30,6 +33,7 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
             // and releases it then, so that a slow reader does not hold it twice.
             PooledBuffer? body = PooledBuffer.Of(served.Frame);
             body?.ReleaseWhenEncoded = true;
+            OnServed?.Invoke((served.Frame as BodyFrame)?.Body.Length ?? (served.Frame as BatchFrame)?.Batch.Body.Length ?? 0);
             await WriteAsync(served.Frame, served.IsLast);
             body?.Dispose();
         }

@@ -42,4 +42,11 @@ public readonly record struct CommitteeSize
 
     /// <summary>How many witnesses can be relied on to answer: n − f.</summary>
     public int Responsive => Count - FaultyMax;
+
+    /// <summary>R9: returns the highest value that f + 1 claims reach, or the default value if there are fewer.</summary>
+    /// <remarks>Given one claim from each of n − f witnesses, it lies between the claims of two correct ones.</remarks>
+    public T? HighestCredible<T>(IEnumerable<T> claims) => claims.OrderDescending().ElementAtOrDefault(FaultyMax);
+
+    /// <summary>R9: returns the lowest value that f + 1 claims do not exceed, or the default value if there are fewer.</summary>
+    public T? LowestCredible<T>(IEnumerable<T> claims) => claims.Order().ElementAtOrDefault(FaultyMax);
 }

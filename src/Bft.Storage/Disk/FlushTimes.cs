@@ -15,6 +15,11 @@ public sealed class FlushTimes
 
     public long Count => Counts.Sum();
 
+    /// <summary>Is raised after each flush with its duration, on the thread that flushed.</summary>
+#pragma warning disable CA1003, MA0046 // A flush is frequent, so it allocates no event arguments.
+    public event Action<TimeSpan>? Flushed;
+#pragma warning restore CA1003, MA0046
+
     /// <summary>Of all together.</summary>
     public TimeSpan Total => Stopwatch.GetElapsedTime(0, Interlocked.Read(ref _stopwatchTicks));
 
@@ -30,5 +35,6 @@ public sealed class FlushTimes
 
         Interlocked.Increment(ref _counts[bucket]);
         Interlocked.Add(ref _stopwatchTicks, stopwatchTicks);
+        Flushed?.Invoke(TimeSpan.FromMilliseconds(took));
     }
 }

@@ -28,6 +28,9 @@ public sealed class BatchStore(int pageRows = 512)
     /// <summary>All streams, by id.</summary>
     public IEnumerable<StreamLog> Streams => _streams;
 
+    /// <summary>The topics of which something is stored, in no order.</summary>
+    public IEnumerable<Topic> TopicNames => _topics.Where(topic => topic.Value.Count > 0).Select(topic => topic.Key);
+
     /// <summary>What is stored and cannot be read.</summary>
     public StoreDamages Damages { get; } = new();
 

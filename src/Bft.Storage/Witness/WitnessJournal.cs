@@ -12,7 +12,7 @@ namespace Bft.Storage;
 public sealed class WitnessJournal : IDisposable
 {
     /// <summary>Resolution of the times that certificates are stored with. Unit: milliseconds.</summary>
-    private const long ClockStep = 1000;
+    public const long ClockStep = 1000;
 
     /// <summary>While data approaches an age limit, a crash loses at most this much of the clock, and a sixteenth of the limit.</summary>
     private const long ClockLossMaxMs = 60_000;
@@ -21,7 +21,7 @@ public sealed class WitnessJournal : IDisposable
     private readonly Committee _committee;
     private readonly WitnessIndex _self;
     private readonly long _segmentBytes;
-    private readonly SteadyClock _clock;
+    private SteadyClock _clock;
     private readonly Retention? _retention;
     private readonly List<byte[]> _evidence; // bound: one per offender, and stream of an offender
     private readonly Queue<(ulong Mark, Cut Cut)> _cuts = new(); // bound: two per stream
@@ -62,6 +62,9 @@ public sealed class WitnessJournal : IDisposable
 
     /// <summary>For sealing, performing and completing commits; records are appended here.</summary>
     public Journal Journal { get; }
+
+    /// <summary>The steady clock by which certificates are stored, in milliseconds. Any thread reads it.</summary>
+    public long ClockMs => _clock.Elapsed;
 
     /// <summary>Offenders proven in the records replayed and appended.</summary>
     public long EvidenceCount => Volatile.Read(ref _evidenceCount);
@@ -249,6 +252,9 @@ public sealed class WitnessJournal : IDisposable
             RecordClock();
         }
     }
+
+    /// <summary>Gives this run's certificates later times than all before them. Call it before the first tick.</summary>
+    public void SeparateRun() => _clock = new SteadyClock(_clock.Elapsed + ClockStep);
 
     /// <summary>S2: adds the time for which the witness has run to the next commit, if a second has passed since it was last added.</summary>
     public void RecordClock()

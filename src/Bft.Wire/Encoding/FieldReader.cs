@@ -64,6 +64,16 @@ internal ref struct FieldReader(in ReadOnlySequence<byte> bytes)
         return taken;
     }
 
+    /// <summary>Takes the value if this is that field. A value above 2⁶³ − 1 makes the message malformed.</summary>
+    public bool Number(int field, ref long value)
+    {
+        ulong number = 0;
+        bool taken = Number(field, ref number);
+        _failed |= taken && number > long.MaxValue;
+        value = taken && !_failed ? (long)number : value;
+        return taken;
+    }
+
     /// <summary>Takes the value if this is that field; one above 2³¹ − 1 is none.</summary>
     public bool Number(int field, ref int value)
     {

@@ -65,10 +65,16 @@ public interface IExchangeRequest : IFrame;
 /// <summary>What the other witness answers: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>.</summary>
 public interface IExchangeReply : IFrame;
 
+/// <summary>What is sent for a listing: <see cref="HelloFrame"/>, then one <see cref="QueryFrame"/>.</summary>
+public interface IListRequest : IFrame;
+
+/// <summary>What a list call gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="ListingFrame"/>.</summary>
+public interface IListReply : IFrame;
+
 /// <summary>The message had no frame that this version knows, or none that belongs there: ignore it. Written, it is an empty message.</summary>
 public sealed record EmptyFrame
     : IInfoRequest, IInfoReply, IPublishRequest, IPublishReply, ISubscribeRequest, ISubscribeReply, IFetchRequest, IFetchReply, IEvidenceRequest, IEvidenceReply,
-      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply
+      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply
 {
     private EmptyFrame()
     {
@@ -87,7 +93,7 @@ public sealed record EmptyFrame
 /// <param name="Reason">Why.</param>
 public sealed record MalformedFrame(RejectReason Reason)
     : IInfoRequest, IInfoReply, IPublishRequest, IPublishReply, ISubscribeRequest, ISubscribeReply, IFetchRequest, IFetchReply, IEvidenceRequest, IEvidenceReply,
-      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply
+      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply
 {
     /// <summary>What is wrong and where to read how it should be, for whoever wrote the sender.</summary>
     public string Sentence => Reason == RejectReason.OverLimit ? "The message exceeds the size limit."
@@ -128,4 +134,6 @@ internal enum FrameKind
     Standing = 19,
     Status = 20,
     Info = 21,
+    Query = 22,
+    Listing = 23,
 }

@@ -27,7 +27,7 @@ public enum StartPosition
 public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<Slot> Cursors, bool WithBodies) : ISubscribeRequest
 {
     /// <summary>The stream's field.</summary>
-    private const int CursorBytesMin = 2 + Digest.Length;
+    internal const int CursorBytesMin = 2 + Digest.Length;
 
     /// <summary>The subjects that the reader wants, or null for all. Older witnesses ignore it and send whole bodies.</summary>
     public SubjectFilter? Subjects { get; init; }
@@ -73,7 +73,7 @@ public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<S
 
     private static bool TryPattern(in ReadOnlySequence<byte> bytes, out string pattern) => bytes.TryText(out pattern);
 
-    private static bool TryCursor(in ReadOnlySequence<byte> bytes, out Slot cursor)
+    internal static bool TryCursor(in ReadOnlySequence<byte> bytes, out Slot cursor)
     {
         ReadOnlySequence<byte> stream = default;
         ulong next = 0;
@@ -88,7 +88,7 @@ public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<S
         return read;
     }
 
-    private readonly struct CursorContent(Slot cursor) : IContent
+    internal readonly struct CursorContent(Slot cursor) : IContent
     {
         public void Write(ref FieldWriter writer)
         {

@@ -46,6 +46,15 @@ public sealed record StreamStatus(StreamId Stream, Topic Topic, PublicKey Publis
 /// <param name="AllocatedBytes">On the garbage collector's heap, about.</param>
 public readonly record struct WorkCounts(long Signatures, long Verifications, long Flushes, long PauseMicroseconds, long AllocatedBytes);
 
+/// <summary>How busy a witness is. The totals run from the start of its process.</summary>
+/// <param name="RecordedMessages">The messages written to the journal.</param>
+/// <param name="TimedBatches">The batches whose certification was timed.</param>
+/// <param name="CertificationMicroseconds">Their total time from the journal record to the stored certificate.</param>
+/// <param name="QueueLength">The frames and inputs that wait in all stages.</param>
+/// <param name="BehindBatches">The batches that it knows to be certified and has not stored.</param>
+public readonly record struct LoadCounts(
+    long RecordedMessages, long TimedBatches, long CertificationMicroseconds, long QueueLength, long BehindBatches);
+
 /// <summary>A witness's health, for operators.</summary>
 /// <param name="Witness">Its index.</param>
 /// <param name="State">What it does.</param>
@@ -88,6 +97,9 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>The last reload of cluster.yaml failed, so the witness still applies the previous one.</summary>
     public bool HasReloadFailed { get; init; }
 
+    /// <summary>How busy the witness is. Older witnesses report zeros.</summary>
+    public LoadCounts Load { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Status;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -120,6 +132,11 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         writer.Number(25, (ulong)Work.PauseMicroseconds);
         writer.Number(26, (ulong)Work.AllocatedBytes);
         writer.Flag(27, HasReloadFailed);
+        writer.Number(28, (ulong)Load.RecordedMessages);
+        writer.Number(29, (ulong)Load.TimedBatches);
+        writer.Number(30, (ulong)Load.CertificationMicroseconds);
+        writer.Number(31, (ulong)Load.QueueLength);
+        writer.Number(32, (ulong)Load.BehindBatches);
     }
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -128,6 +145,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         int state = 0, witness = 0;
         ulong run = 0, mark = 0, started = 0, journal = 0, evidence = 0, streamCount = 0, damaged = 0, repaired = 0, signatures = 0, verifications = 0, flushes = 0, pause = 0, allocated = 0;
         bool truncated = false, reloadFailed = false;
+        long recorded = 0, timed = 0, certifying = 0, queued = 0, behind = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
@@ -136,7 +154,9 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 || reader.Number(9, ref streamCount) || reader.Flag(12, ref truncated)
                 || reader.Number(20, ref damaged) || reader.Number(21, ref repaired)
                 || reader.Number(22, ref signatures) || reader.Number(23, ref verifications) || reader.Number(24, ref flushes) || reader.Number(25, ref pause)
-                || reader.Number(26, ref allocated) || reader.Flag(27, ref reloadFailed);
+                || reader.Number(26, ref allocated) || reader.Flag(27, ref reloadFailed)
+                || reader.Number(28, ref recorded) || reader.Number(29, ref timed) || reader.Number(30, ref certifying)
+                || reader.Number(31, ref queued) || reader.Number(32, ref behind);
         }
 
         return reader.IsWhole
@@ -161,6 +181,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 Streams = streams,
                 IsStreamsTruncated = truncated,
                 HasReloadFailed = reloadFailed,
+                Load = new LoadCounts(recorded, timed, certifying, queued, behind),
             }
             : null;
     }

@@ -10,6 +10,9 @@ public sealed class WitnessClient : ClientBase<WitnessClient>
     /// <summary>A publish call with it is not told, before it has sent anything, what other calls of its key are told (docs/wire.md).</summary>
     public const string NotListeningHeader = "bft-not-listening";
 
+    /// <summary>A status call with this header gets no list of streams.</summary>
+    public const string WithoutStreamsHeader = "bft-without-streams";
+
     public WitnessClient(ChannelBase channel)
         : base(channel)
     {
@@ -45,6 +48,9 @@ public sealed class WitnessClient : ClientBase<WitnessClient>
 
     public AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> Status(CallOptions options) =>
         CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Status, null, options);
+
+    public AsyncDuplexStreamingCall<IListRequest, IListReply> List(CallOptions options) =>
+        CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.List, null, options);
 
     protected override WitnessClient NewInstance(ClientBaseConfiguration configuration) => new(configuration);
 }

@@ -21,6 +21,8 @@ internal static class WitnessMethods
 
     public static readonly Method<IStatusRequest, IStatusReply> Status = Duplex<IStatusRequest, IStatusReply>(nameof(Status));
 
+    public static readonly Method<IListRequest, IListReply> List = Duplex<IListRequest, IListReply>(nameof(List));
+
     private static Method<TRequest, TReply> Duplex<TRequest, TReply>(string name)
         where TRequest : class, IFrame
         where TReply : class, IFrame =>

@@ -102,6 +102,21 @@ public sealed class EventTests(RunningCluster running)
         Assert.Equal([1, 2], message.GetProperty("keyBase64").GetBytesFromBase64());
     }
 
+    [Fact]
+    public async Task The_events_about_history_have_the_fields_that_the_page_shows()
+    {
+        await _cluster.OkAsync("publish", "shapes", "one");
+        await _cluster.OkAsync("publish", "shapes2", "one");
+        await _cluster.OkAsync("subscribe", "shapes", "--cursor", "shape", "--until-end");
+
+        Assert.Equal(2, (await EventsAsync("topics", "shapes", "--limit", "1")).Length);
+        Assert.Single(await EventsAsync("cursors", "reset", "shapes", "shape"));
+        Assert.Single(await EventsAsync("lag", "shapes"));
+        Assert.Single(await EventsAsync("cursors", "delete", "shapes", "shape"));
+        Assert.Single(await EventsAsync("export", "shapes", "--out", _cluster["shapes.bft"]));
+        Assert.Single(await EventsAsync("verify", _cluster["shapes.bft"]));
+    }
+
     private static long Number(JsonElement one, string name) => one.GetProperty(name).GetInt64();
 
     private async Task<JsonElement[]> EventsAsync(params string[] arguments)

@@ -50,8 +50,9 @@ public sealed class PortableCommandTests(RunningCluster running)
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
             [
-                "check", "consume", "encryption-key", "evidence", "identity", "inbox", "init", "publish", "reply", "request", "send",
-                "status", "subscribe", "verify", "witness",
+                "check", "completion", "consume", "context", "cursors", "dashboard", "encryption-key", "evidence", "export", "help",
+                "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe", "topics", "verify",
+                "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }

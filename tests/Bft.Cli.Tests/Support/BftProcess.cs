@@ -54,6 +54,8 @@ public sealed partial class BftProcess : IDisposable
         start.Environment["DOTNET_EnableDiagnostics"] = "0";
         start.Environment.Remove("BFT_CLUSTER");
         start.Environment.Remove("BFT_IDENTITY");
+        start.Environment.Remove("BFT_CONTEXT");
+        start.Environment["XDG_CONFIG_HOME"] = "/nonexistent"; // The user's own contexts must not apply.
         foreach ((string name, string value) in environment)
         {
             start.Environment[name] = value;
@@ -123,7 +125,7 @@ public sealed partial class BftProcess : IDisposable
         _process.Dispose();
     }
 
-    private string Written()
+    public string Written()
     {
         lock (_error)
         {

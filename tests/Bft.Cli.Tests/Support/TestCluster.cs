@@ -25,14 +25,24 @@ public sealed class TestCluster : IDisposable
 
     public string Write(string name, ReadOnlySpan<byte> content) => _directory.Write(name, content);
 
+    public Func<int, string[]> NodeOptions { get; init; } = _ => [];
+
     public async Task StartAsync(params int[] indices)
     {
         foreach (int index in indices)
         {
-            _witnesses[index] = BftProcess.Start("node", "--cluster", Yaml, "--index", index.ToString(System.Globalization.CultureInfo.InvariantCulture), "--stop-with-input");
+            _witnesses[index] = BftProcess.Start(["node", "--cluster", Yaml, "--index", index.ToString(System.Globalization.CultureInfo.InvariantCulture), "--stop-with-input", .. NodeOptions(index)]);
         }
 
         await Task.WhenAll(indices.Select(index => _witnesses[index].SeenAsync(" ready ")));
+    }
+
+    /// <summary>Runs a command that must succeed.</summary>
+    public async Task<BftResult> OkAsync(params string[] arguments)
+    {
+        BftResult result = await RunAsync(arguments);
+        Assert.True(result.ExitCode == 0, result.ToString());
+        return result;
     }
 
     public BftProcess Witness(int index) => _witnesses[index];

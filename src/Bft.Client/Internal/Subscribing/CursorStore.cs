@@ -71,6 +71,25 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         Flush();
     }
 
+    /// <summary>Moves the cursor to any place with one commit. The leases stay, so what comes again is marked (R3).</summary>
+    public void Reset(Cursor start)
+    {
+        foreach (StreamId stream in Cursor.Positions.Keys.Union(start.Positions.Keys).ToArray())
+        {
+            // A clean end inside a batch has left that batch without a lease.
+            (CursorPosition from, CursorPosition to) = (Cursor.PositionOf(stream), start.PositionOf(stream));
+            if (from.MessagesTaken > 0 && !IsLeased(stream, from.Next))
+            {
+                Append(stream, from.Next.Following);
+            }
+
+            Set(stream, to);
+        }
+
+        Append(Begun, Sequence.Zero);
+        Flush();
+    }
+
     /// <summary>Makes durable that slots up to some way beyond this one may be delivered.</summary>
     public void Lease(StreamId stream, Sequence sequence)
     {
@@ -170,7 +189,11 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         }
 
         // Within a batch, the one before it stays what it was.
-        position = position.Next == current.Next ? position with { Last = current.Last } : position;
+        Set(stream, position.Next == current.Next ? position with { Last = current.Last } : position);
+    }
+
+    private void Set(StreamId stream, CursorPosition position)
+    {
         Cursor.Set(stream, position);
         Span<byte> head = stackalloc byte[PositionLength];
         stream.Digest.CopyTo(head);

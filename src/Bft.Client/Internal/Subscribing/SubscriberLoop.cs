@@ -31,6 +31,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly WriteBackSender _writeBacks;
     private readonly Action<ClientNotice> _notify;
     private readonly Action<SlotsSkipped>? _onSkipped;
+    private readonly ReadingEnd? _until;
     private readonly Channel<ReceiverInput> _inputs = Channel.CreateBounded<ReceiverInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateUnbounded<DeliveryInOrder>(new UnboundedChannelOptions { SingleReader = true, SingleWriter = true });
     private readonly TaskCompletionSource<Cursor> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -49,6 +50,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _topic = topic;
         _notify = notify;
         _onSkipped = options.OnSkipped;
+        _until = options.Until is { } end ? new ReadingEnd(cursor?.Cursor ?? options.StartAt ?? new Cursor(topic), end) : null;
         _writeBacks = new WriteBackSender(connections, session, PostAsync, AllowanceOf);
         ulong chance = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, chance, this);
@@ -81,6 +83,11 @@ internal sealed class SubscriberLoop : IReceiverOutputs
                     if (_end is not null)
                     {
                         throw _end;
+                    }
+
+                    if (_until is { IsReached: true })
+                    {
+                        return;
                     }
                 }
             }
@@ -158,7 +165,17 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Started(Cursor start) => _started.TrySetResult(start);
 
-    void IReceiverOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat) => _deliveries.Writer.TryWrite(new DeliveryInOrder(covered, isPossibleRepeat));
+    void IReceiverOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
+    {
+        if (_until?.Admit(covered.Batch.Statement.Statement) == false)
+        {
+            Driver.OnTaken(ReceiverDriver.CostOf(covered.Batch));
+            covered.Batch.BodyOwner?.Dispose();
+            return;
+        }
+
+        _deliveries.Writer.TryWrite(new DeliveryInOrder(covered, isPossibleRepeat));
+    }
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _end = new ForkException(_topic, fork, evidence);
 
@@ -170,6 +187,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         if (notice is SlotsSkipped skipped)
         {
             _onSkipped?.Invoke(skipped);
+            _until?.OnPassed(skipped.Stream, skipped.Floor);
         }
     }
 

@@ -14,20 +14,26 @@ internal static class SubscriptionFactory
         Action<Subscription> onDisposed, CancellationToken cancellationToken)
     {
         bool isNew = cursor?.Store.IsNew ?? true;
+        bool isFromNow = isNew && options.From == StartFrom.Latest;
+        if (cursor is not null && isNew && !isFromNow)
+        {
+            await cursor.BeginAsync(options.StartAt ?? new Cursor(topic)).ConfigureAwait(false);
+        }
+
         SubscriberLoop loop = new(connections, session, committee, topic, options, cursor?.Store, notify);
         CancellationTokenSource ending = new();
         Task running = Task.Run(() => loop.RunAsync(ending.Token), CancellationToken.None);
         try
         {
-            Cursor start = isNew && options.From == StartFrom.Latest
+            Cursor start = isFromNow
                 ? await loop.StartedFrom.WaitAsync(cancellationToken).ConfigureAwait(false)
                 : cursor?.Store.Cursor.Copy() ?? options.StartAt?.Copy() ?? new Cursor(topic);
-            if (cursor is not null && isNew)
+            if (cursor is not null && isFromNow)
             {
                 await cursor.BeginAsync(start).ConfigureAwait(false);
             }
 
-            return new Subscription(topic, committee.Limits, loop, cursor, start, ending, running, onDisposed);
+            return new Subscription(topic, committee.Limits, loop, cursor, start, ending, running, onDisposed) { End = options.Until };
         }
         catch
         {

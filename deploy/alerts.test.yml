@@ -1,0 +1,234 @@
+# Each test is healthy for five minutes, and then names every alert that must fire.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: One of four witnesses stops, which leaves a quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bft",instance="w0"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w0"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w0"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w0",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="2"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="3"}', values: 1x4 0x20}
+      - {series: 'up{job="bft",instance="w1"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w1"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w1"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w1",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="0"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="2"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="3"}', values: 1x4 0x20}
+      - {series: 'up{job="bft",instance="w2"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w2"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w2"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w2",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="0"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="3"}', values: 1x4 0x20}
+      - {series: 'up{job="bft",instance="w3"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w3"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w3"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w3",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="0"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="2"}', values: 1x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BftWitnessDown"}', value: 1}
+          - {labels: '{alertname="BftPeerDisconnected"}', value: 3}
+
+  - name: Two of four stop while one Prometheus scrapes all
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bft",instance="w0"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w0"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w0"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w0",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="2"}', values: 1x4 0x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="3"}', values: 1x4 0x20}
+      - {series: 'up{job="bft",instance="w1"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w1"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w1"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w1",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="0"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="2"}', values: 1x4 0x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="3"}', values: 1x4 0x20}
+      - {series: 'up{job="bft",instance="w2"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w2"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w2"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w2",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="0"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="3"}', values: 1x4 stale}
+      - {series: 'up{job="bft",instance="w3"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w3"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w3"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w3",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="0"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="2"}', values: 1x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BftQuorumLost"}', value: 1}
+          - {labels: '{alertname="BftWitnessDown"}', value: 2}
+          - {labels: '{alertname="BftPeerDisconnected"}', value: 4}
+
+  - name: All four stop
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bft",instance="w0"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w0"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w0"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w0",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="2"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="3"}', values: 1x4 stale}
+      - {series: 'up{job="bft",instance="w1"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w1"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w1"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w1",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="0"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="2"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="3"}', values: 1x4 stale}
+      - {series: 'up{job="bft",instance="w2"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w2"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w2"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w2",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="0"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="3"}', values: 1x4 stale}
+      - {series: 'up{job="bft",instance="w3"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w3"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w3"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w3",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="0"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="2"}', values: 1x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BftQuorumLost"}', value: 1}
+          - {labels: '{alertname="BftWitnessDown"}', value: 4}
+
+  - name: Two are connected but do not acknowledge
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bft",instance="w0"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w0"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w0"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w0",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="2"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="3"}', values: 1x4 1x20}
+      - {series: 'up{job="bft",instance="w1"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w1"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w1"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w1",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="0"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="2"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w1",peer="3"}', values: 1x4 1x20}
+      - {series: 'up{job="bft",instance="w2"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w2"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w2"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w2",state="serving"}', values: 1x4 0x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="0"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w2",peer="3"}', values: 1x4 1x20}
+      - {series: 'up{job="bft",instance="w3"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w3"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w3"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w3",state="serving"}', values: 1x4 0x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="0"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w3",peer="2"}', values: 1x4 1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BftQuorumLost"}', value: 1}
+          - {labels: '{alertname="BftNotAcknowledging"}', value: 2}
+
+  - name: An organisation scrapes only its own witness, and two others stop
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bft",instance="w0"}', values: 1x4 1x20}
+      - {series: 'bft_quorum{job="bft",instance="w0"}', values: 3x4 3x20}
+      - {series: 'bft_witnesses{job="bft",instance="w0"}', values: 4x4 4x20}
+      - {series: 'bft_state{job="bft",instance="w0",state="serving"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="1"}', values: 1x4 1x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="2"}', values: 1x4 0x20}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="3"}', values: 1x4 0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BftQuorumLost"}', value: 1}
+          - {labels: '{alertname="BftPeerDisconnected"}', value: 2}
+
+  - name: Its own witness stops, which says nothing about the quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bft",instance="w0"}', values: 1x4 0x20}
+      - {series: 'bft_quorum{job="bft",instance="w0"}', values: 3x4 stale}
+      - {series: 'bft_witnesses{job="bft",instance="w0"}', values: 4x4 stale}
+      - {series: 'bft_state{job="bft",instance="w0",state="serving"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="1"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="2"}', values: 1x4 stale}
+      - {series: 'bft_peer_connected{job="bft",instance="w0",peer="3"}', values: 1x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BftWitnessDown"}', value: 1}
+
+  - name: One witness has every local problem
+    interval: 1m
+    input_series:
+      - {series: 'bft_behind_batches{job="bft"}', values: 3x4 500x20}
+      - {series: 'bft_offenders{job="bft"}', values: 0x4 1x20}
+      - {series: 'bft_damaged_records{job="bft"}', values: 0x4 2x20}
+      - {series: 'bft_disk_free_bytes{job="bft"}', values: 50000000000x4 500000000x20}
+      - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="0.001"}', values: 0+100x4 400x20}
+      - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="0.128"}', values: 0+100x25}
+      - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="+Inf"}', values: 0+100x25}
+      - {series: 'bft_reload_failed{job="bft"}', values: 0x4 1x20}
+      - {series: 'bft_log_dropped_lines_total{job="bft"}', values: 0x4 1+1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="BftFallingBehind"}', value: 1}
+          - {labels: '{alertname="BftEvidence"}', value: 1}
+          - {labels: '{alertname="BftDamagedRecords"}', value: 1}
+          - {labels: '{alertname="BftDiskFilling"}', value: 1}
+          - {labels: '{alertname="BftSlowDisk"}', value: 1}
+          - {labels: '{alertname="BftReloadFailed"}', value: 1}
+          - {labels: '{alertname="BftLogDropped"}', value: 1}

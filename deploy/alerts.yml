@@ -1,0 +1,86 @@
+# Prometheus alert rules for Bft witnesses. Scrape each cluster's witnesses in one job whose name starts with "bft".
+# The rules work both when one Prometheus scrapes all witnesses and when each organisation scrapes only its own.
+# Test them with: promtool test rules alerts.test.yml
+groups:
+  - name: bft
+    rules:
+      # The sum is taken for each witness. A sum over all of them would hide the loss of the quorum.
+      - alert: BftQuorumLost
+        expr: |
+          max by (job) (sum without (peer) (bft_peer_connected) + 1) < max by (job) (bft_quorum)
+          or
+          (
+            (sum by (job) (bft_state{state="serving"}) or 0 * count by (job) (up))
+              < max by (job) (last_over_time(bft_quorum[1d]))
+            and count by (job) (up) >= max by (job) (last_over_time(bft_witnesses[1d]))
+          )
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: Fewer witnesses than a quorum are serving or connected, so nothing can be published.
+
+      - alert: BftWitnessDown
+        expr: up{job=~"bft.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus cannot reach this witness.
+
+      - alert: BftPeerDisconnected
+        expr: bft_peer_connected == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: This witness cannot reach one of its peers.
+
+      - alert: BftNotAcknowledging
+        expr: bft_state{state="serving"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: This witness acknowledges no batches. `bft status` says why.
+
+      - alert: BftFallingBehind
+        expr: min_over_time(bft_behind_batches[5m]) > 100
+        labels: {severity: warning}
+        annotations:
+          summary: This witness has been more than 100 batches behind its peers for five minutes.
+
+      - alert: BftEvidence
+        expr: bft_offenders > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A publisher or a witness is proven faulty. `bft evidence` names it.
+
+      - alert: BftDamagedRecords
+        expr: bft_damaged_records > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: This witness has damaged records that no peer has repaired.
+
+      - alert: BftDiskFilling
+        expr: bft_disk_free_bytes < 1e9 or predict_linear(bft_disk_free_bytes[1h], 6 * 3600) < 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: This witness has under 1 GB of disk space, or will have none in six hours. It stops when the disk is full.
+
+      - alert: BftSlowDisk
+        expr: histogram_quantile(0.99, rate(bft_disk_flush_seconds_bucket[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: One disk flush in a hundred takes over 50 ms, and every acknowledgement waits for one.
+
+      - alert: BftReloadFailed
+        expr: bft_reload_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The last reload of cluster.yaml failed, so a removed client may still be admitted.
+
+      - alert: BftLogDropped
+        expr: increase(bft_log_dropped_lines_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: This witness drops log lines, because its log is blocked or the log's disk is full.

@@ -1,0 +1,56 @@
+using System.CommandLine;
+using System.Net;
+using Bft.Cli.Clusters;
+using Bft.Cli.Dashboard;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft dashboard`: serves a web page about the cluster on loopback.</summary>
+internal static class DashboardCommand
+{
+    public static Option<int?> Port { get; } = new("--port")
+    {
+        HelpName = "PORT",
+        Description = $"The port on 127.0.0.1 for the dashboard; 0 takes any free one. Default: {DashboardServer.DefaultPort}, or a free one if that is taken.",
+    };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command command = new("dashboard", "Show the cluster, its topics and its proofs in a web browser.") { Options.Cluster, Options.Identity, Port };
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft dashboard --cluster cluster/cluster.yaml
+              bft demo --dashboard
+
+            This command is the verifying client: it holds the key and checks every message and proof, and the browser only
+            shows the result. It listens on 127.0.0.1 without a password, so every user of this machine can read what the
+            identity may read. To see it from another machine, use `ssh -L`.
+            """);
+        HostOptions.AddToClient(command);
+        Session.Bind(command, interruption, RunAsync);
+        return command;
+    }
+
+    /// <exception cref="CommandException">The value is not a port.</exception>
+    public static int? PortOf(Session session) => session.Get(Port) is var port && port is null or (>= 0 and <= IPEndPoint.MaxPort)
+        ? port
+        : throw new CommandException(ExitCode.Usage, "--port must be from 0 to 65535.");
+
+    /// <summary>Prints the address, and waits for the signal that is the normal end of a dashboard.</summary>
+    public static async Task AnnounceAndWaitAsync(Session session, DashboardServer server)
+    {
+        session.Answer($"The dashboard is at {server.Address}");
+        session.Event("dashboard", fields => fields.WriteString("url", server.Address.ToString()));
+        session.Note("Press Ctrl-C to stop.");
+        await Task.Delay(Timeout.Infinite, session.Interrupted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private static async Task<ExitCode> RunAsync(Session session)
+    {
+        int? port = PortOf(session);
+        await using Connection connection = Connection.Open(session, StatusHistory.AnswerTime);
+        await using DashboardServer server = await DashboardServer.StartAsync(connection.Client, port);
+        await AnnounceAndWaitAsync(session, server);
+        return ExitCode.Ok;
+    }
+}

@@ -1,0 +1,103 @@
+using System.CommandLine;
+using System.Text;
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft topics`: lists the topics that this identity may read.</summary>
+internal static class TopicsCommand
+{
+    private const int LimitByDefault = 100;
+
+    private static readonly Argument<string?> Prefix = new("PREFIX")
+    {
+        Description = "List only the topics whose names start with this text.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    private static readonly Option<int?> Limit = new("--limit", "-n") { HelpName = "N", Description = "List at most this many topics. Default: 100." };
+    private static readonly Option<string?> After = new("--after") { HelpName = "TOPIC", Description = "Continue the list after this name." };
+    private static readonly Option<bool> All = new("--all") { Description = "List all topics, however many there are." };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command command = new("topics", "List the topics that this identity may read, with their size and last activity.")
+        {
+            Prefix, Options.Cluster, Options.Identity, Limit, After, All, Connection.AnswerTime,
+        };
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft topics
+              bft topics inbox/ --all --json
+
+            A topic appears with its first certified message. The figures count what retention keeps. They are the
+            witnesses' claims and not proofs: the command merges at least n - f answers, so that f lying witnesses can
+            neither invent a topic nor inflate a figure. A ~ marks a count that the witnesses have not finished.
+            """);
+        HostOptions.AddToClient(command);
+        Session.Bind(command, interruption, RunAsync);
+        return command;
+    }
+
+    private static async Task<ExitCode> RunAsync(Session session)
+    {
+        (string prefix, string? after) = (session.Get(Prefix) ?? "", session.Get(After));
+        int left = session.Get(All) ? int.MaxValue : session.Get(Limit) ?? LimitByDefault;
+        string? problem = left < 1 ? "--limit must be at least 1."
+            : session.Get(All) && session.Has(Limit) ? "use only one of --all and --limit."
+            : Math.Max(Encoding.UTF8.GetByteCount(prefix), Encoding.UTF8.GetByteCount(after ?? "")) > Topic.LengthMax
+                ? $"a topic name has at most {Topic.LengthMax} bytes."
+            : null;
+        await using Connection connection = problem is null ? Connection.OpenToAsk(session) : throw new CommandException(ExitCode.Usage, problem);
+        TextTable table = new("Topic", ">Publishers", ">Streams", ">Messages", ">Size", ">Last activity");
+        long listed = 0;
+        await using (new ProgressLine(session, () => $"{Amounts.Number(Volatile.Read(ref listed))} topics listed"))
+        {
+            do
+            {
+                TopicPage page = await connection.Client.GetTopicsAsync(prefix, after, Math.Min(left, BftClient.TopicsPerPageMax), session.Interrupted);
+                foreach (TopicInfo topic in page.Topics)
+                {
+                    Add(session, table, topic);
+                }
+
+                (after, left, listed) = (page.Next, left - page.Topics.Count, listed + page.Topics.Count);
+            }
+            while (after is not null && left > 0);
+        }
+
+        table.Show(session, prefix.Length == 0 ? "No topic that this identity may read has messages." : $"No topic that starts with '{prefix}' has messages.");
+        if (after is not null)
+        {
+            session.Note($"There are more topics. Continue with --after {Screen.Quoted(after)}, or use --all.");
+            session.Event("more", fields => fields.WriteString("after", after));
+        }
+
+        if (listed > 0 && !session.IsJson)
+        {
+            session.Note("The figures are the witnesses' claims, merged from a quorum. They are not verified.");
+        }
+
+        return ExitCode.Ok;
+    }
+
+    private static void Add(Session session, TextTable table, TopicInfo topic)
+    {
+        table.Add(
+            topic.Topic.Name, Amounts.Number(topic.Publishers), Amounts.Number(topic.Streams), Amounts.Number(topic.Messages, topic.IsEstimate),
+            Amounts.Size(topic.Bytes), $"{Amounts.Age(topic.LastActivity)} ago");
+        session.Event("topic", fields =>
+        {
+            fields.WriteString("topic", topic.Topic.Name);
+            fields.WriteNumber("publishers", topic.Publishers);
+            fields.WriteNumber("streams", topic.Streams);
+            fields.WriteNumber("messages", topic.Messages);
+            fields.WriteNumber("bytes", topic.Bytes);
+            fields.WriteString("lastActivity", topic.LastActivity.UtcDateTime);
+            fields.WriteBoolean("estimated", topic.IsEstimate);
+        });
+    }
+}

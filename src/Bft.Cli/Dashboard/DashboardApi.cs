@@ -1,0 +1,78 @@
+using System.Globalization;
+using System.Text.Json;
+using Bft.Client;
+using Bft.Protocol.Model;
+using Microsoft.AspNetCore.Http;
+
+namespace Bft.Cli.Dashboard;
+
+/// <summary>The routes that the dashboard's page calls. They are not a stable interface.</summary>
+internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    private readonly StatusHistory _status = new(client);
+    private readonly TopicViews _topics = new(client);
+    private readonly ProofViews _proofs = new(client);
+
+    public async Task AnswerAsync(HttpContext http)
+    {
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        limit.CancelAfter(Limit);
+        object answer;
+        try
+        {
+            answer = await RouteAsync(http.Request, limit.Token);
+        }
+        catch (Exception error) when (!http.RequestAborted.IsCancellationRequested)
+        {
+            (http.Response.StatusCode, string message) = error switch
+            {
+                BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } bad =>
+                    (bad.StatusCode, "The file is larger than 32 MiB. Check it with bft verify."),
+                BadHttpRequestException bad => (bad.StatusCode, bad.Message),
+                ArgumentException => (StatusCodes.Status400BadRequest, error.Message),
+                OperationCanceledException => (StatusCodes.Status504GatewayTimeout, "The witnesses did not answer in time."),
+                _ => (StatusCodes.Status502BadGateway, Failures.Of(error).Message),
+            };
+            answer = new { Error = message };
+        }
+
+        if (answer is Download download)
+        {
+            http.Response.ContentType = "application/octet-stream";
+            http.Response.Headers.ContentDisposition = $"attachment; filename={download.Name}";
+            await http.Response.Body.WriteAsync(download.Bytes, http.RequestAborted);
+            return;
+        }
+
+        await http.Response.WriteAsJsonAsync(answer, JsonSerializerOptions.Web, http.RequestAborted);
+    }
+
+    public ValueTask DisposeAsync() => _status.DisposeAsync();
+
+    private static Topic TopicIn(HttpRequest request) => new(request.Query["topic"].ToString());
+
+    private static MessagePosition PositionIn(HttpRequest request) => MessagePosition.TryParse(request.Query["position"], out MessagePosition position)
+        ? position
+        : throw new BadHttpRequestException("The position must have the form STREAM:BATCH:MESSAGE.");
+
+    private static int CountIn(HttpRequest request) =>
+        int.TryParse(request.Query["count"], CultureInfo.InvariantCulture, out int count) && count is > 0 and <= TopicViews.MessagesMax
+            ? count
+            : throw new BadHttpRequestException($"The count must be from 1 to {TopicViews.MessagesMax}.");
+
+    private async Task<object> RouteAsync(HttpRequest request, CancellationToken cancellationToken) => (request.Method, request.Path.Value) switch
+    {
+        ("GET", "/api/status") => await _status.NowAsync(cancellationToken),
+        ("GET", "/api/topics") => await _topics.PageAsync(request.Query["prefix"].ToString(), request.Query["after"], cancellationToken),
+        ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),
+        ("GET", "/api/receipt") => await _topics.ReceiptAsync(TopicIn(request), PositionIn(request), cancellationToken),
+        ("GET", "/api/evidence") => await _proofs.EvidenceAsync(cancellationToken),
+        ("POST", "/api/verify") => await _proofs.VerifyAsync(request.Body, cancellationToken),
+        _ => throw new BadHttpRequestException("There is no such route.", StatusCodes.Status404NotFound),
+    };
+}
+
+/// <summary>An answer that the browser saves as a file. Its name has no text from users.</summary>
+internal sealed record Download(string Name, byte[] Bytes);

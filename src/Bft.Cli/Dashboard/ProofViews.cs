@@ -1,0 +1,128 @@
+using Bft.Cli.Proofs;
+using Bft.Cli.Subscribing;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+using Bft.Protocol.Verification;
+
+namespace Bft.Cli.Dashboard;
+
+/// <summary>The dashboard's evidence, and its check of files that the user drops.</summary>
+internal sealed class ProofViews(BftClient client)
+{
+    private const int MessagesShown = 20;
+
+    private ClusterFile Cluster => client.Cluster;
+
+    public async Task<object> EvidenceAsync(CancellationToken cancellationToken)
+    {
+        WitnessEvidence[] answers = await client.GetEvidenceAsync(cancellationToken);
+        return new
+        {
+            Answering = answers.Count(answer => answer.Problem is null),
+            Evidence = answers.SelectMany(answer => answer.Evidence).DistinctBy(piece => (piece.Offender, piece.Slot)).Select(ViewOf),
+        };
+    }
+
+    public async Task<object> VerifyAsync(Stream upload, CancellationToken cancellationToken)
+    {
+        using MemoryStream file = new(); // bound: the server's limit on a request
+        await upload.CopyToAsync(file, cancellationToken);
+        ReadOnlySpan<byte> bytes = file.GetBuffer().AsSpan(0, (int)file.Length);
+        file.Position = 0;
+        try
+        {
+            return ExportReader.IsExport(bytes) ? VerifyExport(file)
+                : Evidence.TryParse(Cluster.Genesis.Cluster, bytes, out Evidence? evidence) ? VerifyEvidence(evidence)
+                : VerifyReceipts(file);
+        }
+        catch (CommandException invalid)
+        {
+            return new Verdict(IsValid: false, char.ToUpperInvariant(invalid.Message[0]) + invalid.Message[1..]);
+        }
+    }
+
+    private Verdict VerifyReceipts(Stream file)
+    {
+        ReceiptFileReader receipts = new(file);
+        ReceiptVerifier verifier = new(Cluster.Committee, Ed25519.Instance);
+        ReceiptSummary summary = new();
+        List<object> shown = []; // bound: MessagesShown
+        long count = 0;
+        while (receipts.Next() is { } receipt)
+        {
+            VerifiedReceipt verified = summary.Verify(verifier, receipt, receipts, comparison: null);
+            count += verified.Messages.Count;
+            shown.AddRange(verified.Messages.Take(MessagesShown - shown.Count).Select(message =>
+                MessageView.Of(ShownMessage.Of(verified, message), verified.Certificate, Cluster)).ToArray());
+        }
+
+        return count == 0
+            ? new Verdict(IsValid: false, "The file is empty.")
+            : new Verdict(IsValid: true, $"A quorum of witnesses certified {Output.Counted.Messages(count)}.", shown);
+    }
+
+    private Verdict VerifyExport(Stream file)
+    {
+        ExportReader reader = new(file, Cluster.Committee);
+        long count = 0;
+        while (reader.ReadNext() is { } batch)
+        {
+            count += batch.Count;
+        }
+
+        return reader.Problems.Count > 0
+            ? new Verdict(IsValid: false, string.Join(' ', reader.Problems.Take(5).Select(problem => problem.Description)))
+            : new Verdict(
+                IsValid: true,
+                $"The export has {Output.Counted.Messages(count)} of topic {PlainText.Escape(reader.Topic!.Value.Name)}. "
+                + "Each stream is complete and in order between its first and last batch.");
+    }
+
+    private Verdict VerifyEvidence(Evidence evidence) =>
+        new EvidenceVerifier(Cluster.Committee, Ed25519.Instance).TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason)
+            ? new Verdict(IsValid: true, "The file proves a fault.", Evidence: ViewOf(verified))
+            : new Verdict(IsValid: false, $"The evidence is invalid: {RejectSentence.Of(reason)}.");
+
+    private object ViewOf(VerifiedEvidence verified)
+    {
+        EvidenceReport report = EvidenceReport.Of(verified, Cluster);
+        Dictionary<string, string>[] sides = verified.Evidence switch
+        {
+            PublisherEquivocation publisher => [SideOf(publisher.First), SideOf(publisher.Second)],
+            WitnessEquivocation witness => [SideOf(witness.First, report.First), SideOf(witness.Second, report.Second)],
+            _ => [],
+        };
+        return new
+        {
+            Sentence = PlainText.Escape(char.ToUpperInvariant(report.Sentence[0]) + report.Sentence[1..]),
+            report.Witness,
+            Offender = report.Offender.ToString(),
+            Rows = sides[0].Select(row => (string[])[row.Key, row.Value, sides[1][row.Key]]),
+        };
+    }
+
+    private Dictionary<string, string> SideOf(SignedStatement signed) =>
+        !BatchStatement.TryParse(Cluster.Genesis.Cluster, signed.Bytes.Span, out BatchStatement? statement, out _) ? [] : new(StringComparer.Ordinal)
+        {
+            ["Topic"] = PlainText.Escape(statement.Header.Topic.Name),
+            ["Stream"] = statement.Header.Id.ToString(),
+            ["Batch"] = statement.Sequence.ToString(),
+            ["Content"] = $"{Output.Counted.Messages(statement.Body.MessageCount)}, {Output.Counted.Bytes(statement.Body.Length)}",
+            ["Content hash"] = statement.Body.Root.ToString(),
+            ["Batch digest"] = statement.Digest.ToString(),
+            ["Signature"] = signed.Signature.ToString(),
+        };
+
+    private static Dictionary<string, string> SideOf(AckWithChain side, Digest claim) => new(StringComparer.Ordinal)
+    {
+        ["Stream"] = side.Ack.Leaves[0].Statement.Batch.Stream.ToString(),
+        ["Acknowledged batch"] = side.Ack.Leaves[0].Statement.Batch.Sequence.ToString(),
+        ["Digest in the disputed slot"] = claim.ToString(),
+        ["Signature"] = side.Ack.Signature.ToString(),
+    };
+
+    private sealed record Verdict(bool IsValid, string Text, IReadOnlyList<object>? Messages = null, object? Evidence = null);
+}

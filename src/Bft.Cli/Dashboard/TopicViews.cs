@@ -1,0 +1,120 @@
+using Bft.Cli.Subscribing;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Microsoft.AspNetCore.Http;
+
+namespace Bft.Cli.Dashboard;
+
+/// <summary>The dashboard's topics, with their readers and their last messages.</summary>
+internal sealed class TopicViews(BftClient client)
+{
+    public const int MessagesMax = 1000;
+
+    private const int PageLength = 25;
+
+    /// <summary>Each reader's lag costs calls to the witnesses, so a page shows at most this many of each kind.</summary>
+    private const int ReadersMax = 16;
+
+    public async Task<object> PageAsync(string prefix, string? after, CancellationToken cancellationToken)
+    {
+        TopicPage page = await client.GetTopicsAsync(prefix, after, PageLength, cancellationToken);
+        HashSet<Topic> shown = [.. page.Topics.Select(topic => topic.Topic)];
+        List<Reader> readers = await CursorsAsync(shown, cancellationToken);
+        readers.AddRange(await GroupsAsync(shown, cancellationToken));
+        return new
+        {
+            page.Next,
+            Topics = page.Topics.Select(topic => new
+            {
+                topic.Topic.Name,
+                Shown = PlainText.Escape(topic.Topic.Name),
+                topic.Publishers,
+                topic.Messages,
+                topic.Bytes,
+                topic.IsEstimate,
+                AgeSeconds = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
+                Readers = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new { reader.Kind, reader.Name, reader.Lag }),
+            }),
+        };
+    }
+
+    public async Task<object> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
+    {
+        List<object> messages = []; // bound: count
+        await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
+        await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
+        {
+            messages.Add(MessageView.Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, client.Cluster));
+        }
+
+        messages.Reverse();
+        return new { Messages = messages };
+    }
+
+    public async Task<Download> ReceiptAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken)
+    {
+        Cursor start = new(topic), end = new(topic);
+        foreach (StreamInfo stream in await client.GetStreamsAsync(topic, null, cancellationToken))
+        {
+            bool isWanted = stream.Stream == position.Stream && position.Sequence < stream.End;
+            start.Set(stream.Stream, new CursorPosition(isWanted ? position.Sequence : stream.End));
+            end.Set(stream.Stream, new CursorPosition(isWanted ? position.Sequence.Following : stream.End));
+        }
+
+        await using Subscription one = await client.SubscribeAsync(topic, new SubscriptionOptions { StartAt = start, Until = end }, cancellationToken);
+        await foreach (DeliveredBatch batch in one.ReadBatchesAsync(cancellationToken))
+        {
+            return new Download($"{position.Stream.ToString()[..8]}-{position.Sequence}-{position.Index}.receipt", batch.ToReceipt(position.Index).Encode());
+        }
+
+        throw new BadHttpRequestException("The witnesses do not have this message. Retention may have deleted it.", StatusCodes.Status404NotFound);
+    }
+
+    private async Task<List<Reader>> CursorsAsync(HashSet<Topic> topics, CancellationToken cancellationToken)
+    {
+        List<Reader> readers = [];
+        foreach (SavedCursor cursor in client.Cursors.List().Where(cursor => topics.Contains(cursor.Topic)).Take(ReadersMax))
+        {
+            long? lag;
+            try
+            {
+                Cursor? position = client.Cursors.Read(cursor.Topic, cursor.Name, cursor.Subjects);
+                lag = (await client.GetStreamsAsync(cursor.Topic, position, cancellationToken)).Sum(stream => stream.Messages);
+            }
+            catch (Exception error) when (error is BftException or IOException)
+            {
+                lag = null;
+            }
+
+            readers.Add(new Reader(cursor.Topic, "cursor", PlainText.Escape(cursor.Name), lag));
+        }
+
+        return readers;
+    }
+
+    private async Task<List<Reader>> GroupsAsync(HashSet<Topic> topics, CancellationToken cancellationToken)
+    {
+        const string Prefix = "group/";
+        List<Reader> readers = [];
+        await using MessageBus bus = client.CreateBus();
+        foreach (TopicInfo progress in (await client.GetTopicsAsync(Prefix, null, ReadersMax, cancellationToken)).Topics)
+        {
+            // A topic that only looks like a group's has no policy of its own.
+            string group = progress.Topic.Name[Prefix.Length..];
+            IReadOnlyList<Topic> consumed = client.Cluster.PolicyFor(progress.Topic) is null or { Pattern: "*" }
+                ? []
+                : await GroupTopic.ConsumedAmongAsync(client, progress.Topic, topics, cancellationToken);
+            foreach (Topic jobs in consumed)
+            {
+                IReadOnlyList<StreamInfo>? left = await bus.GetGroupLagAsync(jobs.Name, group, cancellationToken);
+                readers.Add(new Reader(jobs, "group", PlainText.Escape(group), left?.Sum(stream => stream.Messages)));
+            }
+        }
+
+        return readers;
+    }
+
+    private sealed record Reader(Topic Topic, string Kind, string Name, long? Lag);
+}

@@ -1,0 +1,120 @@
+// Builds the page's elements. Text is only ever added as text, so nothing that users write can become markup.
+
+/** @typedef {Node | string | null | undefined | false} Child */
+
+/** @param {string} id */
+export function byId(id) {
+  const element = document.getElementById(id);
+  if (!element) {
+    throw new Error(`The page has no element ${id}.`);
+  }
+  return element;
+}
+
+/**
+ * @template {Element} T
+ * @param {T} element
+ * @param {Record<string, string | number>} attributes
+ * @param {Child[]} children
+ */
+function fill(element, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) {
+    element.setAttribute(name, String(value));
+  }
+  for (const child of children) {
+    if (child) {
+      element.append(child);
+    }
+  }
+  return element;
+}
+
+/**
+ * @param {string} name
+ * @param {Record<string, string | number>} attributes
+ * @param {Child[]} children
+ */
+export function html(name, attributes, ...children) {
+  return fill(document.createElement(name), attributes, children);
+}
+
+/**
+ * @param {string} name
+ * @param {Record<string, string | number>} attributes
+ * @param {Child[]} children
+ */
+export function svg(name, attributes, ...children) {
+  return fill(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
+}
+
+/**
+ * Replaces only the children that have changed, so that focus and selected text survive a refresh.
+ * @param {Element} parent
+ * @param {Element[]} children
+ */
+export function update(parent, children) {
+  children.forEach((child, index) => {
+    const old = parent.children[index];
+    if (!old) {
+      parent.append(child);
+    } else if (child.tagName === "TR" && old.className === child.className) {
+      update(old, [...child.children]);
+    } else if (!old.isEqualNode(child)) {
+      old.replaceWith(child);
+    }
+  });
+  [...parent.children].slice(children.length).forEach((extra) => extra.remove());
+}
+
+/**
+ * @param {string} route
+ * @param {Record<string, string>} [query]
+ * @param {RequestInit} [request]
+ */
+export async function call(route, query, request) {
+  const response = await fetch(`api/${route}?${new URLSearchParams(query)}`, request);
+  const answer = await response.json();
+  if (!response.ok) {
+    throw new Error(answer.error);
+  }
+  return answer;
+}
+
+/** @param {unknown} error */
+export function messageOf(error) {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/**
+ * @param {number} value
+ * @param {number} [digits]
+ */
+export function number(value, digits = 0) {
+  return value.toLocaleString("en-US", { maximumFractionDigits: digits });
+}
+
+/**
+ * @param {number} value
+ * @param {string} one
+ * @param {string} many
+ */
+export function counted(value, one, many) {
+  return `${number(value)} ${value === 1 ? one : many}`;
+}
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const unit = Math.min(4, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
+  return `${number(bytes / 1024 ** unit, 1)} ${["B", "KiB", "MiB", "GiB", "TiB"][unit]}`;
+}
+
+/** @param {number} seconds */
+export function ago(seconds) {
+  if (seconds < 60) {
+    return seconds < 3 ? "just now" : `${number(seconds)} s ago`;
+  }
+  if (seconds < 3600) {
+    return `${number(seconds / 60)} min ago`;
+  }
+  return seconds < 172800 ? `${number(seconds / 3600)} h ago` : `${number(seconds / 86400)} d ago`;
+}

@@ -1,0 +1,158 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>Checks that the batches of an export are complete and in order, and collects the problems.</summary>
+internal sealed class ExportAudit
+{
+    public const int ProblemsMax = 100;
+
+    private readonly OrderedDictionary<StreamId, Part> _streams = []; // bound: the certified streams
+    private readonly List<(Slot Target, long Offset)> _links = []; // bound: one for each stream
+    private readonly List<ExportProblem> _problems = []; // bound: ProblemsMax, at which the reader stops
+    private readonly List<(Slot First, ulong Count, long Offset)> _gaps = [];
+    private ExportProblem? _misplaced;
+    private ulong _batches;
+
+    public IReadOnlyList<ExportProblem> Problems => _problems;
+
+    public Slot? LastSlot { get; private set; }
+
+    public bool IsHopeless => _problems.Count + _gaps.Count >= ProblemsMax;
+
+    public IEnumerable<ExportedSpan> Spans =>
+        _streams.Values.Where(part => part.Header is not null).Select(part => new ExportedSpan(part.Header!, part.First, part.Last, part.Messages));
+
+    public static string NameOf(Slot slot) => $"batch {slot.Sequence} of stream {slot.Stream}";
+
+    public void Report(ExportProblemKind kind, Slot? slot, long offset, string sentence) =>
+        _problems.Add(new ExportProblem(kind, slot, offset, sentence));
+
+    /// <summary>Takes the next batch record. Returns false if it repeats a batch, or comes too late.</summary>
+    public bool OnBatch(Slot slot, ulong number, long offset)
+    {
+        LastSlot = slot;
+        if (number != _batches++)
+        {
+            _misplaced ??= new ExportProblem(
+                ExportProblemKind.Order, slot, offset,
+                $"The {NameOf(slot)}, at byte {offset}, is not where it was written. Batches were moved or removed.");
+        }
+
+        if (!_streams.TryGetValue(slot.Stream, out Part? part))
+        {
+            _streams.Add(slot.Stream, new Part { First = slot.Sequence, Last = slot.Sequence });
+            return true;
+        }
+
+        if (slot.Sequence <= part.Last)
+        {
+            _gaps.RemoveAll(gap => gap.First == slot && gap.Count == 1);
+            part.First = slot.Sequence < part.First ? slot.Sequence : part.First;
+            Report(ExportProblemKind.Order, slot, offset, $"The {NameOf(slot)}, at byte {offset}, is out of order: it comes after batch {part.Last}.");
+            return false;
+        }
+
+        AddGap(slot.Stream, part.Last.Following, slot.Sequence, offset);
+        part.Previous = slot.Sequence == part.Last.Following ? part.Digest : null;
+        (part.Last, part.Digest) = (slot.Sequence, null);
+        return true;
+    }
+
+    /// <summary>The batch that <see cref="OnBatch"/> took last has passed verification.</summary>
+    public void OnVerified(BatchStatement batch, long offset)
+    {
+        (StreamHeader header, Part part) = (batch.Header, _streams[batch.Header.Id]);
+        if (part.Previous is { } previous && batch.Ancestor.Digest != previous)
+        {
+            Report(
+                ExportProblemKind.Altered, batch.Reference.Slot, offset,
+                $"The {NameOf(batch.Reference.Slot)} follows another batch than the export has. More witnesses are faulty than the cluster tolerates.");
+        }
+
+        if (batch.Ancestor is { Kind: AncestorKind.Link } link)
+        {
+            _links.Add((new Slot(new StreamHeader(header.Cluster, header.Publisher, header.Topic, link.Incarnation).Id, link.Sequence), offset));
+        }
+
+        (part.Header, part.Digest, part.Messages) = (header, batch.Digest, part.Messages + batch.Body.MessageCount);
+    }
+
+    /// <summary>Compares one line of the table of contents with the batches that came.</summary>
+    public void OnSpan(StreamId stream, Sequence first, Sequence last, long offset)
+    {
+        if (!_streams.TryGetValue(stream, out Part? part))
+        {
+            AddGap(stream, first, (last > first ? last : first).Following, offset);
+            return;
+        }
+
+        AddGap(stream, first, part.First, offset);
+        AddGap(stream, part.Last.Following, last.Following, offset);
+        part.IsListed = !part.IsListed && first <= part.First && last >= part.Last;
+    }
+
+    /// <summary>Makes the checks that need the whole file.</summary>
+    public void OnEnd(long offset)
+    {
+        foreach ((StreamId stream, Part part) in _streams.Where(stream => !stream.Value.IsListed).Take(ProblemsMax))
+        {
+            Report(ExportProblemKind.Damaged, new Slot(stream, part.First), offset, $"The table of contents does not match the batches of stream {stream}.");
+        }
+
+        // R2: a publisher's next stream proves how far its previous one went.
+        foreach ((Slot target, long at) in _links.Where(link => _streams.ContainsKey(link.Target.Stream)))
+        {
+            if (_gaps.TrueForAll(gap => gap.First.Stream != target.Stream))
+            {
+                AddGap(target.Stream, _streams[target.Stream].Last.Following, target.Sequence.Following, at);
+            }
+        }
+    }
+
+    /// <summary>Reports the gaps that no later batch has filled.</summary>
+    public void Close()
+    {
+        foreach ((Slot first, ulong count, long offset) in _gaps)
+        {
+            Report(ExportProblemKind.Gap, first, offset, count == 1
+                ? $"The {NameOf(first)} is missing."
+                : $"The batches {first.Sequence} to {first.Sequence.Value + count - 1} of stream {first.Stream} are missing.");
+        }
+
+        _gaps.Clear();
+        if (_problems.Count == 0 && _misplaced is not null)
+        {
+            _problems.Add(_misplaced);
+        }
+    }
+
+    private void AddGap(StreamId stream, Sequence first, Sequence above, long offset)
+    {
+        if (first < above && !IsHopeless)
+        {
+            _gaps.Add((new Slot(stream, first), above.Value - first.Value, offset));
+        }
+    }
+
+    private sealed class Part
+    {
+        public StreamHeader? Header { get; set; }
+
+        public Sequence First { get; set; }
+
+        public Sequence Last { get; set; }
+
+        /// <summary>The digest of the last batch, if it was verified.</summary>
+        public Digest? Digest { get; set; }
+
+        /// <summary>The same for the batch just before it.</summary>
+        public Digest? Previous { get; set; }
+
+        public long Messages { get; set; }
+
+        public bool IsListed { get; set; }
+    }
+}

@@ -1,0 +1,27 @@
+namespace Bft.Client;
+
+/// <summary>The constants of an export file. docs/wire.md describes the format.</summary>
+internal static class ExportFormat
+{
+    public const byte Version = 1;
+
+    /// <summary>A certificate and the statements that it covers.</summary>
+    public const byte Range = 1;
+
+    /// <summary>The body of a batch whose statement came before.</summary>
+    public const byte Batch = 2;
+
+    /// <summary>The first and the last batch that the export has of one stream.</summary>
+    public const byte Span = 3;
+
+    /// <summary>The last record.</summary>
+    public const byte End = 4;
+
+    /// <summary>The kind and the length that start each record.</summary>
+    public const int RecordHeadLength = 1 + 4;
+
+    /// <summary>A stream id and two 64-bit numbers start both a batch and a span.</summary>
+    public const int SlotFieldsLength = Crypto.Digest.Length + 8 + 8;
+
+    public static ReadOnlySpan<byte> Magic => "BFTEXPRT"u8;
+}

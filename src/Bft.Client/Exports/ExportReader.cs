@@ -1,0 +1,212 @@
+using System.Buffers.Binary;
+using Bft.Crypto;
+using Bft.Protocol;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Verification;
+using Bft.Wire;
+
+namespace Bft.Client;
+
+/// <summary>Reads and verifies an export offline. It holds one batch at a time.</summary>
+/// <remarks>
+/// Each batch that it returns is certified. The export as a whole is complete and in order only if
+/// <see cref="Problems"/> is empty after <see cref="ReadNext"/> has returned null.
+/// </remarks>
+public sealed class ExportReader
+{
+    /// <summary>The statements that may wait for their bodies, over all streams.</summary>
+    private const int WaitingMax = 256 * 1024;
+
+    private readonly Stream _input;
+    private readonly Committee _committee;
+    private readonly AckVerifier _acks;
+    private readonly BatchVerifier _batches;
+    private readonly ExportAudit _audit = new();
+    private readonly Dictionary<StreamId, CertifiedRange> _ranges = []; // bound: WaitingMax
+    private byte[] _buffer = new byte[64 * 1024];
+    private DeliveredBatch? _current;
+    private long _waiting;
+    private long _recordAt;
+    private bool _isOver;
+
+    /// <summary>Creates a reader that trusts only the witnesses' public keys. The caller closes the stream.</summary>
+    public ExportReader(Stream input, Committee committee)
+    {
+        ArgumentNullException.ThrowIfNull(committee);
+        (_input, _committee) = (input, committee);
+        _acks = new AckVerifier(committee, Ed25519.Instance, NodeLimits.Default.RememberedRootsMax);
+        _batches = new BatchVerifier(committee.Cluster, committee.Limits, Ed25519.Instance);
+    }
+
+    /// <summary>The export's topic, once the header has been read.</summary>
+    public Topic? Topic { get; private set; }
+
+    /// <summary>The bytes that have been read.</summary>
+    public long Position { get; private set; }
+
+    /// <summary>The reasons to reject the export. Reading stops after 100.</summary>
+    public IReadOnlyList<ExportProblem> Problems => _audit.Problems;
+
+    /// <summary>The first and last batch of each stream so far.</summary>
+    public IEnumerable<ExportedSpan> Spans => _audit.Spans;
+
+    /// <summary>Tells whether a file that starts with these bytes is an export.</summary>
+    public static bool IsExport(ReadOnlySpan<byte> start) => start.StartsWith(ExportFormat.Magic);
+
+    /// <summary>Returns the next verified batch, which is valid until the next call, or null at the end.</summary>
+    public DeliveredBatch? ReadNext()
+    {
+        _current?.GiveBack();
+        _current = null;
+        try
+        {
+            Topic ??= _isOver ? null : ReadHeader();
+            while (_current is null && !_isOver && !_audit.IsHopeless)
+            {
+                ReadRecord();
+            }
+        }
+        catch (InvalidDataException damage)
+        {
+            _audit.Report(ExportProblemKind.Damaged, null, _recordAt, damage.Message);
+        }
+
+        if (_current is null)
+        {
+            _isOver = true;
+            _audit.Close();
+        }
+
+        return _current;
+    }
+
+    private Topic ReadHeader()
+    {
+        ReadOnlySpan<byte> head = Read(ExportFormat.Magic.Length + 1 + Digest.Length + 1).Span;
+        ClusterId cluster = new(new Digest(head[^(Digest.Length + 1)..^1]));
+        string? problem = !IsExport(head) ? "The file is not an export."
+            : head[ExportFormat.Magic.Length] != ExportFormat.Version ? "The export is damaged, or was written by a newer version."
+            : cluster != _committee.Cluster ? $"The export belongs to the cluster {cluster}, and cluster.yaml describes {_committee.Cluster}."
+            : null;
+        return problem is not null ? throw new InvalidDataException(problem)
+            : Protocol.Model.Topic.TryParse(Read(head[^1]).Span, out Topic topic) ? topic
+            : throw Malformed();
+    }
+
+    private void ReadRecord()
+    {
+        _recordAt = Position;
+        ReadOnlySpan<byte> head = Read(ExportFormat.RecordHeadLength).Span;
+        (byte kind, uint length) = (head[0], BinaryPrimitives.ReadUInt32LittleEndian(head[1..]));
+        ReadOnlyMemory<byte> content = length <= FrameLimits.MessageBytesMax(_committee.Limits) ? Read((int)length) : throw Malformed();
+        switch (kind)
+        {
+            case ExportFormat.Range:
+                OnRange(content);
+                break;
+            case ExportFormat.Batch when length > ExportFormat.SlotFieldsLength:
+                OnBatch(SlotIn(content.Span, out ulong number), number, content[ExportFormat.SlotFieldsLength..]);
+                break;
+            case ExportFormat.Span when length == ExportFormat.SlotFieldsLength:
+                Slot first = SlotIn(content.Span, out ulong last);
+                _audit.OnSpan(first.Stream, first.Sequence, Sequence.TryCreate(last, out Sequence at) ? at : throw Malformed(), _recordAt);
+                break;
+            case ExportFormat.End when length == 0:
+                _audit.OnEnd(_recordAt);
+                _isOver = _input.ReadByte() < 0 ? true : throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
+                break;
+            default:
+                throw Malformed();
+        }
+    }
+
+    private void OnRange(ReadOnlyMemory<byte> content)
+    {
+        List<ReadOnlyMemory<byte>> parts = [];
+        while (!content.IsEmpty)
+        {
+            if (parts.Count > FrameLimits.StatementsMax || !BinaryPrimitives.TryReadUInt32LittleEndian(content.Span, out uint length) || length > content.Length - 4)
+            {
+                throw Malformed();
+            }
+
+            parts.Add(content.Slice(4, (int)length));
+            content = content[(4 + (int)length)..];
+        }
+
+        RejectReason reason = RejectReason.Malformed;
+        if (parts.Count < 2 || !_acks.TryVerifyCertificate(parts[0].Span, out VerifiedCertificate? certificate, out reason)
+            || !CertifiedRange.TryVerify(_batches, certificate, [.. parts.Skip(1).Select(part => new SignedStatement(part, default))], out CertifiedRange? range, out reason))
+        {
+            _audit.Report(ExportProblemKind.Altered, null, _recordAt, $"The proof at byte {_recordAt} is invalid: {RejectSentence.Of(reason)}.");
+            return;
+        }
+
+        Forget(range.Header.Id);
+        _ranges.Add(range.Header.Id, range);
+        if ((_waiting += range.Statements.Count) > WaitingMax)
+        {
+            throw new InvalidDataException($"At byte {_recordAt}, too many proofs have come without their batches.");
+        }
+    }
+
+    private void OnBatch(Slot slot, ulong number, ReadOnlyMemory<byte> body)
+    {
+        if (!_audit.OnBatch(slot, number, _recordAt))
+        {
+            return;
+        }
+
+        CertifiedRange? range = _ranges.GetValueOrDefault(slot.Stream);
+        if (range?.Find(slot.Sequence) is not { } statement || range.Header.Topic != Topic)
+        {
+            _audit.Report(
+                ExportProblemKind.Altered, slot, _recordAt,
+                $"The {ExportAudit.NameOf(slot)}, at byte {_recordAt}, comes without a valid proof for the topic.");
+            return;
+        }
+
+        if (range.Last == slot.Sequence)
+        {
+            Forget(slot.Stream);
+        }
+
+        if (!_batches.TryVerifyBody(statement, body, null, out VerifiedBatch? batch, out RejectReason reason))
+        {
+            _audit.Report(
+                ExportProblemKind.Altered, slot, _recordAt,
+                $"The {ExportAudit.NameOf(slot)}, at byte {_recordAt}, was altered: {RejectSentence.Of(reason)}.");
+            return;
+        }
+
+        _audit.OnVerified(statement.Statement, _recordAt);
+        _current = new DeliveredBatch(new ReceivedBatch(batch, range), 0, isRedelivery: false, _committee.Limits);
+    }
+
+    private void Forget(StreamId stream) => _waiting -= _ranges.Remove(stream, out CertifiedRange? range) ? range.Statements.Count : 0;
+
+    private Slot SlotIn(ReadOnlySpan<byte> fields, out ulong number)
+    {
+        number = BinaryPrimitives.ReadUInt64LittleEndian(fields[(Digest.Length + 8)..]);
+        return Sequence.TryCreate(BinaryPrimitives.ReadUInt64LittleEndian(fields[Digest.Length..]), out Sequence sequence)
+            ? new Slot(new StreamId(new Digest(fields[..Digest.Length])), sequence)
+            : throw Malformed();
+    }
+
+    /// <summary>The result is valid until the next call.</summary>
+    private ReadOnlyMemory<byte> Read(int length)
+    {
+        _buffer = length <= _buffer.Length ? _buffer : new byte[System.Numerics.BitOperations.RoundUpToPowerOf2((uint)length)];
+        int read = _input.ReadAtLeast(_buffer.AsSpan(0, length), length, throwOnEndOfStream: false);
+        Position += read;
+        return read == length
+            ? _buffer.AsMemory(0, length)
+            : throw new InvalidDataException($"The file is truncated: it ends at byte {Position}, before its table of contents does.{LastBatch()}");
+    }
+
+    private InvalidDataException Malformed() => new($"The record at byte {_recordAt} is malformed.{LastBatch()}");
+
+    private string LastBatch() => _audit.LastSlot is { } slot ? $" It follows {ExportAudit.NameOf(slot)}." : "";
+}

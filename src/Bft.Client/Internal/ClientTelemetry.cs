@@ -1,0 +1,75 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>Reports batches by OpenTelemetry's conventions for messaging. It does nothing while nobody listens.</summary>
+internal static class ClientTelemetry
+{
+    private static readonly Meter Meter = new(Telemetry.SourceName);
+
+    private static readonly Counter<long> Sent = Meter.CreateCounter<long>(
+        "messaging.client.sent.messages", "{message}", "Messages that were certified.");
+
+    private static readonly Counter<long> Consumed = Meter.CreateCounter<long>(
+        "messaging.client.consumed.messages", "{message}", "Messages that were verified and delivered to the application.");
+
+    private static readonly Histogram<double> Duration = Meter.CreateHistogram(
+        "messaging.client.operation.duration", "s", "Time from a batch's first message to its certificate or its failure.", tags: null,
+        new InstrumentAdvice<double> { HistogramBucketBoundaries = [.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10] });
+
+    public static ActivitySource Source { get; } = new(Telemetry.SourceName);
+
+    /// <summary>Call it for the first message of each batch.</summary>
+    public static void OnBatchBegun(Topic topic, Task<CertifiedBatch> certified)
+    {
+        if (Sent.Enabled || Duration.Enabled || Source.HasListeners())
+        {
+            _ = MeasureAsync(topic, certified);
+        }
+    }
+
+    public static void OnReceived(DeliveredBatch batch)
+    {
+        if (Consumed.Enabled || Source.HasListeners())
+        {
+            TagList tags = TagsOf(batch.Header.Topic, "receive");
+            Consumed.Add(batch.UnreadCount, tags);
+            using Activity? span = Source.StartActivity($"receive {batch.Header.Topic}", ActivityKind.Client, default(ActivityContext), tags);
+            Describe(span, batch.Header, batch.Sequence, batch.UnreadCount);
+        }
+    }
+
+    public static TagList TagsOf(Topic topic, string operation) => new()
+    {
+        { "messaging.system", "bft" },
+        { "messaging.operation.name", operation },
+        { "messaging.operation.type", operation },
+        { "messaging.destination.name", topic.Name },
+    };
+
+    private static async Task MeasureAsync(Topic topic, Task<CertifiedBatch> certified)
+    {
+        (long begun, TagList tags) = (Stopwatch.GetTimestamp(), TagsOf(topic, "send"));
+        using Activity? span = Source.StartActivity($"send {topic}", ActivityKind.Client, default(ActivityContext), tags);
+        try
+        {
+            CertifiedBatch batch = await certified.ConfigureAwait(false);
+            Sent.Add(batch.MessageCount, tags);
+            Describe(span, batch.Header, batch.Sequence, batch.MessageCount);
+        }
+        catch (Exception error)
+        {
+            tags.Add("error.type", error.GetType().FullName);
+            span?.SetTag("error.type", error.GetType().FullName).SetStatus(ActivityStatusCode.Error, error.Message);
+        }
+
+        Duration.Record(Stopwatch.GetElapsedTime(begun).TotalSeconds, tags);
+    }
+
+    private static void Describe(Activity? span, StreamHeader stream, Sequence sequence, int messages) =>
+        span?.SetTag("messaging.destination.partition.id", stream.Id.ToString())
+            .SetTag("messaging.bft.sequence", (long)sequence.Value)
+            .SetTag("messaging.batch.message_count", messages);
+}

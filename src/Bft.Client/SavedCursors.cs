@@ -1,0 +1,137 @@
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Bft.Storage;
+using Cursor = Bft.Protocol.Receiving.Cursor;
+
+namespace Bft.Client;
+
+/// <summary>A durable cursor in the client's data directory.</summary>
+/// <param name="Topic">The topic that it reads.</param>
+/// <param name="Name">Its name.</param>
+/// <param name="Subjects">The subject patterns that it belongs to, or null.</param>
+/// <param name="LastUsed">When it was last written.</param>
+public sealed record SavedCursor(Topic Topic, string Name, IReadOnlyList<string>? Subjects, DateTimeOffset LastUsed);
+
+/// <summary>Lists, reads, resets and deletes one client's durable cursors. <see cref="BftClient.Cursors"/> returns it.</summary>
+/// <remarks>A cursor is identified by its topic, its name and its subject patterns.</remarks>
+public sealed class SavedCursors
+{
+    private const string Journal = "run";
+    private const int ReadAttempts = 5;
+
+    private readonly BftClient _client;
+
+    internal SavedCursors(BftClient client) => _client = client;
+
+    /// <summary>Returns the cursors in the order of topic and name. One that version 0.1.0 made appears after its next use.</summary>
+    public IReadOnlyList<SavedCursor> List() =>
+    [
+        .. Folders().Select(Describe).OfType<SavedCursor>()
+            .OrderBy(cursor => cursor.Topic).ThenBy(cursor => cursor.Name, StringComparer.Ordinal),
+    ];
+
+    /// <summary>Returns the number of cursors in the data directory that cannot be listed, because their names are not recorded.</summary>
+    public int CountUnnamed() => Folders().Count(folder => CursorLabel.TryRead(folder) is null);
+
+    /// <summary>Returns what a cursor has committed, or null if there is no such cursor. It may be in use meanwhile.</summary>
+    /// <exception cref="JournalDamageException">The cursor is damaged.</exception>
+    public Cursor? Read(Topic topic, string name, IReadOnlyList<string>? subjects = null)
+    {
+        string journal = Path.Combine(FolderOf(topic, name, FilterOf(subjects)), Journal);
+        for (int attempt = 1; Directory.Exists(journal); attempt++)
+        {
+            // Opening a journal writes to it, so a copy is opened. A copy that overlaps a write is made again.
+            DirectoryInfo copy = Directory.CreateTempSubdirectory("bft-cursor-");
+            try
+            {
+                foreach (string file in Directory.GetFiles(journal))
+                {
+                    using FileStream from = new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+                    using FileStream to = File.Create(Path.Combine(copy.FullName, Path.GetFileName(file)));
+                    from.CopyTo(to);
+                }
+
+                using CursorStore store = CursorStore.Open(FileDisk.At(copy.FullName), JournalId.FromRandom(Guid.NewGuid().ToByteArray()), topic);
+                return store.IsNew ? null : store.Cursor;
+            }
+            catch (Exception error) when (attempt < ReadAttempts && error is IOException or JournalDamageException)
+            {
+                Thread.Sleep(10 * attempt);
+            }
+            finally
+            {
+                copy.Delete(recursive: true);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Moves a cursor backwards or forwards, and creates it if it is missing.</summary>
+    /// <remarks>Messages that it delivered before are marked as redeliveries when they come again.</remarks>
+    /// <param name="topic">The cursor's topic.</param>
+    /// <param name="to">The cursor's name and subjects, and the start at which a new cursor would begin.</param>
+    /// <param name="cancellationToken">Ends the wait for the witnesses. The cursor is then unchanged.</param>
+    /// <exception cref="CursorInUseException">A subscription is using the cursor.</exception>
+    public async Task ResetAsync(Topic topic, SubscriptionOptions to, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(to);
+        string name = to.CursorName ?? throw new ArgumentException("Set CursorName to the cursor that is to be reset.", nameof(to));
+        Cursor start = await _client.FindStartAsync(topic, to, cancellationToken).ConfigureAwait(false) ?? new Cursor(topic);
+        await Task.Run(
+            () =>
+            {
+                using CursorFile cursor = Open(topic, name, to.ToFilter());
+                cursor.Store.Reset(start);
+            },
+            cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Deletes a cursor, also a damaged one. Returns false if there is no such cursor.</summary>
+    /// <exception cref="CursorInUseException">A subscription is using the cursor.</exception>
+    public bool Delete(Topic topic, string name, IReadOnlyList<string>? subjects = null)
+    {
+        string folder = FolderOf(topic, name, FilterOf(subjects));
+        (string journal, string deleted) = (Path.Combine(folder, Journal), Path.Combine(folder, $"deleted-{Guid.NewGuid():N}"));
+        if (!Directory.Exists(journal))
+        {
+            return false;
+        }
+
+        // The rename makes the deletion atomic. The lock file stays, because another process may have it open.
+        using DirectoryLock taken = DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder);
+        Directory.Move(journal, deleted);
+        FileDisk.FlushName(deleted);
+        Directory.Delete(deleted, recursive: true);
+        return true;
+    }
+
+    internal CursorFile Open(Topic topic, string name, SubjectFilter? filter)
+    {
+        string folder = FolderOf(topic, name, filter);
+        CursorFile cursor = CursorFile.Open(folder, name, topic);
+        CursorLabel.WriteIfMissing(folder, topic, name, filter);
+        return cursor;
+    }
+
+    private static SubjectFilter? FilterOf(IReadOnlyList<string>? subjects) => subjects is null ? null : new SubjectFilter(subjects);
+
+    private string FolderOf(Topic topic, string name, SubjectFilter? filter) =>
+        DataFolders.CursorOf(
+            _client.DataDirectory ?? throw new ArgumentException("A durable cursor needs a data directory: set BftClientOptions.DataDirectory.", nameof(name)),
+            _client.Cluster.Committee.Cluster, _client.Identity, topic, name, filter);
+
+    private IEnumerable<string> Folders() => _client.DataDirectory is { } data && Path.Combine(data, "cursors") is var all && Directory.Exists(all)
+        ? Directory.GetDirectories(all).Where(folder => Directory.Exists(Path.Combine(folder, Journal)))
+        : [];
+
+    /// <summary>Returns null for a cursor without a label, and for one of another cluster or key in the same directory.</summary>
+    private SavedCursor? Describe(string folder) =>
+        CursorLabel.TryRead(folder) is { } label
+        && string.Equals(folder, FolderOf(new Topic(label.Topic), label.Name, FilterOf(label.Subjects)), StringComparison.Ordinal)
+            ? new SavedCursor(
+                new Topic(label.Topic), label.Name, label.Subjects,
+                new DirectoryInfo(Path.Combine(folder, Journal)).GetFiles().Select(file => new DateTimeOffset(file.LastWriteTimeUtc))
+                    .DefaultIfEmpty(DateTimeOffset.UnixEpoch).Max())
+            : null;
+}

@@ -1,0 +1,86 @@
+using System.Buffers;
+using Bft.Protocol.Model;
+using Bft.Wire.Encoding;
+
+namespace Bft.Wire.Frames;
+
+/// <summary>Asks for a page of topics, or for the streams of one topic.</summary>
+public sealed record QueryFrame : IListRequest
+{
+    /// <summary>The topic whose streams are wanted, or null for a page of topics.</summary>
+    public Topic? Topic { get; init; }
+
+    /// <summary>Only topics whose names start with this text are listed.</summary>
+    public string Prefix { get; init; } = "";
+
+    /// <summary>Only topics whose names come after this text are listed.</summary>
+    public string After { get; init; } = "";
+
+    /// <summary>The most topics to list, up to <see cref="FrameLimits.ListingEntriesMax"/>.</summary>
+    public int Limit { get; init; }
+
+    /// <summary>The slots at which these streams start. Other streams start at their floors.</summary>
+    public IReadOnlyList<Slot> Cursors { get; init; } = [];
+
+    /// <summary>Starts each stream at the first slot that was stored at most this many milliseconds ago.</summary>
+    public long? SinceMs { get; init; }
+
+    /// <summary>Starts the streams so that they hold the topic's last so many certified ranges.</summary>
+    public int? LastRanges { get; init; }
+
+    FrameKind IFrame.Kind => FrameKind.Query;
+
+    void IFrame.Write(ref FieldWriter writer)
+    {
+        writer.Text(1, Topic?.Name ?? "");
+        writer.Text(2, Prefix);
+        writer.Text(3, After);
+        writer.Number(4, Limit);
+        for (int i = 0; i < Cursors.Count; i++)
+        {
+            writer.Message(5, new StartFrame.CursorContent(Cursors[i]));
+        }
+
+        if (SinceMs is { } since)
+        {
+            writer.PresentNumber(6, (ulong)since);
+        }
+
+        if (LastRanges is { } ranges)
+        {
+            writer.PresentNumber(7, (ulong)ranges);
+        }
+    }
+
+    internal static QueryFrame? Read(in ReadOnlySequence<byte> bytes)
+    {
+        ReadOnlySequence<byte> topic = default, prefix = default, after = default;
+        int limit = 0;
+        ulong? since = null, ranges = null;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
+        {
+            _ = reader.Bytes(1, ref topic) || reader.Bytes(2, ref prefix) || reader.Bytes(3, ref after)
+                || reader.Number(4, ref limit) || reader.Number(6, ref since) || reader.Number(7, ref ranges);
+        }
+
+        Topic name = default;
+        return reader.IsWhole
+            && (topic.IsEmpty || topic.TryTopic(out name))
+            && prefix.TryText(out string start) && after.TryText(out string last)
+            && limit <= FrameLimits.ListingEntriesMax && since is null or <= long.MaxValue
+            && ranges is null or <= FrameLimits.LastRangesMax
+            && bytes.TryList(5, FrameLimits.CursorsMax, StartFrame.CursorBytesMin, StartFrame.TryCursor, out Slot[] cursors)
+                ? new QueryFrame
+                {
+                    Topic = topic.IsEmpty ? null : name,
+                    Prefix = start,
+                    After = last,
+                    Limit = limit,
+                    Cursors = cursors,
+                    SinceMs = (long?)since,
+                    LastRanges = (int?)ranges,
+                }
+                : null;
+    }
+}
