@@ -75,8 +75,8 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
             set -e -o pipefail; cd {{_cluster.Root}}
             peak() { python3 -c 'import resource, subprocess, sys
             subprocess.run(sys.argv[1:], check=True); print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss // 1024)' "$@"; }
-            seq -f '%099.0f' {{count}} | $BFT publish many --lines - -q
-            peak $BFT export many --out many.bft -q
+            seq -f '%099.0f' {{count}} | $BFT publish audited --lines - -q
+            peak $BFT export audited --out many.bft -q
             peak $BFT verify many.bft -q
             $BFT verify - --show --raw -q < many.bft | cmp - <(seq -f '%099.0f' {{count}})
             rm many.bft
