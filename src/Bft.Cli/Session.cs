@@ -33,6 +33,8 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
 
     public bool Has(Option option) => parse.GetResult(option) is { Implicit: false };
 
+    public bool Has(Argument argument) => parse.GetResult(argument) is { Tokens.Count: > 0 };
+
     /// <summary>Writes an object with --json, and nothing otherwise.</summary>
     public void Event(string kind, Action<Utf8JsonWriter> fields)
     {

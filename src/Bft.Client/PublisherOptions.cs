@@ -32,7 +32,8 @@ public sealed record PublisherOptions
 
     /// <summary>How many batches that are not full may be in flight.</summary>
     /// <remarks>
-    /// It matters only when a certificate takes more than 20 ms. Such batches are then sent 20 ms apart.
+    /// It matters only when a certificate takes more than 20 ms. Such batches are then spread over that time,
+    /// from 20 to 60 ms apart.
     /// </remarks>
     /// <value>From 1 to 256. The default is 4.</value>
     public int PipelineDepth { get; init; } = 4;

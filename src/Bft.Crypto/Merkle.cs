@@ -1,4 +1,5 @@
 using System.Numerics;
+using Bft.Crypto.MultiBuffer;
 
 namespace Bft.Crypto;
 
@@ -15,7 +16,31 @@ public static class Merkle
     private const byte LeafPrefix = 0;
     private const byte NodePrefix = 1;
 
+    /// <summary>Fewer bytes or leaves gain too little to be worth compiling and timing a kernel.</summary>
+    private const int SideBySideBytesMin = 32 * 1024;
+    private const int SideBySideLeavesMin = 4;
+
+    /// <summary>Names the way in which <see cref="LeafHashes"/> hashes many leaves on this processor.</summary>
+    public static string HashMethod => HashChoice.Best is { } best ? $"{best.Name}, {best.Lanes} lanes" : "framework";
+
     public static Digest LeafHash(ReadOnlySpan<byte> leaf) => Sha256.Hash(LeafPrefix, leaf);
+
+    /// <summary>Computes <see cref="LeafHash"/> for many parts of one buffer, side by side where that is faster.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">A leaf lies outside the data, or there are fewer hashes than leaves.</exception>
+    public static void LeafHashes(ReadOnlySpan<byte> data, ReadOnlySpan<Range> leaves, Span<Digest> hashes)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(hashes.Length, leaves.Length, nameof(hashes));
+        if (data.Length >= SideBySideBytesMin && leaves.Length >= SideBySideLeavesMin && HashChoice.Best is { } best)
+        {
+            best.Hash(LeafPrefix, data, leaves, hashes);
+            return;
+        }
+
+        for (int i = 0; i < leaves.Length; i++)
+        {
+            hashes[i] = LeafHash(data[leaves[i]]);
+        }
+    }
 
     /// <summary>The root over leaf hashes; over none it is the SHA-256 of nothing.</summary>
     public static Digest Root(ReadOnlySpan<Digest> leaves)

@@ -21,11 +21,8 @@ public sealed class RememberedSignatures(ISignatureScheme scheme, int capacity) 
     /// <inheritdoc/>
     public bool Verify(in PublicKey key, ReadOnlySpan<byte> statement, in Signature signature)
     {
-        Span<byte> shown = stackalloc byte[PublicKey.Length + Signature.Length];
-        key.CopyTo(shown);
-        signature.CopyTo(shown[PublicKey.Length..]);
-        Digest name = Sha256.Hash(shown, statement);
-        ref StrongBox<Digest>? place = ref _held[name.Prefix % (ulong)_held.Length];
+        Digest name = NameOf(key, statement, signature);
+        ref StrongBox<Digest>? place = ref PlaceOf(name);
         if (place is { } held && held.Value == name)
         {
             return true;
@@ -42,4 +39,30 @@ public sealed class RememberedSignatures(ISignatureScheme scheme, int capacity) 
 
     /// <inheritdoc/>
     public bool IsAcceptableKey(in PublicKey key) => scheme.IsAcceptableKey(key);
+
+    /// <summary>Returns a signer whose signatures are remembered, so that they are not verified when they come back.</summary>
+    public ISigner Remembering(ISigner signer) => new RememberingSigner(this, signer);
+
+    private static Digest NameOf(in PublicKey key, ReadOnlySpan<byte> statement, in Signature signature)
+    {
+        Span<byte> shown = stackalloc byte[PublicKey.Length + Signature.Length];
+        key.CopyTo(shown);
+        signature.CopyTo(shown[PublicKey.Length..]);
+        return Sha256.Hash(shown, statement);
+    }
+
+    private ref StrongBox<Digest>? PlaceOf(Digest name) => ref _held[name.Prefix % (ulong)_held.Length];
+
+    private sealed class RememberingSigner(RememberedSignatures memory, ISigner signer) : ISigner
+    {
+        public PublicKey PublicKey => signer.PublicKey;
+
+        public Signature Sign(ReadOnlySpan<byte> statement)
+        {
+            Signature signature = signer.Sign(statement);
+            Digest name = NameOf(PublicKey, statement, signature);
+            memory.PlaceOf(name) = new StrongBox<Digest>(name);
+            return signature;
+        }
+    }
 }

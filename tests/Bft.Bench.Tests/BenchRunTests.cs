@@ -46,6 +46,36 @@ public sealed class BenchRunTests : IBenchOutput
         Assert.Equal(Of(measured, "certifiedMillisecondsP99WithFault") / Of(measured, "certifiedMillisecondsP99WithoutFault"), Of(measured, "certifiedRatioP99"), 6);
     }
 
+    [Fact]
+    public async Task Distance_delays_a_certificate_only_when_a_quorum_is_distant()
+    {
+        await BenchRun.RunAsync(Options("wan") with { RoundTrips = [400], Time = TimeSpan.FromSeconds(1), WarmUp = TimeSpan.Zero }, this, _deadline.Token);
+
+        Assert.Equal(["0 ms", "400 ms", "0 ms", "400 ms"], _cases.Select(one => one.Name));
+        Assert.True(Of(_cases[1], "certifiedRoundTrips") > 0.95);
+        Assert.True(Of(_cases[3], "certifiedRoundTrips") < Of(_cases[1], "certifiedRoundTrips"));
+    }
+
+    [Fact]
+    public async Task A_single_message_has_a_floor_and_a_timeline()
+    {
+        await BenchRun.RunAsync(Options("latency") with { Loads = [0], Rate = 1000 }, this, _deadline.Token);
+
+        BenchCase measured = Assert.Single(_cases);
+        Assert.All(["Sign", "Journal", "Quorum", "Core", "WitnessJournal"], stage => Assert.True(Of(measured, $"stage{stage}Milliseconds") > 0, stage));
+        Assert.True(Of(measured, "deliveredFloorMilliseconds") > Of(measured, "certifiedFloorMilliseconds"));
+        Assert.Equal(Of(measured, "certifiedMillisecondsP50") / Of(measured, "certifiedFloorMilliseconds"), Of(measured, "certifiedOverFloor"), 6);
+    }
+
+    [Fact]
+    public async Task Hashing_names_its_method()
+    {
+        await BenchRun.RunAsync(Options("hash"), this, _deadline.Token);
+
+        Assert.Equal(Crypto.Merkle.HashMethod, Assert.Single(_cases).Name);
+        Assert.True(Of(_cases[0], "ratio") > 0);
+    }
+
     /// <summary>A loop that waited for answers would send one message into the pause, and hide the rest: coordinated omission.</summary>
     [Fact]
     public async Task A_pause_of_all_witnesses_shows_in_every_message_that_was_due_in_it()

@@ -8,6 +8,20 @@ public sealed class RememberedSignaturesTests : IDisposable
     public void Dispose() => _signer.Dispose();
 
     [Fact]
+    public void A_remembered_signer_vouches_only_for_what_it_signed()
+    {
+        using Ed25519Signer key = new(new byte[Ed25519Signer.SeedLength]);
+        CountedSignatures counted = new(Ed25519.Instance);
+        RememberedSignatures memory = new(counted, 16);
+
+        Signature signature = memory.Remembering(key).Sign("mine"u8);
+
+        Assert.True(memory.Verify(key.PublicKey, "mine"u8, signature));
+        Assert.Equal(0, counted.Take());
+        Assert.False(memory.Verify(key.PublicKey, "other"u8, signature));
+    }
+
+    [Fact]
     public void What_held_is_not_verified_again_and_what_did_not_is()
     {
         RememberedSignatures remembered = new(_verified, capacity: 64);

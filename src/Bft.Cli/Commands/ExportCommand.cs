@@ -54,6 +54,7 @@ internal static class ExportCommand
             : isPiped && session.IsJson ? "--out - and --json both need standard output."
             : isPiped && !Console.IsOutputRedirected ? "an export is binary, so it is not written to a terminal. Use a pipe or a file."
             : null;
+        ReadWindow.WidenForSingleReader();
         await using Connection connection = problem is null ? Connection.Open(session) : throw new CommandException(ExitCode.Usage, problem);
         Topic topic = connection.ReadableTopic(session.Get(TopicName));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);

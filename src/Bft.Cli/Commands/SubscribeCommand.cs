@@ -76,6 +76,7 @@ internal static class SubscribeCommand
             session.Note(foreign);
         }
 
+        ReadWindow.WidenForSingleReader();
         await using Connection connection = Connection.Open(session);
         Topic topic = connection.ReadableTopic(session.Get(SubscribeOptions.Topic));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);

@@ -19,6 +19,10 @@ internal static class ClientTelemetry
         "messaging.client.operation.duration", "s", "Time from a batch's first message to its certificate or its failure.", tags: null,
         new InstrumentAdvice<double> { HistogramBucketBoundaries = [.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10] });
 
+    private static readonly Histogram<double> Stages = Meter.CreateHistogram(
+        "bft.client.stage.duration", "s", "Time that a batch spent in a stage: sign, journal or quorum.", tags: null,
+        new InstrumentAdvice<double> { HistogramBucketBoundaries = [.0001, .00025, .0005, .001, .0025, .005, .01, .025, .1, .25, 1, 10] });
+
     public static ActivitySource Source { get; } = new(Telemetry.SourceName);
 
     /// <summary>Call it for the first message of each batch.</summary>
@@ -28,6 +32,21 @@ internal static class ClientTelemetry
         {
             _ = MeasureAsync(topic, certified);
         }
+    }
+
+    /// <param name="times">When the batch was taken and signed.</param>
+    /// <param name="sentAt">When it left for the witnesses. That is known only while no later batch has left.</param>
+    public static void OnCertified((long Taken, long Signed) times, long? sentAt)
+    {
+        if (Stages.Enabled && sentAt is { } sent)
+        {
+            Record("sign", times.Taken, times.Signed);
+            Record("journal", times.Signed, Math.Max(sent, times.Signed));
+            Record("quorum", sent, Stopwatch.GetTimestamp());
+        }
+
+        static void Record(string stage, long from, long to) =>
+            Stages.Record(Stopwatch.GetElapsedTime(from, to).TotalSeconds, new KeyValuePair<string, object?>("stage", stage));
     }
 
     public static void OnReceived(DeliveredBatch batch)

@@ -176,12 +176,15 @@ public sealed record EdgeLimits
     /// <value>The default is 10.</value>
     public int BannedEntriesPerSecond { get; init; } = 10;
 
-    /// <summary>The HTTP/2 flow-control window of one call, in bytes.</summary>
+    /// <summary>The HTTP/2 flow-control window that a call starts with, in bytes. It widens for a distant, fast caller.</summary>
     /// <value>The default is 1 MiB.</value>
     public int StreamWindowBytes { get; init; } = 1 * MiB;
 
+    /// <summary>The widest window of a call. Six such calls together stay within <see cref="UnreadBytesMax"/>.</summary>
+    internal int StreamWindowBytesMax => (int)Math.Max(StreamWindowBytes, Math.Min(32 * MiB, UnreadBytesMax / 6));
+
     /// <summary>The same for a connection: as much as its calls may have together, so that those that are full, of other publishers perhaps, stop no other. <see cref="UnreadBytesMax"/> is what bounds memory. Unit: bytes.</summary>
-    internal int ConnectionWindowBytes => checked(CallsPerConnectionMax * StreamWindowBytes);
+    internal int ConnectionWindowBytes => checked((CallsPerConnectionMax * StreamWindowBytes) + (4 * StreamWindowBytesMax));
 
     /// <summary>The number of bytes that the witness reads ahead from a socket, before TLS decryption.</summary>
     /// <value>The default is 256 KiB.</value>

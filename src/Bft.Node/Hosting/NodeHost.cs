@@ -67,7 +67,7 @@ public static class NodeHost
             "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint);
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
-        WitnessRole role = new(identity.Committee, identity.Index, identity.Signer, options.Limits);
+        WitnessRole role = new(identity.Committee, identity.Index, RememberedSignatures.Instance.Remembering(identity.Signer), options.Limits);
         long begun = Stopwatch.GetTimestamp();
         JournalOptions journalOptions = new()
         {

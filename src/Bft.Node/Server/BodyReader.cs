@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Bft.Crypto;
@@ -18,6 +19,8 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
     private long _unfinished;
 
     public PipeReader Reader => this;
+
+    public ReceiveWindow Window { get; } = state.NewWindow();
 
     public ConnectionState ConnectionState => state;
 
@@ -56,6 +59,9 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
             : length < 0 ? new RpcException(new Status(StatusCode.ResourceExhausted, "A message is longer than the witness accepts."))
             : null;
     }
+
+    protected override void OnExamined(long bytes) =>
+        state.Grant(stream, Window.OnRead(bytes, Stopwatch.GetElapsedTime(0), state.IsMemoryShort));
 
     protected override void OnTaken(long taken, long left)
     {

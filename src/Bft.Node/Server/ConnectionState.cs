@@ -9,7 +9,7 @@ namespace Bft.Node;
 /// <summary>What the connection limiter knows about one connection: its address, key, calls and unread bytes.</summary>
 internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionContext connection, EdgeLimits limits)
 {
-    private readonly UnreadRequests _unread = new(4 * limits.CallsPerConnectionMax); // those that are being dropped stay for a moment
+    private readonly UnreadRequests _unread = new(4 * limits.CallsPerConnectionMax, Math.Max(limits.StreamWindowBytes, ushort.MaxValue)); // those that are being dropped stay for a moment
     private long _strangerBytes;
     private PublicKey? _owner;
     private volatile bool _isKnown;
@@ -69,6 +69,21 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
 
     public WindowUpdates WindowUpdates { get; } = new();
 
+    /// <summary>Sends credit to the caller. It is set when HTTP/2 begins.</summary>
+    public WindowWriter? Windows { get; set; }
+
+    public bool IsMemoryShort => limiter.UnreadBytes > limits.UnreadBytesMax / 2;
+
+    public ReceiveWindow NewWindow() => new(limits.StreamWindowBytes, limits.StreamWindowBytesMax);
+
+    public void Grant(int stream, int bytes)
+    {
+        if (bytes > 0 && _unread.TryGrant(stream, bytes))
+        {
+            Windows?.Grant(stream, bytes);
+        }
+    }
+
     public void Begin(int stream)
     {
         _unread.Begin(stream);
@@ -77,7 +92,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
 
     public void OnBody(int stream, int bytes)
     {
-        if (_unread.Add(stream, bytes) is not { } added)
+        if (_unread.Add(stream, bytes, out bool isBeyondWindow) is not { } added)
         {
             Expel("opened too many calls at once");
             return;
@@ -89,6 +104,10 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
         {
             Expel("sent too much data before authenticating");
         }
+        else if (isBeyondWindow)
+        {
+            Expel("sent more than the HTTP/2 window allows");
+        }
     }
 
     public void OnTaken(int stream, long bytes) => limiter.OnUnread(-_unread.Take(stream, bytes));
@@ -98,6 +117,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     {
         limiter.OnUnread(-_unread.End(stream));
         WindowUpdates.End(stream);
+        Windows?.End(stream);
     }
 
     /// <summary>Nothing of it counts any more.</summary>

@@ -17,6 +17,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
     private const byte Data = 0;
     private const byte ResetStream = 3;
     private const byte WindowUpdate = 8;
+    private const byte Padded = 8;
 
     /// <summary>What Kestrel's settings announce (SETTINGS_MAX_FRAME_SIZE). Unit: bytes.</summary>
     private const int FrameBytesMax = 16 * 1024;
@@ -27,6 +28,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
     private readonly byte[] _head = new byte[HeadLength];
     private readonly FrameBudget _budget = new(limits);
     private int _headLength;
+    private (int Stream, int Length)? _padded; // a DATA frame whose first byte, the length of its padding, is due
     private long _skip = PrefaceLength;
 
     protected override void OnArrived(in ReadOnlySequence<byte> bytes)
@@ -45,6 +47,15 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
     {
         while (!bytes.IsEmpty)
         {
+            if (_padded is var (stream, length))
+            {
+                // Padding uses the caller's credit, and nobody reads it.
+                int padding = Math.Min(length, 1 + bytes[0]);
+                _padded = null;
+                state.OnTaken(stream, padding);
+                state.Grant(stream, padding);
+            }
+
             if (_skip > 0)
             {
                 int skipped = (int)Math.Min(_skip, bytes.Length);
@@ -71,6 +82,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
         if (type == Data && length <= FrameBytesMax) // a longer one ends the connection, and in Kestrel's way
         {
             state.OnBody(stream, length);
+            _padded = length > 0 && (_head[4] & Padded) != 0 ? (stream, length) : null;
         }
         else if (type == ResetStream)
         {
@@ -81,7 +93,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
             state.WindowUpdates.Count(stream);
         }
 
-        if ((type != Data || length < TinyData) && !_budget.TryTake(state.IsKnown, Environment.TickCount64))
+        if ((type != Data || length < TinyData + (_padded is null ? 0 : byte.MaxValue)) && !_budget.TryTake(state.IsKnown, Environment.TickCount64))
         {
             state.Expel("sent too many HTTP/2 frames without content");
         }

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -23,8 +24,9 @@ internal static class GrpcServer
 
     public static WebApplication Build(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter, WitnessService witness, PeerService peer)
     {
+        BlockPool pool = new();
         WebApplicationBuilder builder = WebHosts.CreateBuilder();
-        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => Configure(kestrel, identity, limits, limiter));
+        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => Configure(kestrel, identity, limits, limiter, pool));
         builder.WebHost.UseSockets(sockets =>
         {
             sockets.MaxReadBufferSize = limits.TransportBufferBytes;
@@ -46,7 +48,7 @@ internal static class GrpcServer
         builder.Services.AddGrpcReflection();
         builder.Services.AddSingleton<CallStreams>();
         builder.Services.AddSingleton<HealthService>();
-        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool());
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(pool);
         builder.Services.AddSingleton(witness);
         builder.Services.AddSingleton(peer);
         WebApplication app = builder.Build();
@@ -58,7 +60,7 @@ internal static class GrpcServer
         return app;
     }
 
-    private static void Configure(KestrelServerOptions kestrel, NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
+    private static void Configure(KestrelServerOptions kestrel, NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter, BlockPool pool)
     {
         kestrel.AddServerHeader = false;
 
@@ -80,7 +82,8 @@ internal static class GrpcServer
         Http2Limits http2 = kestrel.Limits.Http2;
         http2.MaxStreamsPerConnection = limits.CallsPerConnectionMax;
         http2.MaxRequestHeaderFieldSize = HeaderBytesMax / 2;
-        http2.InitialStreamWindowSize = limits.StreamWindowBytes;
+        // Kestrel returns credit when half of its window is used, and the other half must hold our widest one.
+        http2.InitialStreamWindowSize = 4 * limits.StreamWindowBytesMax;
         http2.InitialConnectionWindowSize = limits.ConnectionWindowBytes;
         http2.KeepAlivePingDelay = TimeSpan.FromSeconds(10);
         http2.KeepAlivePingTimeout = TimeSpan.FromSeconds(20);
@@ -119,11 +122,22 @@ internal static class GrpcServer
             });
         });
 
-        Task GuardedAsync(ConnectionContext connection, ConnectionDelegate next)
+        async Task GuardedAsync(ConnectionContext connection, ConnectionDelegate next)
         {
-            FrameGuard guard = new(connection.Transport.Input, connection.Features.GetRequiredFeature<ConnectionState>(), limits);
-            connection.Transport = new GuardedTransport(guard, connection.Transport.Output);
-            return next(connection);
+            ConnectionState state = connection.Features.GetRequiredFeature<ConnectionState>();
+            WindowWriter windows = state.Windows = new WindowWriter(limits.StreamWindowBytes, pool);
+            Task writing = windows.CopyToAsync(
+                connection.Features.Get<ISslStreamFeature>()?.SslStream ?? connection.Transport.Output.AsStream(leaveOpen: true));
+            connection.Transport = new GuardedTransport(new FrameGuard(connection.Transport.Input, state, limits), windows.Writer);
+            try
+            {
+                await next(connection);
+            }
+            finally
+            {
+                await windows.Writer.CompleteAsync();
+                await writing;
+            }
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Bft.Crypto;
@@ -48,7 +49,9 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         ConnectionState state = call.ConnectionState;
         Digest nonce = new(RandomNumberGenerator.GetBytes(Digest.Length));
         await replies.WriteAsync((TReply)(object)new ChallengeFrame(nonce) { Cluster = identity.Committee.Cluster }, cancellationToken);
+        long challenged = Stopwatch.GetTimestamp();
         HelloFrame hello = await HelloAsync(requests, call, cancellationToken);
+        TimeSpan roundTrip = Stopwatch.GetElapsedTime(challenged);
         WitnessIndex? peer = identity.Committee.IndexOf(hello.Client);
         if (peer is null && (isForPeers || identity.Cluster.ClientOf(hello.Client) is null))
         {
@@ -89,6 +92,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         }
 
         call.IsAskingForPlace = false;
+        call.Window.RoundTrip = roundTrip;
         call.OnOver = () =>
         {
             limiter.OnSessionEnded(state);

@@ -9,6 +9,7 @@ internal abstract class TappedReader(PipeReader inner) : PipeReader
 {
     private ReadOnlySequence<byte> _buffer;
     private long _left;
+    private long _examined; // of what is left
 
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
@@ -33,9 +34,13 @@ internal abstract class TappedReader(PipeReader inner) : PipeReader
     {
         long left = _buffer.Slice(consumed).Length;
         OnTaken(_buffer.Length - left, left);
+        long seen = Math.Max(_examined, _buffer.Slice(_buffer.Start, examined).Length);
+        long newlySeen = seen - _examined;
+        _examined = seen - (_buffer.Length - left);
         _left = left;
         _buffer = default;
         inner.AdvanceTo(consumed, examined);
+        OnExamined(newlySeen);
     }
 
     public override void CancelPendingRead() => inner.CancelPendingRead();
@@ -52,6 +57,11 @@ internal abstract class TappedReader(PipeReader inner) : PipeReader
     /// <param name="taken">Bytes that the reader is done with.</param>
     /// <param name="left">Bytes that it saw and wants to see again, with more.</param>
     protected abstract void OnTaken(long taken, long left);
+
+    /// <summary>The reader has looked at so many more bytes. It may need more before it can take them.</summary>
+    protected virtual void OnExamined(long bytes)
+    {
+    }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReadResult> AwaitAsync(ValueTask<ReadResult> read) => Seen(await read.ConfigureAwait(false));

@@ -1,10 +1,12 @@
 namespace Bft.Node;
 
-/// <summary>Body bytes of one connection that arrived and that no call has taken, by stream.</summary>
-internal sealed class UnreadRequests(int streamsMax)
+/// <summary>Counts, for each call of a connection, the body bytes that arrived and were not taken, and its credit.</summary>
+/// <param name="streamsMax">The most calls that are counted.</param>
+/// <param name="initialCredit">What a call may send before it is granted more.</param>
+internal sealed class UnreadRequests(int streamsMax, int initialCredit)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<int, long> _streams = []; // bound: streamsMax
+    private readonly Dictionary<int, Counts> _streams = []; // bound: streamsMax
     private long _bytes;
     private int _highestBegun;
     private bool _isClosed;
@@ -20,17 +22,18 @@ internal sealed class UnreadRequests(int streamsMax)
             _highestBegun = Math.Max(_highestBegun, stream);
             if (!_isClosed)
             {
-                _streams.TryAdd(stream, 0);
+                _streams.TryAdd(stream, new Counts());
             }
         }
     }
 
     /// <returns>What it adds; 0 for a stream that has ended, whose rest is dropped as it comes. Null when there are too many streams.</returns>
-    public long? Add(int stream, int bytes)
+    public long? Add(int stream, int bytes, out bool isBeyondWindow)
     {
         lock (_lock)
         {
-            if (!_streams.TryGetValue(stream, out long unread))
+            isBeyondWindow = false;
+            if (!_streams.TryGetValue(stream, out Counts? counts))
             {
                 if (_isClosed || stream <= _highestBegun)
                 {
@@ -41,11 +44,26 @@ internal sealed class UnreadRequests(int streamsMax)
                 {
                     return null;
                 }
+
+                _streams[stream] = counts = new Counts();
             }
 
-            _streams[stream] = unread + bytes;
+            counts.Unread += bytes;
+            counts.BeyondGrants += bytes;
+            isBeyondWindow = counts.BeyondGrants > initialCredit;
             _bytes += bytes;
             return bytes;
+        }
+    }
+
+    /// <returns>False if the call has ended.</returns>
+    public bool TryGrant(int stream, int bytes)
+    {
+        lock (_lock)
+        {
+            Counts? counts = _streams.GetValueOrDefault(stream);
+            counts?.BeyondGrants -= bytes;
+            return counts is not null;
         }
     }
 
@@ -54,13 +72,14 @@ internal sealed class UnreadRequests(int streamsMax)
     {
         lock (_lock)
         {
-            long taken = Math.Min(bytes, _streams.GetValueOrDefault(stream));
-            if (taken > 0)
+            if (!_streams.TryGetValue(stream, out Counts? counts))
             {
-                _streams[stream] -= taken;
-                _bytes -= taken;
+                return 0;
             }
 
+            long taken = Math.Min(bytes, counts.Unread);
+            counts.Unread -= taken;
+            _bytes -= taken;
             return taken;
         }
     }
@@ -71,7 +90,7 @@ internal sealed class UnreadRequests(int streamsMax)
     {
         lock (_lock)
         {
-            _streams.Remove(stream, out long unread);
+            long unread = _streams.Remove(stream, out Counts? counts) ? counts.Unread : 0;
             _bytes -= unread;
             return unread;
         }
@@ -89,5 +108,13 @@ internal sealed class UnreadRequests(int streamsMax)
             _isClosed = true;
             return bytes;
         }
+    }
+
+    private sealed class Counts
+    {
+        public long Unread { get; set; }
+
+        /// <summary>What arrived, less what was granted.</summary>
+        public long BeyondGrants { get; set; }
     }
 }

@@ -30,11 +30,15 @@ public static class BodyRoot
 
     private static void Hash(ReadOnlySpan<byte> body, ChunkTable table, Span<Digest> leaves)
     {
-        leaves[0] = Merkle.LeafHash(body[..table.Length]);
+        Range[] ranges = ArrayPool<Range>.Shared.Rent(leaves.Length);
+        ranges[0] = ..table.Length;
         for (int i = 0; i < table.Entries.Count; i++)
         {
             ChunkEntry entry = table.Entries[i];
-            leaves[i + 1] = Merkle.LeafHash(body.Slice(entry.Offset, entry.Length));
+            ranges[i + 1] = entry.Offset..(entry.Offset + entry.Length);
         }
+
+        Merkle.LeafHashes(body, ranges.AsSpan(0, leaves.Length), leaves);
+        ArrayPool<Range>.Shared.Return(ranges);
     }
 }

@@ -67,7 +67,7 @@ public sealed class BodySelection
         selection = null;
         StatementReader reader = new(bytes.Span);
         reason = RejectReason.BadPath;
-        if (ReadProven(ref reader, bytes, 0, body) is not { } tableChunk)
+        if (Read(ref reader, bytes, 0, out _) is not { } tableChunk || !IsProven(tableChunk, Merkle.LeafHash(tableChunk.Bytes.Span), body))
         {
             return false;
         }
@@ -82,14 +82,26 @@ public sealed class BodySelection
         // The reader derives the list from the table itself, so the witness has no say in what matches.
         reason = RejectReason.IncompleteSelection;
         List<ReceiptChunk> chunks = [];
+        List<Range> ranges = [];
         foreach (int leaf in LeavesOf(table, filter))
         {
-            if (ReadProven(ref reader, bytes, leaf, body) is not { } chunk)
+            if (Read(ref reader, bytes, leaf, out Range range) is not { } chunk)
             {
                 return false;
             }
 
             chunks.Add(chunk);
+            ranges.Add(range);
+        }
+
+        Digest[] hashes = new Digest[chunks.Count];
+        Merkle.LeafHashes(bytes.Span, [.. ranges], hashes);
+        for (int i = 0; i < hashes.Length; i++)
+        {
+            if (!IsProven(chunks[i], hashes[i], body))
+            {
+                return false;
+            }
         }
 
         reason = reader.IsComplete ? RejectReason.None : RejectReason.Malformed;
@@ -100,14 +112,14 @@ public sealed class BodySelection
     private static IEnumerable<int> LeavesOf(ChunkTable table, SubjectFilter filter) =>
         Enumerable.Range(1, table.Entries.Count).Where(leaf => filter.Matches(table.Entries[leaf - 1].Subject));
 
-    private static ReceiptChunk? ReadProven(ref StatementReader reader, ReadOnlyMemory<byte> bytes, int leaf, in BodyDescription body)
+    private static ReceiptChunk? Read(ref StatementReader reader, ReadOnlyMemory<byte> bytes, int leaf, out Range range)
     {
-        ReadOnlySpan<byte> chunk = reader.Bytes(reader.Count(int.MaxValue));
-        int end = reader.Position;
+        int length = reader.Bytes(reader.Count(int.MaxValue)).Length;
+        range = (reader.Position - length)..reader.Position;
         Digest[] path = reader.Path(FormatLimits.BodyPathMax);
-        return !reader.IsFailed
-            && Merkle.TryRootFromPath(Merkle.LeafHash(chunk), (uint)leaf, (uint)body.ChunkCount, path, out Digest root) && root == body.Root
-            ? new ReceiptChunk(leaf, bytes[(end - chunk.Length)..end], path)
-            : null;
+        return reader.IsFailed ? null : new ReceiptChunk(leaf, bytes[range], path);
     }
+
+    private static bool IsProven(ReceiptChunk chunk, Digest hash, in BodyDescription body) =>
+        Merkle.TryRootFromPath(hash, (uint)chunk.Index, (uint)body.ChunkCount, [.. chunk.Path], out Digest root) && root == body.Root;
 }

@@ -16,6 +16,10 @@ public sealed class ContenderTests
     [PeerFact("nats-server")]
     public async Task Nats_acks_and_delivers_every_message() => await CheckAsync(await NatsContender.StartAsync(isFlushed: false, _payloads, _deadline.Token));
 
+    [PeerFact("nats-server")]
+    public async Task Nats_does_so_over_tls() =>
+        await CheckAsync(await NatsContender.StartAsync(isFlushed: false, _payloads, _deadline.Token, hasTls: true));
+
     [PeerFact("rabbitmq-server")]
     [Trait("Category", "Long")]
     public async Task Rabbitmq_acks_and_delivers_every_message() => await CheckAsync(await RabbitContender.StartAsync(_payloads, _deadline.Token));

@@ -43,8 +43,8 @@ public sealed class PublishedTests
         Published published = Published.Parse(File.ReadLines(Path.Combine(AppContext.BaseDirectory, "figures.json")));
 
         Assert.NotNull(published.Machine);
-        Assert.All(published.Cases, one => Assert.NotEmpty(Comparison.Of(one, published.Like(one)!)));
-        Assert.Equal(["latency", "throughput"], published.Cases.Select(one => one.Workload).Distinct().Order());
+        Assert.All(published.Cases.Where(one => one.Workload != "hash"), one => Assert.NotEmpty(Comparison.Of(one, published.Like(one)!)));
+        Assert.Equal(["hash", "latency", "throughput"], published.Cases.Select(one => one.Workload).Distinct().Order());
     }
 
     [Theory]

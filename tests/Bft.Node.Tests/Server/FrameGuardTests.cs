@@ -109,6 +109,34 @@ public sealed class FrameGuardTests
         Assert.True(ConnectionState.IsGone);
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(16_384, false)]
+    public async Task A_caller_may_send_only_what_it_was_granted(int granted, bool isOver)
+    {
+        Assert.True(_limiter.TryAdmit(ConnectionState, new PublicKey(new byte[PublicKey.Length]), out _));
+        ConnectionState.Begin(1);
+        ConnectionState.Grant(1, granted);
+        for (int sent = 0; sent <= Limits.StreamWindowBytes; sent += 16_384)
+        {
+            Write(Data, 1, 16_384);
+        }
+
+        await ReadAsync(2_000_000);
+
+        Assert.Equal(isOver, ConnectionState.IsGone);
+    }
+
+    [Fact]
+    public async Task Padding_is_not_counted_as_unread()
+    {
+        _pipe.Writer.Write<byte>([0, 2, 0, Data, 8, 0, 0, 0, 1, 11, .. new byte[511]]);
+
+        await ReadAsync(7);
+
+        Assert.Equal(500, _limiter.UnreadBytes);
+    }
+
     private void Write(byte type, int stream, int length)
     {
         byte[] frame = new byte[9 + length];

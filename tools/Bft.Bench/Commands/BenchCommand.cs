@@ -127,6 +127,19 @@ internal static class BenchCommand
         Description = $"{ClosedLoops}: compress batches, as `bft publish --compress` does.",
     };
 
+    private static readonly Option<int[]> RoundTrip = new("--round-trip")
+    {
+        HelpName = "MS",
+        AllowMultipleArgumentsPerToken = true,
+        Description = "For wan: the round trips to measure, in milliseconds.",
+        DefaultValueFactory = _ => [20, 100, 200],
+    };
+
+    private static readonly Option<bool> Verbose = new("--verbose")
+    {
+        Description = "Without a workload: measure more sizes and loads, and show every figure.",
+    };
+
     private static readonly Option<string?> Compare = new("--compare")
     {
         HelpName = "FILE",
@@ -143,10 +156,11 @@ internal static class BenchCommand
         Options.Demand(Witnesses, value => value is >= 4 and <= 64, "--witnesses must be from 4 to 64.");
         Options.Demand(Rate, value => value is null or >= 10, "--rate must be at least 10.");
         Options.Demand(Load, value => (value ?? []).All(load => load is >= 0 and <= 100), "--load must be from 0 to 100.");
+        Options.Demand(RoundTrip, value => (value ?? []).All(time => time is >= 1 and <= 1000), "--round-trip must be from 1 to 1,000.");
         Workloads.AcceptOnlyFromAmong([.. BenchRun.Workloads]);
         Fault.AcceptOnlyFromAmong([.. BenchRun.Faults]);
         Payload.AcceptOnlyFromAmong("random", "json");
-        Command command = new("bench", BenchLauncher.BenchDescription) { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, Compare };
+        Command command = new("bench", BenchLauncher.BenchDescription) { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, RoundTrip, Verbose, Compare };
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
@@ -154,7 +168,9 @@ internal static class BenchCommand
         Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart needs --peers.");
         HelpWithExamples.Add(command, """
             Examples:
-              bft bench                                             measure throughput and latency (about ten minutes)
+              bft bench                                             show the main figures (about a minute)
+              bft bench --verbose                                   show all figures (about two minutes)
+              bft bench wan                                         put 20, 100 and 200 ms between the parties
               bft bench throughput --compare                        compare with the published figures
               bft bench throughput --size 100 --seconds 60
               bft bench throughput --size 1KiB --payload json --compress
@@ -224,11 +240,16 @@ internal static class BenchCommand
         }
 
         bool hasPeers = session.Get(Peers);
+        bool isOverview = !hasPeers && !session.Has(Workloads)
+            && !(session.Has(Size) || session.Has(Seconds) || session.Has(WarmUp) || session.Has(Rate) || session.Has(Load)
+                || session.Has(Payload) || session.Has(Compress));
         BenchOptions options = new()
         {
             HasPeers = hasPeers,
             BftSmart = session.Get(BftSmart),
-            Workloads = session.Get(Workloads),
+            Workloads = isOverview ? [] : session.Get(Workloads),
+            IsDetailed = session.IsJson || session.Get(Verbose) || session.Has(Compare),
+            RoundTrips = session.Get(RoundTrip),
             Witnesses = session.Get(Witnesses),
             Sizes = session.Get(Size) ?? [],
             Time = session.Get(Seconds) ?? TimeSpan.FromSeconds(hasPeers ? 4 : 10),
@@ -255,7 +276,7 @@ internal static class BenchCommand
         }
         finally
         {
-            view.Show();
+            view.Show(isBrief: isOverview && !session.Get(Verbose));
         }
 
         return published is null ? ExitCode.Ok : new ComparisonView(session).Show(published, view.Cases);

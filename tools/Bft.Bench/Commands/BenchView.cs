@@ -3,6 +3,7 @@ using System.Globalization;
 using Bft.Bench.Results;
 using Bft.Cli;
 using Bft.Cli.Output;
+using Bft.Crypto;
 using Spectre.Console;
 
 namespace Bft.Bench.Commands;
@@ -30,6 +31,7 @@ internal sealed class BenchView : IBenchOutput
                 fields.WriteString("runtime", here.Runtime);
                 fields.WriteString("commit", here.Commit);
                 fields.WriteString("date", here.Date);
+                fields.WriteString("hashing", Merkle.HashMethod);
             });
         }
     }
@@ -77,10 +79,16 @@ internal sealed class BenchView : IBenchOutput
     }
 
     /// <summary>Also what was measured before something went wrong.</summary>
-    public void Show()
+    public void Show(bool isBrief = false)
     {
         if (_session.IsJson)
         {
+            return;
+        }
+
+        if (isBrief)
+        {
+            OverviewView.Show(_cases);
             return;
         }
 
@@ -109,7 +117,8 @@ internal sealed class BenchView : IBenchOutput
     }
 
     private static string TextOf(BenchCase one, string name) =>
-        one.Figures.FirstOrDefault(figure => figure.Name == name) is { Name: not null } figure ? figure.Value.ToString(figure.Format, CultureInfo.InvariantCulture) : "";
+        one.Figures.FirstOrDefault(figure => figure.Name == name) is { Name: not null } figure && double.IsFinite(figure.Value)
+        ? figure.Value.ToString(figure.Format, CultureInfo.InvariantCulture) : "";
 
     /// <param name="What">Goes on.</param>
     /// <param name="Time">That it takes, about.</param>

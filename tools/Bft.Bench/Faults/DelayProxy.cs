@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
@@ -8,8 +9,10 @@ namespace Bft.Bench.Faults;
 /// <summary>A TCP proxy that holds every byte back for a while, in both directions; the while can be changed as it runs. Order and bytes stay.</summary>
 internal sealed class DelayProxy : IAsyncDisposable
 {
-    private const int ChunkBytes = 64 * 1024;
-    private const int ChunksMax = 1024; // per direction: 64 MiB under way at most, then the sender waits, as on a long fat link
+    private const int ChunkBytes = 256 * 1024;
+    private const int ChunksMax = 4096; // per direction; beyond it the sender waits, as on a long fat link
+
+    private static readonly ArrayPool<byte> Pool = ArrayPool<byte>.Create(ChunkBytes, ChunksMax);
 
     private readonly TcpListener _listener;
     private readonly IPEndPoint _target;
@@ -84,14 +87,16 @@ internal sealed class DelayProxy : IAsyncDisposable
 
     private async Task PumpAsync(Socket from, Socket to, CancellationToken cancellationToken)
     {
-        Channel<(byte[] Bytes, long At)> held = Channel.CreateBounded<(byte[], long)>(ChunksMax);
+        Channel<(ArraySegment<byte> Bytes, long At)> held = Channel.CreateBounded<(ArraySegment<byte>, long)>(ChunksMax);
         Task writing = WriteAsync(held.Reader, to, cancellationToken);
         byte[] buffer = new byte[ChunkBytes];
         try
         {
             while (await from.ReceiveAsync(buffer, cancellationToken) is > 0 and int count)
             {
-                await held.Writer.WriteAsync((buffer.AsSpan(0, count).ToArray(), Monotonic.Now + Volatile.Read(ref _delayNanoseconds)), cancellationToken);
+                ArraySegment<byte> bytes = new(Pool.Rent(count), 0, count);
+                buffer.AsSpan(0, count).CopyTo(bytes);
+                await held.Writer.WriteAsync((bytes, Monotonic.Now + Volatile.Read(ref _delayNanoseconds)), cancellationToken);
             }
         }
         finally
@@ -101,19 +106,21 @@ internal sealed class DelayProxy : IAsyncDisposable
         }
     }
 
-    private static async Task WriteAsync(ChannelReader<(byte[] Bytes, long At)> held, Socket to, CancellationToken cancellationToken)
+    private static async Task WriteAsync(ChannelReader<(ArraySegment<byte> Bytes, long At)> held, Socket to, CancellationToken cancellationToken)
     {
-        await foreach ((byte[] bytes, long at) in held.ReadAllAsync(cancellationToken))
+        await foreach ((ArraySegment<byte> bytes, long at) in held.ReadAllAsync(cancellationToken))
         {
             if (at - Monotonic.Now is > 1_000_000 and long wait)
             {
                 await Task.Delay(TimeSpan.FromTicks(wait / TimeSpan.NanosecondsPerTick), cancellationToken);
             }
 
-            for (int sent = 0; sent < bytes.Length;)
+            for (int sent = 0; sent < bytes.Count;)
             {
                 sent += await to.SendAsync(bytes.AsMemory(sent), cancellationToken);
             }
+
+            Pool.Return(bytes.Array!);
         }
     }
 }

@@ -12,6 +12,8 @@ internal class DiscardService : IDisposable
     public static readonly Method<Piece, Piece> SendMethod = new(MethodType.DuplexStreaming, "bft.bench.Discard", nameof(Send), Piece.Marshaller, Piece.Marshaller);
     public static readonly Method<Piece, Piece> TakeMethod = new(MethodType.DuplexStreaming, "bft.bench.Discard", nameof(Take), Piece.Marshaller, Piece.Marshaller);
 
+    public static readonly Method<Piece, Piece> StepMethod = new(MethodType.DuplexStreaming, "bft.bench.Discard", nameof(Step), Piece.Marshaller, Piece.Marshaller);
+
     private const int PiecesAhead = 16; // bound of each queue; a piece is a batch
 
     private readonly Channel<(Piece Piece, ChannelWriter<bool> Durable)> _arrived = Channel.CreateBounded<(Piece, ChannelWriter<bool>)>(PiecesAhead);
@@ -30,6 +32,7 @@ internal class DiscardService : IDisposable
     {
         binder.AddMethod(SendMethod, service is null ? null : new DuplexStreamingServerMethod<Piece, Piece>(service.Send));
         binder.AddMethod(TakeMethod, service is null ? null : new DuplexStreamingServerMethod<Piece, Piece>(service.Take));
+        binder.AddMethod(StepMethod, service is null ? null : new DuplexStreamingServerMethod<Piece, Piece>(service.Step));
     }
 
     /// <summary>How many pieces of a call an answer says are durable.</summary>
@@ -56,10 +59,32 @@ internal class DiscardService : IDisposable
             _receivers = [.. _receivers, pieces];
         }
 
+        await context.WriteResponseHeadersAsync([]);
         await foreach (Piece piece in pieces.Reader.ReadAllAsync(context.CancellationToken))
         {
             await responseStream.WriteAsync(piece);
             piece.Release();
+        }
+    }
+
+    /// <summary>The witness's part in <see cref="LatencyFloor"/>, on one thread. A piece begins with its number of signatures.</summary>
+    public virtual async Task Step(IAsyncStreamReader<Piece> requestStream, IServerStreamWriter<Piece> responseStream, ServerCallContext context)
+    {
+        using SignatureWork signatures = new();
+        for (bool isBatch = true; await requestStream.MoveNext(context.CancellationToken); isBatch = !isBatch)
+        {
+            Piece piece = requestStream.Current;
+            signatures.Verify(piece.Bytes.Span[0] - (isBatch ? 0 : 1)); // A certificate holds one of its own.
+            _journal.Write(piece.Bytes);
+            if (isBatch)
+            {
+                piece.Release();
+                await responseStream.WriteAsync(signatures.Sign());
+            }
+            else
+            {
+                await _receivers.Single().Writer.WriteAsync(piece, context.CancellationToken);
+            }
         }
     }
 

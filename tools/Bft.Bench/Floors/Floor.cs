@@ -24,8 +24,9 @@ internal static class Floor
         }
 
         TimeSpan time = Counted(options);
-        FloorRate transport = await TransportFloor.MeasureAsync(work, publishers, cluster.Scratch, cluster, options.IsWarmedFirst, options.WarmUp, time, cancellationToken);
-        FloorRate light = await SpeedOfLight.MeasureAsync(work, cluster.Scratch, LightWarmUp, time, cancellationToken);
+        string folder = Path.Combine(cluster.Scratch, Path.GetRandomFileName());
+        FloorRate transport = await TransportFloor.MeasureAsync(work, publishers, folder, cluster, options.IsWarmedFirst, options.WarmUp, time, cancellationToken);
+        FloorRate light = await SpeedOfLight.MeasureAsync(work, folder, LightWarmUp, time, cancellationToken);
         return [.. Lines("transport", "transport floor", transport, run), .. Lines("light", "speed of light", light, run)];
     }
 

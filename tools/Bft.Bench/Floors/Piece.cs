@@ -1,5 +1,4 @@
 using System.Buffers;
-using Bft.Crypto;
 using Bft.Wire;
 using Grpc.Core;
 
@@ -36,7 +35,7 @@ internal sealed class Piece(ReadOnlyMemory<byte> bytes, IDisposable? owner = nul
     private static Piece Deserialize(DeserializationContext context)
     {
         PooledBuffer buffer = PooledBuffer.CopyOf(context.PayloadAsReadOnlySequence());
-        Sha256.Hash(buffer.Memory.Span);
+        BodyHash.Of(buffer.Memory.Span);
         return new Piece(buffer.Memory, buffer);
     }
 }

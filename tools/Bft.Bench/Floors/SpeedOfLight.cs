@@ -46,7 +46,7 @@ internal static class SpeedOfLight
         {
             for (int i = 0; i < work.HashPasses; i++)
             {
-                Sha256.Hash(body);
+                BodyHash.Of(body);
             }
 
             for (int i = 0; i < work.Crossings; i++)

@@ -1,15 +1,8 @@
-using System.Globalization;
-using System.Net.Security;
-using System.Net.Sockets;
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Threading.Channels;
 using Bft.Bench.Measuring;
 using Bft.Bench.Running;
-using Bft.Cli.Processes;
-using Bft.Crypto;
 using Grpc.Core;
-using Grpc.Net.Client;
 
 namespace Bft.Bench.Floors;
 
@@ -18,13 +11,9 @@ namespace Bft.Bench.Floors;
 internal sealed class TransportFloor : IAsyncDisposable
 {
     private const int BatchesAhead = 16; // of a publisher, for each witness
-    private const int WindowBytes = 4 * 1024 * 1024; // as the client's
-    private const int BatchBytesMax = 64 * 1024 * 1024;
 
     private readonly BatchWork _work;
-    private readonly string[] _addresses;
-    private readonly WitnessProcess[] _processes;
-    private readonly List<GrpcChannel> _channels = [];
+    private readonly BareCluster _parties;
     private readonly CancellationTokenSource _stop;
     private readonly List<Task> _running = [];
     private readonly Piece _piece;
@@ -36,10 +25,7 @@ internal sealed class TransportFloor : IAsyncDisposable
         _work = work;
         _stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _piece = new Piece(RandomNumberGenerator.GetBytes(work.BodyBytes));
-        _addresses = [.. FreePorts.Take(work.Witnesses).Select((port, index) =>
-            cluster.File.Witnesses[index].Socket is { } socket ? Path.ChangeExtension(socket, "bare") : string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"))];
-        _processes = [.. _addresses.Select((address, index) =>
-            WitnessProcess.Start(index, BenchProgram.Start(DiscardParty.Arguments(cluster.DirectoryOf(index), address, Path.Combine(folder, $"discard-{index}"), work.WitnessFlushes))))];
+        _parties = new BareCluster(cluster, folder, work.WitnessFlushes);
     }
 
     /// <summary>Measures it.</summary>
@@ -56,7 +42,7 @@ internal sealed class TransportFloor : IAsyncDisposable
         BatchWork work, int publishers, string folder, BenchCluster cluster, bool isWarmedFirst, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken)
     {
         await using TransportFloor floor = new(work, folder, cluster, cancellationToken);
-        await Task.WhenAll(floor._processes.Select(process => process.WhenReadyAsync(cancellationToken)));
+        await floor._parties.WhenReadyAsync(cancellationToken);
         for (int receiver = 0; receiver < work.Receivers; receiver++)
         {
             floor._running.Add(floor.TakeAsync(receiver % work.Witnesses));
@@ -69,7 +55,7 @@ internal sealed class TransportFloor : IAsyncDisposable
 
         if (isWarmedFirst)
         {
-            await Warmth.ReachAsync([.. floor._processes.Select(process => process.Id)], floor.DelayAsync);
+            await Warmth.ReachAsync(floor._parties.Ids, floor.DelayAsync);
         }
 
         await floor.DelayAsync(warmUp);
@@ -81,19 +67,13 @@ internal sealed class TransportFloor : IAsyncDisposable
         return FloorRate.Of(Math.Min(stored, delivered) * work.Messages, seconds, cpuSeconds);
     }
 
-    private double CpuSeconds => FloorRate.CpuSecondsOf(_processes.Select(process => process.Id));
+    private double CpuSeconds => FloorRate.CpuSecondsOf(_parties.Ids);
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         await Task.WhenAll(_running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _channels.ForEach(channel => channel.Dispose());
-        foreach (WitnessProcess process in _processes)
-        {
-            await process.KillAsync();
-            process.Dispose();
-        }
-
+        await _parties.DisposeAsync();
         _stop.Dispose();
     }
 
@@ -102,10 +82,10 @@ internal sealed class TransportFloor : IAsyncDisposable
 
     private void Publish(string folder, double flushes)
     {
-        Channel<Piece>[] links = [.. _addresses.Select(_ => Channel.CreateBounded<Piece>(BatchesAhead))];
-        foreach ((string address, Channel<Piece> link) in _addresses.Zip(links))
+        Channel<Piece>[] links = [.. _parties.Addresses.Select(_ => Channel.CreateBounded<Piece>(BatchesAhead))];
+        foreach ((string address, Channel<Piece> link) in _parties.Addresses.Zip(links))
         {
-            AsyncDuplexStreamingCall<Piece, Piece> call = Connect(address).AsyncDuplexStreamingCall(DiscardService.SendMethod, null, new CallOptions(cancellationToken: _stop.Token));
+            AsyncDuplexStreamingCall<Piece, Piece> call = _parties.Connect(address).AsyncDuplexStreamingCall(DiscardService.SendMethod, null, new CallOptions(cancellationToken: _stop.Token));
             _running.Add(SendAsync(link.Reader, call));
             _running.Add(CountAsync(call));
         }
@@ -119,7 +99,7 @@ internal sealed class TransportFloor : IAsyncDisposable
         using BareJournal journal = new(folder, flushes);
         while (!_stop.IsCancellationRequested)
         {
-            Sha256.Hash(_piece.Bytes.Span);
+            BodyHash.Of(_piece.Bytes.Span);
             journal.Write(_piece.Bytes);
             foreach (Channel<Piece> link in links)
             {
@@ -152,33 +132,11 @@ internal sealed class TransportFloor : IAsyncDisposable
 
     private async Task TakeAsync(int witness)
     {
-        using AsyncDuplexStreamingCall<Piece, Piece> call = Connect(_addresses[witness]).AsyncDuplexStreamingCall(DiscardService.TakeMethod, null, new CallOptions(cancellationToken: _stop.Token));
+        using AsyncDuplexStreamingCall<Piece, Piece> call = _parties.Connect(_parties.Addresses[witness]).AsyncDuplexStreamingCall(DiscardService.TakeMethod, null, new CallOptions(cancellationToken: _stop.Token));
         while (await call.ResponseStream.MoveNext(_stop.Token))
         {
             Interlocked.Increment(ref _taken);
             call.ResponseStream.Current.Release();
         }
-    }
-
-    private CallInvoker Connect(string address)
-    {
-#pragma warning disable CA5359 // Bytes without meaning: whoever takes them may.
-        SslClientAuthenticationOptions anybody = new() { EnabledSslProtocols = SslProtocols.Tls13, RemoteCertificateValidationCallback = static (_, _, _, _) => true };
-#pragma warning restore CA5359
-        SocketsHttpHandler handler = new() { UseProxy = false, UseCookies = false, InitialHttp2StreamWindowSize = WindowBytes, SslOptions = anybody };
-        if (DiscardParty.EndPointOf(address) is UnixDomainSocketEndPoint path)
-        {
-            handler.ConnectCallback = async (_, cancellationToken) =>
-            {
-                Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-                await socket.ConnectAsync(path, cancellationToken);
-                return new NetworkStream(socket, ownsSocket: true);
-            };
-        }
-
-        Uri uri = new(handler.ConnectCallback is null ? "https://" + address : "http://localhost");
-        GrpcChannel channel = GrpcChannel.ForAddress(uri, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = BatchBytesMax });
-        _channels.Add(channel);
-        return channel.CreateCallInvoker();
     }
 }

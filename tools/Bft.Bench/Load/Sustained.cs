@@ -16,6 +16,8 @@ internal sealed record Sustained(Usage Before, Usage After)
 
     public double DeliveredPerSecond => (After.Delivered - Before.Delivered) / Seconds;
 
+    public double WitnessPeakMebibytes => After.Witnesses.Max(witness => witness?.PeakBytes ?? 0) / MiB;
+
     /// <summary>What all processes did together; null when a witness did not say.</summary>
     public WorkCounts? Work => After.Work.Zip(Before.Work, Between).Append(Between(After.ClientWork, Before.ClientWork)).Aggregate((one, other) => Sum(one, other, 1));
 

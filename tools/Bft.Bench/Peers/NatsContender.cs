@@ -37,8 +37,8 @@ internal sealed class NatsContender : TalliedContender
 
     public override IReadOnlyCollection<int> Servers => [.. _servers.Ids];
 
-    public static async Task<IContender> StartAsync(bool isFlushed, Payloads payloads, CancellationToken cancellationToken) =>
-        await OpenedAsync(new NatsContender(await NatsServers.StartAsync(isFlushed, cancellationToken), payloads), cancellationToken);
+    public static async Task<IContender> StartAsync(bool isFlushed, Payloads payloads, CancellationToken cancellationToken, bool hasTls = false) =>
+        await OpenedAsync(new NatsContender(await NatsServers.StartAsync(isFlushed, hasTls, cancellationToken), payloads), cancellationToken);
 
     public override async ValueTask DisposeAsync()
     {
@@ -146,6 +146,7 @@ internal sealed class NatsContender : TalliedContender
             Url = string.Create(CultureInfo.InvariantCulture, $"nats://127.0.0.1:{port}"),
             ConnectTimeout = StartTimeout,
             CommandTimeout = StartTimeout,
+            TlsOpts = _servers.CertificateFile is { } file ? new NatsTlsOpts { Mode = TlsMode.Require, CaFile = file } : NatsTlsOpts.Default,
         });
         _connections.Add(connection);
         await connection.ConnectAsync();

@@ -1,5 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Bft.Bench.Running;
 using Bft.Cli.Processes;
 
@@ -25,11 +28,15 @@ internal sealed class NatsServers : IAsyncDisposable
 
     public IEnumerable<int> Ids => _servers.SelectMany(server => server.Ids());
 
-    public static async Task<NatsServers> StartAsync(bool isFlushed, CancellationToken cancellationToken)
+    /// <summary>The certificate that all servers show, which is also its own authority. Null means no TLS.</summary>
+    public string? CertificateFile { get; private set; }
+
+    public static async Task<NatsServers> StartAsync(bool isFlushed, bool hasTls, CancellationToken cancellationToken)
     {
         NatsServers servers = new();
         try
         {
+            servers.CertificateFile = hasTls ? await servers.WriteCertificateAsync(cancellationToken) : null;
             for (int index = 0; index < Count; index++)
             {
                 string file = Path.Combine(servers._root, $"{NameOf(index)}.conf");
@@ -89,12 +96,30 @@ internal sealed class NatsServers : IAsyncDisposable
         return text.Trim();
     }
 
+    private async Task<string> WriteCertificateAsync(CancellationToken cancellationToken)
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=bench", key, HashAlgorithmName.SHA256);
+        SubjectAlternativeNameBuilder names = new();
+        names.AddIpAddress(IPAddress.Loopback);
+        request.CertificateExtensions.Add(names.Build());
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
+        using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+        string file = Path.Combine(_root, "tls.pem");
+        await File.WriteAllTextAsync(file, certificate.ExportCertificatePem(), cancellationToken);
+        await File.WriteAllTextAsync(Path.ChangeExtension(file, "key"), key.ExportPkcs8PrivateKeyPem(), cancellationToken);
+        return file;
+    }
+
     private string ConfigurationOf(int index, bool isFlushed)
     {
         IEnumerable<string> routes = Enumerable.Range(0, Count).Select(other => string.Create(CultureInfo.InvariantCulture, $"nats-route://127.0.0.1:{_ports[Count + other]}"));
+        string tls = CertificateFile is not { } file ? ""
+            : $$"""tls { cert_file: "{{file}}", key_file: "{{Path.ChangeExtension(file, "key")}}", ca_file: "{{file}}" }""";
         return string.Create(CultureInfo.InvariantCulture, $$"""
             server_name: {{NameOf(index)}}
             listen: 127.0.0.1:{{_ports[index]}}
+            {{tls}}
             jetstream {
               store_dir: "{{Path.Combine(_root, NameOf(index))}}"
               max_memory_store: 1GB
@@ -104,6 +129,7 @@ internal sealed class NatsServers : IAsyncDisposable
             cluster {
               name: bench
               listen: 127.0.0.1:{{_ports[Count + index]}}
+              {{tls}}
               routes: [ {{string.Join(", ", routes)}} ]
             }
 

@@ -24,8 +24,10 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
         {
             bool canFlush = await NatsServers.CanFlushAsync(cancellationToken);
             output.Noted($"nats is {await NatsServers.VersionAsync(cancellationToken)}: JetStream, a stream of 3 replicas in files on 3 servers, no TLS. It acknowledges a message when a majority has it, and flushes later. "
+                + "nats-tls is the same with TLS on all connections. "
                 + (canFlush ? "nats-flushed is the same with sync_interval: always." : "This version cannot flush before it acknowledges, because it does not support sync_interval: always."));
             found.Add(new Peer("nats", "Nats", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: false, payloads, token)));
+            found.Add(new Peer("nats-tls", "NatsTls", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: false, payloads, token, hasTls: true)));
             if (canFlush)
             {
                 found.Add(new Peer("nats-flushed", "NatsFlushed", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: true, payloads, token)));

@@ -8,10 +8,10 @@ namespace Bft.Bench.Planning;
 /// <summary>What is planned: who there is, what they send, and what they run on. Machines are alike, and like the one that the costs were measured on.</summary>
 public sealed record Deployment
 {
-    /// <summary>What a witness lets a sender have under way on one call (its EdgeLimits), and what a client lets it. Unit: bytes.</summary>
-    private const double WitnessStreamBytes = 1024 * 1024;
+    /// <summary>The widest HTTP/2 windows that a witness and a client give one call. Unit: bytes.</summary>
+    private const double WitnessStreamBytes = 32 * 1024 * 1024;
 
-    private const double ClientStreamBytes = 4 * 1024 * 1024;
+    private const double ClientStreamBytes = 16 * 1024 * 1024;
 
     private (int Messages, int Bytes)? _full; // of this size and these limits
 

@@ -8,15 +8,14 @@ namespace Bft.Bench.Planning;
 /// <summary>Times the stages that can be had alone, with the code that the processes run. Unit: seconds.</summary>
 internal static class StageTimer
 {
-    private const int Chunk = 16 * 1024;
     private const int Body = 256 * 1024;
     private const int Small = 4 * 1024;
     private static readonly TimeSpan Each = TimeSpan.FromMilliseconds(150);
 
     public static double HashPerByte()
     {
-        byte[] chunk = RandomNumberGenerator.GetBytes(Chunk);
-        return MedianOf(() => Sha256.Hash(chunk)) / Chunk;
+        byte[] body = RandomNumberGenerator.GetBytes(Body);
+        return MedianOf(() => BodyHash.Of(body)) / Body;
     }
 
     public static (double Sign, double Verify) Signatures()

@@ -28,6 +28,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     private readonly string _root = ScratchFolder.Make("bft-bench-");
     private readonly WitnessProcess?[] _witnesses;
     private readonly int[] _ports; // where each listens
+    private int[] _metricsPorts = [];
     private readonly List<DelayProxy> _proxies = [];
     private readonly List<BftClient> _clients = [];
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -64,6 +65,13 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     /// <summary>Null where it was killed.</summary>
     public IReadOnlyList<WitnessProcess?> Witnesses => _witnesses;
 
+    /// <summary>Every connection passes a proxy, and not only those of the odd witness.</summary>
+    private bool IsAllApart { get; init; }
+
+    /// <summary>The witnesses' metrics pages, if they were asked for.</summary>
+    public IReadOnlyList<Uri> Metrics =>
+        [.. _metricsPorts.Select(port => new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}/metrics")))];
+
     /// <summary>Makes a cluster and starts its witnesses.</summary>
     /// <param name="count">Witnesses.</param>
     /// <param name="hasSlowLinks">All that the odd witness says and hears passes proxies; see <see cref="SetDelay"/>.</param>
@@ -71,9 +79,13 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     /// <param name="publishers">Identities that publish; see <see cref="PublisherName"/>.</param>
     /// <param name="receivers">Identities that receive; see <see cref="ReceiverName"/>.</param>
     /// <param name="hasSockets">All parties speak over Unix sockets.</param>
-    public static async Task<BenchCluster> StartAsync(int count, bool hasSlowLinks, CancellationToken cancellationToken, int publishers = 1, int receivers = 1, bool hasSockets = false)
+    /// <param name="isAllApart">With slow links: all connections pass the proxies.</param>
+    /// <param name="hasMetrics">The witnesses serve their metrics.</param>
+    public static async Task<BenchCluster> StartAsync(
+        int count, bool hasSlowLinks, CancellationToken cancellationToken, int publishers = 1, int receivers = 1, bool hasSockets = false,
+        bool isAllApart = false, bool hasMetrics = false)
     {
-        BenchCluster cluster = new(count);
+        BenchCluster cluster = new(count) { IsAllApart = isAllApart, _metricsPorts = hasMetrics ? FreePorts.Take(count) : [] };
         try
         {
             await cluster.MakeAsync(hasSlowLinks, hasSockets, [.. Enumerable.Range(0, publishers).Select(PublisherName), .. Enumerable.Range(0, receivers).Select(ReceiverName)], cancellationToken);
@@ -205,7 +217,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         yaml = yaml.Replace("\"*\":\n", string.Create(CultureInfo.InvariantCulture, $"\"*\":\n    retainBytes: {RetainBytes}\n"), StringComparison.Ordinal);
         yaml += EdgeFor(names.Count);
         int[] toOdd = hasSlowLinks ? FreePorts.Take(Count) : _ports;
-        await System.IO.File.WriteAllTextAsync(ClusterPath, WithPorts(yaml, [.. _ports[..Odd], toOdd[Odd]], hasSockets), cancellationToken);
+        await System.IO.File.WriteAllTextAsync(ClusterPath, WithPorts(yaml, IsAllApart ? toOdd : [.. _ports[..Odd], toOdd[Odd]], hasSockets), cancellationToken);
         await System.IO.File.WriteAllTextAsync(OddClusterPath, WithPorts(yaml, [.. toOdd[..Odd], _ports[Odd]], hasSockets), cancellationToken);
         File = ClusterFile.Load(ClusterPath);
         if (File.PolicyFor(Topic)?.RetainBytes != RetainBytes)
@@ -225,10 +237,12 @@ internal sealed partial class BenchCluster : IAsyncDisposable
 
     private void Start(int index)
     {
-        string[] arguments = index == Odd
-            ? ["node", "--cluster", OddClusterPath, "--key", Path.Combine(DirectoryOf(index), "witness.key"), "--listen", OddListen, "--stop-with-input"]
+        string[] arguments = index == Odd || IsAllApart
+            ? ["node", "--cluster", index == Odd ? OddClusterPath : ClusterPath, "--key", Path.Combine(DirectoryOf(index), "witness.key"),
+                "--listen", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{_ports[index]}"), "--stop-with-input"]
             : WitnessProcess.Arguments(ClusterPath, index);
-        WitnessProcess started = WitnessProcess.Start(index, BenchProgram.Start(arguments));
+        string[] metrics = _metricsPorts.Length > 0 ? ["--metrics", Metrics[index].Authority] : [];
+        WitnessProcess started = WitnessProcess.Start(index, BenchProgram.Start([.. arguments, .. metrics]));
         _witnesses[index] = started;
         _ = WatchAsync(index, started);
     }

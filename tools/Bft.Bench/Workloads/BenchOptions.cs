@@ -5,7 +5,7 @@ namespace Bft.Bench;
 /// <summary>What to measure, and for how long.</summary>
 public sealed record BenchOptions
 {
-    /// <summary>Which, in this order. See <see cref="BenchRun.Workloads"/>.</summary>
+    /// <summary>Which, in this order. None means a short overview. See <see cref="BenchRun.Workloads"/>.</summary>
     public required IReadOnlyList<string> Workloads { get; init; }
 
     /// <summary>Witnesses. <value>Default 4, from 4 to 64.</value></summary>
@@ -46,6 +46,12 @@ public sealed record BenchOptions
 
     /// <summary>With <see cref="HasPeers"/>: one more peer. <value>Default null: BFT-SMaRt is left out.</value></summary>
     public SmartBuild? BftSmart { get; init; }
+
+    /// <summary>The round trips of <c>wan</c>, in milliseconds.</summary>
+    public IReadOnlyList<int> RoundTrips { get; init; } = [20, 100, 200];
+
+    /// <summary>Whether the overview measures all sizes and loads, and the baselines of throughput.</summary>
+    public bool IsDetailed { get; init; }
 
     /// <summary>Chooses the messages' bytes. <value>Default 1.</value></summary>
     public int Seed { get; init; } = 1;

@@ -22,6 +22,8 @@ public static class BenchRun
         ("transport", TransportWorkload.RunAsync),
         ("idle-streams", IdleStreamsWorkload.RunAsync),
         ("messaging", MessagingWorkload.RunAsync),
+        (WanWorkload.Name, WanWorkload.RunAsync),
+        (HashWorkload.Name, HashWorkload.RunAsync),
     ];
 
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];
@@ -40,6 +42,11 @@ public static class BenchRun
         {
             await PeersWorkload.RunAsync(options, output, cancellationToken);
             return;
+        }
+
+        if (options.Workloads.Count == 0)
+        {
+            await OverviewWorkload.RunAsync(options, output, cancellationToken);
         }
 
         foreach (string name in options.Workloads)

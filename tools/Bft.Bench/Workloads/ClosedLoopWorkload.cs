@@ -11,7 +11,7 @@ namespace Bft.Bench;
 internal static class ClosedLoopWorkload
 {
     private const int KiB = 1024;
-    private static readonly int[] UsualSizes = [16, 100, KiB, 16 * KiB, KiB * KiB];
+    public static readonly int[] UsualSizes = [16, 100, KiB, 16 * KiB, KiB * KiB];
     private static readonly int[] Committees = [4, 7, 10, 13];
     private static readonly int[] Fanouts = [1, 10, 100];
     private static readonly int[] PublisherCounts = [1, 10, 100, 1000];

@@ -12,9 +12,6 @@ namespace Bft.Client;
 /// <summary>One way to one witness, with connections of its own: TLS to its address, or its Unix socket on this host.</summary>
 internal sealed class Route : IDisposable
 {
-    /// <summary>A batch of the usual size is on its way while another is read.</summary>
-    public const int ReceivingWindowBytes = 4 * 1024 * 1024;
-
     /// <summary>Acks are small, and a hostile witness fills the window of each publisher of the process.</summary>
     public const int PublishingWindowBytes = 64 * 1024;
 
@@ -31,7 +28,7 @@ internal sealed class Route : IDisposable
     /// <param name="proxy">The HTTP CONNECT proxy, if any.</param>
     public Route(
         WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify,
-        LocalSocket? socket = null, int windowBytes = ReceivingWindowBytes, Uri? proxy = null)
+        LocalSocket? socket = null, int? windowBytes = null, Uri? proxy = null)
     {
         _entry = entry;
         _notify = notify;
@@ -40,7 +37,7 @@ internal sealed class Route : IDisposable
         {
             ConnectTimeout = connectTimeout,
             MessageBytesMax = FrameLimits.MessageBytesMax(limits),
-            WindowBytes = windowBytes,
+            WindowBytes = windowBytes ?? ReadWindow.InitialBytes,
             Proxy = proxy,
             InitialPin = entry.Pin,
             ConnectLocally = socket is null ? null : socket.ConnectAsync,

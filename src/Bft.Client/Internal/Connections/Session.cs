@@ -22,9 +22,10 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
     public static bool IsFull(Exception error) => error is RpcException refused && refused.Trailers.Get(StatusTrailers.OpenMax) is not null;
 
     /// <summary>Waits for one of the <see cref="DialPermits"/>, then starts a long-lived call and opens its session.</summary>
-    /// <inheritdoc cref="OpenAsync{TRequest, TReply}(AsyncDuplexStreamingCall{TRequest, TReply}, Route, CancellationToken)"/>
+    /// <inheritdoc cref="OpenAsync{TRequest, TReply}(AsyncDuplexStreamingCall{TRequest, TReply}, Route, CancellationToken, TRequest)"/>
     public async Task<AsyncDuplexStreamingCall<TRequest, TReply>> OpenAsync<TRequest, TReply>(
-        Func<CallOptions, AsyncDuplexStreamingCall<TRequest, TReply>> start, Route route, CancellationToken cancellationToken)
+        Func<CallOptions, AsyncDuplexStreamingCall<TRequest, TReply>> start, Route route, CancellationToken cancellationToken,
+        TRequest? first = null)
         where TRequest : class, IFrame
         where TReply : class, IFrame
     {
@@ -32,7 +33,7 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         AsyncDuplexStreamingCall<TRequest, TReply> call = start(new CallOptions(cancellationToken: cancellationToken));
         try
         {
-            await OpenAsync(call, route, cancellationToken).ConfigureAwait(false);
+            await OpenAsync(call, route, cancellationToken, first).ConfigureAwait(false);
             return call;
         }
         catch
@@ -42,9 +43,11 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         }
     }
 
+    /// <summary>Opens the session. A small first request can follow the hello at once, which saves a round trip.</summary>
     /// <exception cref="RpcException">The witness does not know the client, or the call failed.</exception>
     /// <exception cref="SessionEndedException">The witness keeps to no session.</exception>
-    public async Task OpenAsync<TRequest, TReply>(AsyncDuplexStreamingCall<TRequest, TReply> call, Route route, CancellationToken cancellationToken)
+    public async Task OpenAsync<TRequest, TReply>(
+        AsyncDuplexStreamingCall<TRequest, TReply> call, Route route, CancellationToken cancellationToken, TRequest? first = null)
         where TRequest : class, IFrame
         where TReply : class, IFrame
     {
@@ -58,11 +61,28 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
             limit.Restart();
             HelloStatement hello = new(cluster, identity.PublicKey, route.Witness, route.Pin, challenge.Nonce);
             await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.PublicKey, hello.Sign(identity)), limit.Token).ConfigureAwait(false);
+            if (first is not null)
+            {
+                await WriteEarlyAsync(call.RequestStream, first, limit.Token).ConfigureAwait(false);
+            }
+
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
         }
         catch (Exception) when (limit.Token.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             throw new SessionEndedException($"Timed out after {route.ConnectTimeout.TotalSeconds} s while connecting to the witness.");
+        }
+    }
+
+    private static async Task WriteEarlyAsync<TRequest>(IClientStreamWriter<TRequest> requests, TRequest first, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await requests.WriteAsync(first, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RpcException)
+        {
+            // The witness has refused the hello, and its reply says why.
         }
     }
 

@@ -17,6 +17,9 @@ internal sealed class PendingBatch(Action<PendingBatch> onOver)
     /// <summary>Since it was taken; null for one that is small.</summary>
     public SendScheduler.SendPermit? SendPermit { get; set; }
 
+    /// <summary>When it was taken, and when it was signed, as timestamps of the stopwatch.</summary>
+    public (long Taken, long Signed) Times { get; set; }
+
     public void Complete(CertifiedBatch batch)
     {
         if (_certified.TrySetResult(batch))

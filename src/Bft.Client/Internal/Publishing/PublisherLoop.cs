@@ -22,6 +22,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <summary>Largest commit that the loop performs itself when nothing waits. Unit: bytes.</summary>
     private const long OwnCommitBytesMax = 64 * 1024;
 
+    private static readonly TimeSpan SpacingMax = TimeSpan.FromMilliseconds(60);
+
     private readonly Committee _committee;
     private readonly Topic _topic;
     private readonly BatchFiller _filler;
@@ -36,6 +38,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private (JournalCommit Commit, Task Done)? _flushing;
     private int _isWoken;
     private long _leftAt; // the last batch
+    private Slot _sent; // the batch that was given to a witness last, and
+    private long _sentAt; // when
+    private TimeSpan _certifyTime; // of the last batch
     private volatile bool _hasTicked;
 
     public PublisherLoop(
@@ -153,7 +158,15 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame) => Links[to.Value].Queue.Add(frame);
 
-    void IPublisherOutputs.Send(WitnessIndex to, BatchFrame batch, Slot slot) => Links[to.Value].Queue.Add(batch, slot, _driver.IsCovered);
+    void IPublisherOutputs.Send(WitnessIndex to, BatchFrame batch, Slot slot)
+    {
+        if (slot != _sent)
+        {
+            (_sent, _sentAt) = (slot, Stopwatch.GetTimestamp());
+        }
+
+        Links[to.Value].Queue.Add(batch, slot, _driver.IsCovered);
+    }
 
     void IPublisherOutputs.Shown(WitnessIndex by, Slot tip) => Links[by.Value].Queue.DropUpTo(tip);
 
@@ -161,6 +174,12 @@ internal sealed class PublisherLoop : IPublisherOutputs
     {
         StallCheck?.OnCertified();
         PendingBatch? pending = (PendingBatch?)ticket;
+        if (pending is not null)
+        {
+            _certifyTime = Stopwatch.GetElapsedTime(pending.Times.Taken);
+            ClientTelemetry.OnCertified(pending.Times, covered.Batch.Reference.Slot == _sent ? _sentAt : null);
+        }
+
         bool isBodyKept = pending is { IsBodyKept: true };
         pending?.Complete(new CertifiedBatch(covered.Batch, isBodyKept, covered.Certificate, upToCertificate, _committee.Limits));
         if (!isBodyKept)
@@ -196,6 +215,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             try
             {
                 _driver.Submit(filled.Builder, filled.Pending);
+                filled.Pending.Times = (_leftAt, Stopwatch.GetTimestamp());
             }
             catch (Exception refused)
             {
@@ -223,7 +243,10 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
         if (_driver.InFlight > 0)
         {
-            return _driver.InFlight < _filler.PipelineDepth && Stopwatch.GetElapsedTime(_leftAt) >= PublisherOptions.BatchSpacing;
+            // The batches are spread over the round trip, so that no message waits long for the next one.
+            TimeSpan spacing = TimeSpan.FromTicks(Math.Clamp(
+                _certifyTime.Ticks / _filler.PipelineDepth, PublisherOptions.BatchSpacing.Ticks, SpacingMax.Ticks));
+            return _driver.InFlight < _filler.PipelineDepth && Stopwatch.GetElapsedTime(_leftAt) >= spacing;
         }
 
         _filler.AwaitRow();

@@ -1,4 +1,5 @@
 using Bft.Protocol.Membership;
+using Bft.Wire;
 using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Grpc.Core;
@@ -10,6 +11,9 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
 {
     /// <summary>Dial permit, connection, session and start each have a <see cref="WitnessConnection.ConnectTimeout"/> at most, or all of them these together: nobody else serves meanwhile.</summary>
     private const int OpeningTimeouts = 3;
+
+    /// <summary>A witness takes only 64 KiB from a connection that has not authenticated, and 32 calls may share it.</summary>
+    private const int EarlyStartBytesMax = 1024;
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _over = CancellationTokenSource.CreateLinkedTokenSource(ending);
@@ -106,8 +110,13 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
     {
         using ProgressTimeout limit = new(route.Traffic, OpeningTimeouts * connection.ConnectTimeout, CancellationToken.None, periodsMax: 3);
         using CancellationTokenRegistration onTimeout = limit.Token.Register(End);
-        AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call =
-            await session.OpenAsync(route.Client.Subscribe, route, cancellationToken).ConfigureAwait(false);
+        bool isEarly = FrameCodec.LengthOf(start) <= EarlyStartBytesMax;
+        AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call = await session
+            .OpenAsync(route.Client.Subscribe, route, cancellationToken, isEarly ? start : null).ConfigureAwait(false);
+        if (isEarly)
+        {
+            return call;
+        }
         try
         {
             await call.RequestStream.WriteAsync(start, cancellationToken).ConfigureAwait(false);

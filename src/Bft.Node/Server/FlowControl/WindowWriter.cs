@@ -1,0 +1,166 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.IO.Pipelines;
+using System.Runtime.InteropServices;
+
+namespace Bft.Node;
+
+/// <summary>Passes Kestrel's HTTP/2 frames on, but replaces its stream windows with those of <see cref="ReceiveWindow"/>.</summary>
+/// <remarks>
+/// Kestrel has one fixed window for all calls. A small one limits a distant publisher, and a large one lets every
+/// waiting call fill memory. Kestrel is therefore given a window that never binds, and callers are told ours.
+/// </remarks>
+internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool)
+{
+    private const int HeadLength = 9;
+    private const int SettingLength = 6;
+    private const byte Settings = 4;
+    private const byte WindowUpdate = 8;
+    private const byte Headers = 1;
+    private const byte Continuation = 9;
+    private const byte EndHeaders = 4;
+    private const ushort InitialWindowSize = 4;
+
+    /// <summary>A frame type for experiments, which receivers ignore (RFC 9113, section 5.5).</summary>
+    private const byte Ignored = 0xF0;
+
+    // A flush ends only when its bytes are written, and runs on the flushing thread, as it would without this pipe.
+    private readonly Pipe _frames = new(new PipeOptions(
+        pool, PipeScheduler.Inline, PipeScheduler.Inline, pauseWriterThreshold: 1, resumeWriterThreshold: 1,
+        minimumSegmentSize: pool.MaxBufferSize, useSynchronizationContext: false));
+
+    private readonly ConcurrentDictionary<int, int> _credits = new(1, 4); // bound: calls on a connection
+    private readonly byte[] _update = new byte[HeadLength + sizeof(int)];
+    private volatile bool _hasCredits;
+    private long _restOfFrame;
+    private bool _isInHeaders;
+
+    /// <summary>Kestrel writes here.</summary>
+    public PipeWriter Writer => _frames.Writer;
+
+    /// <summary>Lets a caller send more on one call. Any thread may call it.</summary>
+    public void Grant(int stream, int bytes)
+    {
+        _credits.AddOrUpdate(stream, static (_, more) => more, static (_, waiting, more) => waiting + more, bytes);
+        _hasCredits = true;
+        _frames.Reader.CancelPendingRead();
+    }
+
+    /// <summary>Drops credit for a call that has ended.</summary>
+    public void End(int stream) => _credits.TryRemove(stream, out _);
+
+    /// <summary>Runs until <see cref="Writer"/> is completed or the connection fails.</summary>
+    public async Task CopyToAsync(Stream connection)
+    {
+        Exception? failure = null;
+        try
+        {
+            ReadResult read;
+            do
+            {
+                read = await _frames.Reader.ReadAsync();
+                ReadOnlySequence<byte> ready = read.Buffer.Slice(0, Edit(read.Buffer));
+                foreach (ReadOnlyMemory<byte> segment in ready)
+                {
+                    if (!segment.IsEmpty)
+                    {
+                        await connection.WriteAsync(segment);
+                    }
+                }
+
+                if (_hasCredits && _restOfFrame == 0 && !_isInHeaders)
+                {
+                    await WriteCreditsAsync(connection);
+                }
+
+                _frames.Reader.AdvanceTo(ready.End, read.Buffer.End);
+            }
+            while (!read.IsCompleted);
+        }
+        catch (Exception error) when (error is IOException or InvalidOperationException or OperationCanceledException)
+        {
+            failure = error;
+        }
+        finally
+        {
+            await _frames.Reader.CompleteAsync(failure);
+        }
+    }
+
+    private static void Overwrite(in ReadOnlySequence<byte> buffer, long at, ReadOnlySpan<byte> bytes)
+    {
+        for (int i = 0; i < bytes.Length; i++)
+        {
+            foreach (ReadOnlyMemory<byte> segment in buffer.Slice(at + i, 1))
+            {
+                MemoryMarshal.AsMemory(segment).Span.Fill(bytes[i]);
+            }
+        }
+    }
+
+    /// <summary>Edits the frames in place, and returns how many bytes may be sent. A head or settings must be whole first.</summary>
+    private long Edit(in ReadOnlySequence<byte> buffer)
+    {
+        SequenceReader<byte> reader = new(buffer);
+        Span<byte> head = stackalloc byte[HeadLength];
+        while (true)
+        {
+            long skipped = Math.Min(_restOfFrame, reader.Remaining);
+            reader.Advance(skipped);
+            _restOfFrame -= skipped;
+            if (!reader.TryCopyTo(head))
+            {
+                return reader.Consumed;
+            }
+
+            (int length, byte type) = (BinaryPrimitives.ReadInt32BigEndian(head) >>> 8, head[3]);
+            if (type == Settings)
+            {
+                if (reader.Remaining < HeadLength + length)
+                {
+                    return reader.Consumed;
+                }
+
+                EditSettings(buffer.Slice(reader.Consumed + HeadLength, length));
+            }
+            else if (type == WindowUpdate && BinaryPrimitives.ReadInt32BigEndian(head[5..]) != 0)
+            {
+                Overwrite(buffer, reader.Consumed + 3, [Ignored]);
+            }
+
+            // No other frame may come between the frames of one header block.
+            _isInHeaders = type is Headers or Continuation && (head[4] & EndHeaders) == 0;
+            _restOfFrame = HeadLength + length;
+        }
+    }
+
+    private void EditSettings(in ReadOnlySequence<byte> settings)
+    {
+        Span<byte> setting = stackalloc byte[SettingLength];
+        for (int at = 0; at < settings.Length; at += SettingLength)
+        {
+            settings.Slice(at, SettingLength).CopyTo(setting);
+            if (BinaryPrimitives.ReadUInt16BigEndian(setting) == InitialWindowSize)
+            {
+                BinaryPrimitives.WriteInt32BigEndian(setting[sizeof(ushort)..], initialWindowBytes);
+                Overwrite(settings, at, setting);
+            }
+        }
+    }
+
+    private async ValueTask WriteCreditsAsync(Stream connection)
+    {
+        _hasCredits = false;
+        foreach (int stream in _credits.Keys)
+        {
+            if (_credits.TryRemove(stream, out int bytes))
+            {
+                BinaryPrimitives.WriteInt32BigEndian(_update, (sizeof(int) << 8) | WindowUpdate);
+                BinaryPrimitives.WriteInt32BigEndian(_update.AsSpan(5), stream);
+                BinaryPrimitives.WriteInt32BigEndian(_update.AsSpan(HeadLength), bytes);
+                await connection.WriteAsync(_update);
+            }
+        }
+    }
+}
