@@ -26,7 +26,7 @@ internal static class Failures
         ReplyTimeoutException => (ExitCode.Timeout, error.Message),
         PublishException or SubscriptionException or MessagingException => (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
-        CryptoLibraryException => (ExitCode.Machine, error.Message),
+        CryptoLibraryException or Gateway.GatewayException => (ExitCode.Machine, error.Message),
         IOException or UnauthorizedAccessException =>
             (ExitCode.Machine, $"a file operation failed: {FileProblem.Explain(error)} The system said: {error.Message}"),
         _ => (ExitCode.Bug, $"internal error. Please report it with the details below.\n{Details(error)}"),

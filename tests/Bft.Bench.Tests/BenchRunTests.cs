@@ -76,6 +76,15 @@ public sealed class BenchRunTests : IBenchOutput
         Assert.True(Of(_cases[0], "ratio") > 0);
     }
 
+    [Fact]
+    public async Task The_gateway_is_measured_beside_the_library()
+    {
+        await BenchRun.RunAsync(Options("gateway") with { Counts = [20] }, this, _deadline.Token);
+
+        Assert.Equal(Of(_cases[0], "ackedPerSecond") / Of(_cases[0], "libraryPerSecond"), Of(Assert.Single(_cases), "ofLibrary"), 6);
+        Assert.True(Of(_cases[0], "ackedPerSecond") > 0);
+    }
+
     /// <summary>A loop that waited for answers would send one message into the pause, and hide the rest: coordinated omission.</summary>
     [Fact]
     public async Task A_pause_of_all_witnesses_shows_in_every_message_that_was_due_in_it()

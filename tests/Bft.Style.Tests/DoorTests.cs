@@ -16,10 +16,11 @@ public sealed class DoorTests
         ["Bft.Client"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
         ["Bft.Messaging"] = ["Bft.Client"],
         ["Bft.Node"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
+        ["Bft.Gateway"] = ["Bft.Messaging", "Bft.Node"],
         ["Bft.Hosting"] = ["Bft.Messaging"],
         ["Bft.Testing"] = ["Bft.Messaging", "Bft.Node"],
         ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Storage", "Bft.Testing", "Bft.Wire"],
-        ["Bft.Cli"] = ["Bft.Client", "Bft.Configuration", "Bft.Messaging", "Bft.Node", "Bft.Storage"],
+        ["Bft.Cli"] = ["Bft.Client", "Bft.Configuration", "Bft.Gateway", "Bft.Messaging", "Bft.Node", "Bft.Storage"],
     };
 
     [Fact]

@@ -37,6 +37,7 @@ internal static class Program
             // The benchmarks start this program again with the following commands.
             Hidden(InitCommand.Create(interruption)),
             Hidden(NodeCommand.Create(interruption)),
+            Hidden(GatewayCommand.Create(interruption)),
             BenchCommand.CreateHostile(interruption),
             BenchCommand.CreateDiscard(interruption),
         };

@@ -37,7 +37,7 @@ internal sealed class Connection : IAsyncDisposable
 
     public EvidenceFolder Evidence { get; }
 
-    public static Connection Open(Session session, TimeSpan? connectTimeout = null)
+    public static Connection Open(Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true)
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
@@ -56,7 +56,7 @@ internal sealed class Connection : IAsyncDisposable
         };
         return new Connection(cluster, BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
         {
-            Telemetry = HostOptions.CollectorOf(session) is { } collector ? TelemetryExport.Start("bft", null, null, isScraped: false, collector) : null,
+            Telemetry = exportsTelemetry && HostOptions.CollectorOf(session) is { } collector ? TelemetryExport.Start("bft", null, null, isScraped: false, collector) : null,
         };
     }
 

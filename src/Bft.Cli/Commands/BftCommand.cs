@@ -39,6 +39,7 @@ internal static class BftCommand
             StatusCommand.Create(interruption),
             EvidenceCommand.Create(interruption),
             DashboardCommand.Create(interruption),
+            GatewayCommand.Create(interruption),
             DemoCommand.Create(interruption),
             new BenchLauncher("bench", BenchLauncher.BenchDescription),
             new BenchLauncher("plan", BenchLauncher.PlanDescription),

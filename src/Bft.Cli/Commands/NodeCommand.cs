@@ -58,27 +58,27 @@ internal static class NodeCommand
         DefaultValueFactory = _ => 16,
     };
 
-    private static readonly Option<string?> Metrics = new("--metrics")
+    internal static readonly Option<string?> Metrics = new("--metrics")
     {
         HelpName = "IP:PORT",
         Description = "Serve /metrics for Prometheus, /healthz and /readyz on this address, without TLS or authentication. "
             + "Default: off.",
     };
 
-    private static readonly Option<string?> Format = new("--log-format")
+    internal static readonly Option<string?> Format = new("--log-format")
     {
         HelpName = "text|json",
         Description = "With json, each line of the log is an object with time, level, eventId and message. Default: text.",
     };
 
-    private static readonly Option<string?> Level = new("--log-level")
+    internal static readonly Option<string?> Level = new("--log-level")
     {
         HelpName = "LEVEL",
         Description = "The lowest level that is logged: information, warning or error. Default: information.",
     };
 
     /// <summary>For those that start witnesses (the demo, tests): a witness without its starter would run for ever.</summary>
-    private static readonly Option<bool> StopWithInput = new("--stop-with-input") { Hidden = true };
+    internal static readonly Option<bool> StopWithInput = new("--stop-with-input") { Hidden = true };
 
     public static Command Create(Interruption interruption)
     {
@@ -184,14 +184,14 @@ internal static class NodeCommand
         }
     }
 
-    private static LogFormat FormatOf(Session session) => session.Get(Format)?.ToLowerInvariant() switch
+    internal static LogFormat FormatOf(Session session) => session.Get(Format)?.ToLowerInvariant() switch
     {
         null or "text" => Environment.GetEnvironmentVariable(JournalVariable) is null ? LogFormat.DatedText : LogFormat.Text,
         "json" => LogFormat.Json,
         var other => throw new CommandException(ExitCode.NodeSettings, $"--log-format must be text or json, not '{other}'."),
     };
 
-    private static LogLevel LevelOf(Session session) => session.Get(Level)?.ToLowerInvariant() switch
+    internal static LogLevel LevelOf(Session session) => session.Get(Level)?.ToLowerInvariant() switch
     {
         null or "information" or "info" => LogLevel.Information,
         "warning" or "warn" => LogLevel.Warning,
@@ -230,7 +230,7 @@ internal static class NodeCommand
         }
     }
 
-    private static IPEndPoint EndPoint(string option, string text) =>
+    internal static IPEndPoint EndPoint(string option, string text) =>
         IPEndPoint.TryParse(text, out IPEndPoint? endPoint) && endPoint.Port != 0
             ? endPoint
             : throw new CommandException(

@@ -25,6 +25,9 @@ internal sealed class NodeLog(
 
     private readonly Lock _lock = new();
 
+    /// <summary>What each line of text begins with.</summary>
+    public string Process { get; init; } = $"witness {self}";
+
     public bool IsEnabled(LogLevel logLevel) => logLevel >= lowest && logLevel != LogLevel.None;
 
     public IDisposable? BeginScope<TState>(TState state)
@@ -65,7 +68,7 @@ internal sealed class NodeLog(
 
         // Scripts wait for lines such as "witness 0 ready", so ordinary events have nothing in between.
         string label = level >= LogLevel.Warning ? $"{NameOf(level)}[{id.Id}]: " : "";
-        return $"{time}witness {self} {label}{message}";
+        return $"{time}{Process} {label}{message}";
     }
 
     private string JsonOf(LogLevel level, EventId id, string message, IEnumerable<KeyValuePair<string, object?>> values)

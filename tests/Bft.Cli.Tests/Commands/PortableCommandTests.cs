@@ -50,7 +50,7 @@ public sealed class PortableCommandTests(RunningCluster running)
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
             [
-                "check", "completion", "consume", "context", "cursors", "dashboard", "encryption-key", "evidence", "export", "help",
+                "check", "completion", "consume", "context", "cursors", "dashboard", "encryption-key", "evidence", "export", "gateway", "help",
                 "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe", "topics", "verify",
                 "witness",
             ],

@@ -24,6 +24,7 @@ public static class BenchRun
         ("messaging", MessagingWorkload.RunAsync),
         (WanWorkload.Name, WanWorkload.RunAsync),
         (HashWorkload.Name, HashWorkload.RunAsync),
+        (GatewayWorkload.Name, GatewayWorkload.RunAsync),
     ];
 
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];

@@ -1,9 +1,8 @@
 using System.Text.Json;
 using System.Text.Unicode;
-using Bft.Messaging;
 using Bft.Protocol.Bodies;
 
-namespace Bft.Cli.Subscribing;
+namespace Bft.Messaging;
 
 /// <summary>Writes the content of a message as JSON fields. Fields that the message does not have are left out.</summary>
 internal static class MessageJson

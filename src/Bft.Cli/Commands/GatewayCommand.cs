@@ -1,0 +1,156 @@
+using System.CommandLine;
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Gateway;
+using Bft.Node;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft gateway`: serves MQTT and HTTP clients with this identity's key.</summary>
+internal static class GatewayCommand
+{
+    private static readonly Option<string?> Mqtt = Text("--mqtt", "IP:PORT", "Listen here for MQTT 3.1.1 and 5. Default, without --http: 127.0.0.1:1883.");
+    private static readonly Option<string?> Http = Text("--http", "IP:PORT", "Listen here for HTTP, and for MQTT over WebSocket. Default, without --mqtt: 127.0.0.1:8080.");
+    private static readonly Option<string?> Root = Text("--root", "TOPIC", "The topic that takes all other MQTT names as subjects. Without it, they are refused.");
+    private static readonly Option<string?> Users = Text("--users", "FILE", "Require a name and password from this file, which also lists each user's topics.");
+    private static readonly Option<string?> Certificate = Text("--tls-cert", "FILE", "Use TLS on both addresses, with this PEM certificate and its chain.");
+    private static readonly Option<string?> Key = Text("--tls-key", "FILE", "The certificate's private key, in PEM.");
+
+    private static readonly Option<string[]> Topics = new("--topic")
+    {
+        HelpName = "TOPIC",
+        Description = "A topic to serve. The MQTT name rates/fx/eur is then the subject fx/eur of the topic rates. Can be repeated.",
+    };
+
+    private static readonly Option<string[]> Origins = new("--allow-origin")
+    {
+        HelpName = "ORIGIN",
+        Description = "Let the web pages of this origin, such as https://app.example, use the gateway. Can be repeated.",
+    };
+
+    private static readonly Option<bool> NoPublisher = new("--no-publisher-property")
+    {
+        Description = "Do not add the user property bft-publisher, which names the verified publisher, to MQTT 5 messages.",
+    };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command password = new("password", "Read a password from standard input, and print its hash for the users file.");
+        HelpWithExamples.Add(password, """
+            Examples:
+              bft gateway password
+              bft gateway password < password.txt
+            """);
+        Session.Bind(password, interruption, HashAsync);
+        Command command = new("gateway", "Let MQTT and HTTP clients publish and read with this identity.")
+        {
+            Options.Cluster, Options.Identity, Mqtt, Http, Topics, Root, Users, Certificate, Key, Origins, NoPublisher,
+            NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, password,
+        };
+        HostOptions.AddToClient(command);
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft gateway --topic rates --root misc
+              mosquitto_pub -q 1 -t rates/fx/eur -m 1.08
+              curl -N localhost:8080/topics/rates
+
+            The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
+            message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users.
+            """);
+        Session.Bind(command, interruption, RunAsync);
+        return command;
+    }
+
+    private static Option<string?> Text(string name, string value, string description) => new(name) { HelpName = value, Description = description };
+
+    private static async Task<ExitCode> RunAsync(Session session)
+    {
+        await using Connection connection = Connection.Open(session, exportsTelemetry: false);
+        bool isDefault = !session.Has(Mqtt) && !session.Has(Http);
+        GatewayOptions options = new()
+        {
+            Mqtt = isDefault ? new IPEndPoint(IPAddress.Loopback, 1883) : AddressOf(session, Mqtt),
+            Http = isDefault ? new IPEndPoint(IPAddress.Loopback, 8080) : AddressOf(session, Http),
+            Metrics = AddressOf(session, NodeCommand.Metrics),
+            Topics = [.. session.Get(Topics).Select(name => Usable(connection, name))],
+            Root = session.Get(Root) is { } root ? Usable(connection, root) : null,
+            Users = session.Get(Users) is { } users ? UserFile.Load(users) : null,
+            Certificates = CertificatesOf(session),
+            AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],
+            HasPublisherProperty = !session.Get(NoPublisher),
+            Collector = HostOptions.CollectorOf(session),
+            Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),
+            LogFormat = session.IsJson ? LogFormat.Json : NodeCommand.FormatOf(session),
+            LogLevel = NodeCommand.LevelOf(session),
+        };
+        if (options.WhyIllegal() is { } problem)
+        {
+            throw new CommandException(ExitCode.Usage, problem);
+        }
+
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
+        _ = session.Get(NodeCommand.StopWithInput) ? NodeCommand.StopWithInputAsync(stop) : null;
+        await GatewayHost.RunAsync(connection.Client, options, stop.Token);
+        return ExitCode.Ok;
+    }
+
+    private static Topic Usable(Connection connection, string name) =>
+        connection.Topic(name) is var topic && connection.Cluster.MayPublish(topic, connection.Client.Identity) ? topic : connection.ReadableTopic(name);
+
+    private static IPEndPoint? AddressOf(Session session, Option<string?> option) => session.Get(option) is not { } text ? null
+        : IPEndPoint.TryParse(text.Replace("localhost:", "127.0.0.1:", StringComparison.Ordinal), out IPEndPoint? address)
+            && (address.Port != 0 || text.EndsWith(":0", StringComparison.Ordinal)) ? address
+        : throw new CommandException(ExitCode.Usage, $"{option.Name}: '{text}' is not a valid address. Write IP:PORT, such as 127.0.0.1:1883.");
+
+    private static string OriginOf(string text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri is { Scheme: "http" or "https", PathAndQuery: "/" }
+            ? uri.GetLeftPart(UriPartial.Authority)
+            : throw new CommandException(ExitCode.Usage, $"--allow-origin: '{text}' is not an origin. Write a scheme, a host and perhaps a port, such as http://localhost:3000.");
+
+    private static X509Certificate2Collection? CertificatesOf(Session session)
+    {
+        if ((session.Get(Certificate), session.Get(Key)) is not ({ } certificate, { } key))
+        {
+            return session.Has(Certificate) || session.Has(Key) ? throw new CommandException(ExitCode.Usage, "TLS needs both --tls-cert and --tls-key.") : null;
+        }
+
+        try
+        {
+            X509Certificate2Collection chain = [];
+            chain.ImportFromPemFile(certificate);
+            return [X509Certificate2.CreateFromPemFile(certificate, key), .. chain.Skip(1)];
+        }
+        catch (Exception error) when (error is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new CommandException(ExitCode.Usage, $"cannot use the certificate {certificate} with the key {key}: {error.Message}");
+        }
+    }
+
+    private static async Task<ExitCode> HashAsync(Session session)
+    {
+        string? password = await Task.Run(() => Console.IsInputRedirected ? Console.ReadLine() : ReadHidden(session)).WaitAsync(session.Interrupted);
+        string hash = string.IsNullOrEmpty(password)
+            ? throw new CommandException(ExitCode.Usage, "the password is empty. Write it as one line on standard input.")
+            : PasswordHash.Of(Encoding.UTF8.GetBytes(password)).ToString();
+        session.Answer(hash);
+        session.Event("password", fields => fields.WriteString("hash", hash));
+        return ExitCode.Ok;
+    }
+
+    private static string ReadHidden(Session session)
+    {
+        session.Note("Type the password and press Enter. It is not shown.");
+        string password = "";
+        while (Console.ReadKey(intercept: true) is { Key: not ConsoleKey.Enter } key)
+        {
+            password = key.Key == ConsoleKey.Backspace ? password[..Math.Max(0, password.Length - 1)] : password + key.KeyChar;
+        }
+
+        return password;
+    }
+}

@@ -1,0 +1,54 @@
+using System.Net;
+using System.Security.Cryptography.X509Certificates;
+using Bft.Node;
+using Bft.Protocol.Model;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Gateway;
+
+/// <summary>The settings of a gateway.</summary>
+internal sealed record GatewayOptions
+{
+    public IPEndPoint? Mqtt { get; init; }
+
+    public IPEndPoint? Http { get; init; }
+
+    /// <summary>The topics whose names are the first levels of MQTT names.</summary>
+    public required IReadOnlyList<Topic> Topics { get; init; }
+
+    /// <summary>The topic that takes all other MQTT names as subjects.</summary>
+    public Topic? Root { get; init; }
+
+    /// <summary>Null lets every client of this machine do all that the gateway's key may do.</summary>
+    public UserFile? Users { get; init; }
+
+    /// <summary>The TLS certificate of both listeners with its key, followed by its chain. Null means no TLS.</summary>
+    public X509Certificate2Collection? Certificates { get; init; }
+
+    public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
+
+    /// <summary>Whether MQTT 5 clients get the verified publisher as a user property.</summary>
+    public bool HasPublisherProperty { get; init; } = true;
+
+    public IPEndPoint? Metrics { get; init; }
+
+    public Uri? Collector { get; init; }
+
+    public required TextWriter Log { get; init; }
+
+    public LogFormat LogFormat { get; init; }
+
+    public LogLevel LogLevel { get; init; } = LogLevel.Information;
+
+    public IEnumerable<Topic> AllTopics => Root is { } root ? [.. Topics, root] : Topics;
+
+    /// <summary>Returns a sentence that says why a gateway must not start with these settings, or null.</summary>
+    public string? WhyIllegal() =>
+        !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
+        : AllTopics.Count() > Limits.Topics ? $"a gateway can serve at most {Limits.Topics} topics. Use subjects, or a second gateway with its own key."
+        : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."
+        : Mqtt is not null && AllTopics.Any(topic => !NameMap.IsName(topic.Name)) ? "MQTT cannot name a topic that contains + or #."
+        : (Users is null || Certificates is null) && new[] { Mqtt, Http }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
+            ? $"{open} is not a loopback address, and every client would act with the gateway's key. Add --tls-cert, --tls-key and --users."
+        : null;
+}

@@ -1,0 +1,201 @@
+using System.IO.Pipelines;
+using System.Net.WebSockets;
+using Bft.Client;
+using Bft.Crypto;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+using Bft.Protocol.Verification;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.WebUtilities;
+
+namespace Bft.Gateway;
+
+/// <summary>Routes HTTP requests, and turns failures into problem details (RFC 9457). openapi.json describes the routes.</summary>
+internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
+{
+    private readonly RequestGuard _guard = new(hub);
+    private readonly Mailboxes _mailboxes = new(hub);
+    private readonly SemaphoreSlim _calls = new(Limits.HttpCalls);
+
+    public EventStreams Events { get; } = new(hub);
+
+    public async Task ServeAsync(HttpContext http)
+    {
+        (http.Response.Headers.CacheControl, http.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
+        try
+        {
+            _guard.CheckSite(http);
+            await (http.WebSockets.IsWebSocketRequest ? ServeMqttAsync(http) : RouteAsync(http));
+        }
+        catch (Exception error) when (!http.RequestAborted.IsCancellationRequested && !http.Response.HasStarted)
+        {
+            (int status, string detail) = Explain(error);
+            hub.Monitoring.OnRefused(AddressOf(http), detail);
+            http.Response.StatusCode = status;
+            await http.AnswerAsync(
+                fields =>
+                {
+                    fields.WriteString("type", "about:blank");
+                    fields.WriteString("title", ReasonPhrases.GetReasonPhrase(status));
+                    fields.WriteNumber("status", status);
+                    fields.WriteString("detail", detail);
+                },
+                "application/problem+json");
+        }
+    }
+
+    public void Dispose() => _calls.Dispose();
+
+    private static string AddressOf(HttpContext http) => $"{http.Connection.RemoteIpAddress}:{http.Connection.RemotePort}";
+
+    private static async Task DescribeAsync(HttpContext http)
+    {
+        await using Stream document = typeof(HttpApi).Assembly.GetManifestResourceStream("openapi.json")!;
+        http.Response.ContentType = "application/json";
+        await document.CopyToAsync(http.Response.Body, http.RequestAborted);
+    }
+
+    private (int Status, string Detail) Explain(Exception error)
+    {
+        switch (error)
+        {
+            case Problem problem:
+                return (problem.Status, problem.Message);
+            case BadHttpRequestException bad:
+                return (bad.StatusCode, bad.Message);
+            case ArgumentException:
+                return (400, error.Message.Split(" (Parameter")[0]);
+            case PolicyException or PublishRefusedException or SubscriptionRefusedException:
+                return (403, error.Message);
+            case ReplyTimeoutException:
+                return (504, error.Message);
+            case OperationCanceledException:
+                return (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key.");
+            case BftException or IOException or ObjectDisposedException:
+                return (503, error.Message);
+            default:
+                hub.Monitoring.Log.Defect(error);
+                return (500, "Internal error. The gateway's log has the details.");
+        }
+    }
+
+    private async Task RouteAsync(HttpContext http)
+    {
+        if (HttpMethods.IsOptions(http.Request.Method))
+        {
+            http.Response.StatusCode = StatusCodes.Status204NoContent;
+            return;
+        }
+
+        User user = await _guard.AuthenticateAsync(http);
+        string[] path = (http.Request.Path.Value ?? "").Split('/', 3);
+        (string route, string? name) = (path.ElementAtOrDefault(1) ?? "", path.ElementAtOrDefault(2)?.Replace("%2F", "/", StringComparison.OrdinalIgnoreCase));
+        await ((http.Request.Method, route, name) switch
+        {
+            ("GET", "openapi.json", null) => DescribeAsync(http),
+            ("GET", "topics", { }) => Events.ServeAsync(http, user, Find(hub.Feeds, name, user.MayRead, "read")),
+            ("POST", "topics", { }) => LimitedAsync(http, token => PublishAsync(http, Find(hub.Writers, name, user.MayPublish, "publish in"), token)),
+            ("POST", "cursors", { }) => LimitedAsync(http, _ => Events.CommitAsync(http, user, name)),
+            ("DELETE", "cursors", { }) => Events.DeleteAsync(http, user, name),
+            ("POST", "mailboxes", { }) => LimitedAsync(http, token => _mailboxes.SendAsync(http, user, name, token)),
+            ("POST", "requests", { }) => LimitedAsync(http, token => _mailboxes.RequestAsync(http, user, name, token), slackMs: 1000),
+            ("GET", "inbox", null) => LimitedAsync(http, token => _mailboxes.ReadAsync(http, user, token)),
+            ("POST", "inbox", { }) => LimitedAsync(http, token => _mailboxes.AckAsync(http, user, name, token)),
+            ("POST", "verify", null) => LimitedAsync(http, _ => VerifyAsync(http)),
+            (_, "topics", { }) => throw NotAllowed("GET, POST"),
+            (_, "cursors", { }) => throw NotAllowed("POST, DELETE"),
+            (_, "mailboxes" or "requests" or "inbox", { }) or (_, "verify", null) => throw NotAllowed("POST"),
+            (_, "inbox" or "openapi.json", null) => throw NotAllowed("GET"),
+            _ => throw new Problem(404, "There is no such route. GET /openapi.json lists them."),
+        });
+
+        Problem NotAllowed(string methods) => new(405, $"This route takes {http.Response.Headers.Allow = methods}.");
+    }
+
+    /// <summary>Runs a call that holds a body in memory. Further calls wait without being read, until their time is over.</summary>
+    private async Task LimitedAsync(HttpContext http, Func<CancellationToken, Task> call, int slackMs = 0)
+    {
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
+        TimeSpan timeout = http.Request.Timeout();
+        limit.CancelAfter(timeout + (http.Request.Time("wait") ?? default) + TimeSpan.FromMilliseconds(slackMs));
+        if (!await _calls.WaitAsync(timeout * 0.9, limit.Token))
+        {
+            throw new Problem(503, $"The gateway has {Limits.HttpCalls} calls in progress, so this one was not begun. Try again later.");
+        }
+
+        try
+        {
+            await call(limit.Token);
+        }
+        finally
+        {
+            _calls.Release();
+        }
+    }
+
+    private T Find<T>(IReadOnlyDictionary<Topic, T> allowed, string name, Func<Topic, bool> userMay, string what) =>
+        new Topic(name) is var topic && userMay(topic) && allowed.TryGetValue(topic, out T? found) ? found
+        : userMay(topic) && !hub.Options.AllTopics.Contains(topic) ? throw new Problem(404, $"The gateway does not serve the topic '{topic}'. Start it with --topic for that.")
+        : throw new Problem(403, $"The user or the gateway's key may not {what} the topic '{topic}'.");
+
+    private static async Task PublishAsync(HttpContext http, TopicWriter writer, CancellationToken cancellationToken)
+    {
+        http.Request.Allow("subject", "key", "receipt", "retain", "timeout");
+        (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
+        Message message = await http.Request.MessageAsync();
+        message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
+        message = new Envelope { Id = http.Request.Id(), Time = DateTimeOffset.UtcNow }.Wrap(message);
+        PublishedMessage published = await writer.PublishAsync(message, isRetained, cancellationToken);
+        await http.AnswerAsync(fields =>
+        {
+            fields.WriteString("topic", writer.Topic.Name);
+            fields.WritePosition(published.MessagePosition);
+            if (wantsReceipt)
+            {
+                fields.WriteBase64String("receipt", published.ToReceipt().Encode());
+            }
+        });
+    }
+
+    private async Task VerifyAsync(HttpContext http)
+    {
+        http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize = 2 * Limits.PacketBytes;
+        byte[] body = await http.Request.BodyAsync();
+        body = System.Buffers.Text.Base64.IsValid(body) ? Convert.FromBase64String(System.Text.Encoding.ASCII.GetString(body)) : body;
+        if (!new ReceiptVerifier(hub.Client.Cluster.Committee, Ed25519.Instance).TryVerify(body, out VerifiedReceipt? receipt, out RejectReason reason))
+        {
+            throw new Problem(422, $"The receipt is invalid: {RejectSentence.Of(reason)}.");
+        }
+
+        await http.AnswerAsync(fields =>
+        {
+            fields.WriteString("topic", receipt.Header.Topic.Name);
+            fields.WritePublisher(receipt.Header.Publisher, hub.Client.Cluster);
+            fields.WriteNumber("witnesses", receipt.Certificate.WitnessCount);
+            fields.WriteStartArray("messages");
+            foreach (ProvenMessage proven in receipt.Messages)
+            {
+                fields.WriteStartObject();
+                fields.WritePosition(new MessagePosition(receipt.Header.Id, receipt.Sequence, proven.Position));
+                MessageJson.Write(fields, proven.Content.Message);
+                fields.WriteEndObject();
+            }
+
+            fields.WriteEndArray();
+        });
+    }
+
+    private async Task ServeMqttAsync(HttpContext http)
+    {
+        if (!http.WebSockets.WebSocketRequestedProtocols.Contains("mqtt", StringComparer.Ordinal))
+        {
+            throw new Problem(400, "A WebSocket must ask for the subprotocol mqtt.");
+        }
+
+        using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync("mqtt");
+        await using Stream stream = WebSocketStream.Create(socket, WebSocketMessageType.Binary, closeTimeout: TimeSpan.FromSeconds(1));
+        await MqttConnection.ServeAsync(broker, PipeReader.Create(stream), PipeWriter.Create(stream), AddressOf(http));
+    }
+}

@@ -1,0 +1,131 @@
+using System.Threading.Channels;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Microsoft.AspNetCore.Http;
+
+namespace Bft.Gateway;
+
+/// <summary>The routes for mail and requests. Users need the topic inbox/NAME in their lists.</summary>
+internal sealed class Mailboxes(Hub hub)
+{
+    private readonly Lock _gate = new();
+    private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
+
+    public async Task SendAsync(HttpContext http, User user, string recipient, CancellationToken cancellationToken)
+    {
+        http.Request.Allow("subject", "key", "wait", "receipt", "timeout");
+        Demand(user.MayPublish(InboxOf(recipient)), recipient);
+        bool wantsReceipt = http.Request.Flag("receipt");
+        SendOptions options = new() { MsgId = http.Request.Id(), WaitForAck = http.Request.Time("wait") };
+        SendResult sent = await hub.Bus.SendAsync(recipient, await http.Request.MessageAsync(), options, cancellationToken);
+        await http.AnswerAsync(fields =>
+        {
+            fields.WritePosition(sent.Published.MessagePosition);
+            fields.WriteBoolean("accepted", sent.Acceptance is not null);
+            if (wantsReceipt)
+            {
+                fields.WriteBase64String("receipt", (sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
+            }
+        });
+    }
+
+    public async Task RequestAsync(HttpContext http, User user, string responder, CancellationToken cancellationToken)
+    {
+        http.Request.Allow("subject", "key", "timeout");
+        Demand(user.MayPublish(InboxOf(responder)), responder);
+        Message request = await http.Request.MessageAsync();
+        ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), cancellationToken: cancellationToken);
+        await http.AnswerAsync(fields => fields.WriteMessage(answer, hub.Client.Cluster));
+    }
+
+    public async Task ReadAsync(HttpContext http, User user, CancellationToken cancellationToken)
+    {
+        http.Request.Allow("timeout");
+        ChannelReader<ReceivedMessage> inbox = Open(user);
+        ReceivedMessage? message;
+        try
+        {
+            while (!inbox.TryPeek(out message) && await inbox.WaitToReadAsync(cancellationToken))
+            {
+                // Another request has acknowledged it meanwhile.
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            message = null;
+        }
+
+        http.Response.StatusCode = message is null ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
+        await (message is null ? Task.CompletedTask : http.AnswerAsync(fields =>
+        {
+            fields.WriteString("ack", $"/inbox/{message.Position}");
+            fields.WriteMessage(message, hub.Client.Cluster);
+        }));
+    }
+
+    /// <summary>Acknowledges the oldest message, after answering it with the request's body if that is asked for.</summary>
+    public async Task AckAsync(HttpContext http, User user, string position, CancellationToken cancellationToken)
+    {
+        http.Request.Allow("reply", "timeout");
+        ChannelReader<ReceivedMessage> inbox = Open(user);
+        if (!inbox.TryPeek(out ReceivedMessage? message) || message.Position.ToString() != position)
+        {
+            throw new Problem(409, "That is not the oldest message of the inbox. GET /inbox returns it.");
+        }
+
+        await (!http.Request.Flag("reply") ? message.AckAsync(cancellationToken)
+            : message.Envelope is { Type: MessageType.Request, Id: not null } ? message.ReplyAsync(await http.Request.MessageAsync(), cancellationToken)
+            : throw new Problem(409, "The message is not a request, so it cannot be answered."));
+        lock (_gate)
+        {
+            _ = inbox.TryPeek(out ReceivedMessage? oldest) && oldest == message && inbox.TryRead(out _);
+        }
+
+        http.Response.StatusCode = StatusCodes.Status204NoContent;
+    }
+
+    private static Topic InboxOf(string client) => new($"inbox/{client}");
+
+    private static void Demand(bool isAllowed, string client)
+    {
+        if (!isAllowed)
+        {
+            throw new Problem(403, $"The user's lists do not include the topic 'inbox/{client}'.");
+        }
+    }
+
+    private ChannelReader<ReceivedMessage> Open(User user)
+    {
+        string self = hub.Client.Cluster.ClientOf(hub.Client.Identity)?.Name ?? "";
+        Demand(user.MayRead(InboxOf(self)), self);
+        lock (_gate)
+        {
+            if (_inbox is null or { Reader.Completion.IsCompleted: true })
+            {
+                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync(cancellationToken: hub.Stopping);
+                _inbox = Channel.CreateBounded<ReceivedMessage>(1);
+                _ = FillAsync(messages, _inbox.Writer);
+            }
+
+            return _inbox.Reader;
+        }
+    }
+
+    private async Task FillAsync(IAsyncEnumerable<ReceivedMessage> messages, ChannelWriter<ReceivedMessage> inbox)
+    {
+        try
+        {
+            await foreach (ReceivedMessage message in messages)
+            {
+                await inbox.WriteAsync(message, hub.Stopping);
+            }
+
+            inbox.Complete();
+        }
+        catch (Exception error)
+        {
+            inbox.Complete(error);
+        }
+    }
+}

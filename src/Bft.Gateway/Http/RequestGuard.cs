@@ -1,0 +1,52 @@
+using System.Net;
+using System.Text;
+using Microsoft.AspNetCore.Http;
+
+namespace Bft.Gateway;
+
+/// <summary>Checks Host, Origin and the password. Without the first two, any web page could publish through a browser.</summary>
+internal sealed class RequestGuard(Hub hub)
+{
+    /// <exception cref="Problem">The request comes from another site, or by another name.</exception>
+    public void CheckSite(HttpContext http)
+    {
+        string host = http.Request.Host.Host.Trim('[', ']');
+        bool isLocal = host.Equals("localhost", StringComparison.OrdinalIgnoreCase) || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address));
+        if (!isLocal && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Options.Certificates?[0].MatchesHostname(host) == true))
+        {
+            throw new Problem(403, "The Host header must name a loopback address, localhost, or a name in the gateway's certificate.");
+        }
+
+        string? origin = http.Request.Headers.Origin;
+        if (origin is not null && hub.Options.AllowedOrigins.Contains(origin, StringComparer.OrdinalIgnoreCase))
+        {
+            IHeaderDictionary headers = http.Response.Headers;
+            (headers.AccessControlAllowOrigin, headers.AccessControlAllowCredentials, headers.Vary) = (origin, "true", "Origin");
+            (headers.AccessControlAllowMethods, headers.AccessControlAllowHeaders) = ("GET, POST, DELETE", http.Request.Headers.AccessControlRequestHeaders);
+            return;
+        }
+
+        bool isOwn = origin is null
+            ? http.Request.Headers["Sec-Fetch-Site"].ToString() is "" or "none" or "same-origin"
+            : origin.Split("://") is ["http" or "https", var authority] && authority.Equals(http.Request.Host.Value, StringComparison.OrdinalIgnoreCase);
+        if (!isOwn)
+        {
+            throw new Problem(403, "The request comes from a web page that is not allowed. Start the gateway with --allow-origin for it.");
+        }
+    }
+
+    /// <exception cref="Problem">The credentials are missing or wrong.</exception>
+    public async Task<User> AuthenticateAsync(HttpContext http)
+    {
+        byte[] pair = http.Request.Headers.Authorization.ToString().Split(' ') is [var scheme, var text]
+            && scheme.Equals("Basic", StringComparison.OrdinalIgnoreCase) && System.Buffers.Text.Base64.IsValid(text) ? Convert.FromBase64String(text) : [];
+        int colon = Array.IndexOf(pair, (byte)':');
+        if (await hub.AuthenticateAsync(colon < 0 ? null : Encoding.UTF8.GetString(pair, 0, colon), pair[(colon + 1)..], http.RequestAborted) is { } user)
+        {
+            return user;
+        }
+
+        http.Response.Headers.WWWAuthenticate = "Basic realm=\"bft\", charset=\"UTF-8\"";
+        throw new Problem(401, "The name or the password is missing or wrong.");
+    }
+}

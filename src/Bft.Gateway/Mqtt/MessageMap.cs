@@ -1,0 +1,137 @@
+using System.Buffers;
+using System.Text;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+using MQTTnet.Packets;
+using MQTTnet.Protocol;
+
+namespace Bft.Gateway;
+
+/// <summary>Turns MQTT messages into Bft's and back. Properties travel as headers.</summary>
+internal sealed class MessageMap(Hub hub)
+{
+    public const string OriginHeader = "mqtt-origin";
+    private const string QosHeader = "mqtt-qos";
+    private const string Utf8Header = "mqtt-utf8";
+    private const string ResponseHeader = "mqtt-response-topic";
+    private const string CorrelationHeader = "mqtt-correlation";
+    private const string IdHeader = "bft-id";
+    private const string PublisherProperty = "bft-publisher";
+
+    private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
+    private readonly Dictionary<Crypto.PublicKey, MqttUserProperty> _publishers = hub.Client.Cluster.Clients.ToDictionary(
+        client => client.Key, client => PublisherOf(client.Name));
+
+    /// <summary>A message that does not say otherwise, such as one from the library, counts as QoS 1.</summary>
+    public static int QosOf(Entry entry) => entry.Header(QosHeader).Span is [(byte)'0' or (byte)'2'] digit ? digit[0] - '0' : 1;
+
+    /// <param name="packet">A PUBLISH whose alias is resolved.</param>
+    /// <param name="user">Who sent it.</param>
+    /// <param name="expires">Whether its expiry interval applies.</param>
+    /// <param name="origin">Marks the message for a session that does not want its own.</param>
+    /// <exception cref="MqttRefusal">The message cannot be published.</exception>
+    public Publication ToPublication(MqttPublishPacket packet, User user, bool expires, byte[]? origin)
+    {
+        (Protocol.Model.Topic topic, string subject) = hub.Names.Resolve(packet.Topic) ?? throw new MqttRefusal(
+            Reason.InvalidName, $"The name '{packet.Topic}' belongs to no topic of this gateway. Start the gateway with --topic or --root for it.");
+        if (!user.MayPublish(topic) || !hub.Writers.TryGetValue(topic, out TopicWriter? writer))
+        {
+            throw new MqttRefusal(Reason.NotAuthorized, $"The user or the gateway's key may not publish in the topic '{topic}'.");
+        }
+
+        List<MessageHeader>? headers = null;
+        Add(QosHeader, packet.QualityOfServiceLevel == MqttQualityOfServiceLevel.AtLeastOnce ? null : [(byte)('0' + (int)packet.QualityOfServiceLevel)]);
+        Add(Entry.RetainHeader, packet.Retain ? [(byte)'1'] : null);
+        Add(Utf8Header, packet.PayloadFormatIndicator == MqttPayloadFormatIndicator.CharacterData ? [(byte)'1'] : null);
+        Add(ResponseHeader, packet.ResponseTopic is { } response ? Encoding.UTF8.GetBytes(response) : null);
+        Add(CorrelationHeader, packet.CorrelationData);
+        Add(OriginHeader, origin);
+        string? id = null;
+        foreach (MqttUserProperty property in packet.UserProperties ?? [])
+        {
+            id = property.Name == IdHeader ? Encoding.UTF8.GetString(property.ValueBuffer.Span) : id;
+            if (property.Name is not (IdHeader or PublisherProperty))
+            {
+                (headers ??= []).Add(IsReserved(property.Name)
+                    ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property name '{property.Name}' is reserved.")
+                    : new MessageHeader(property.Name, property.ValueBuffer));
+            }
+        }
+
+        Message message = new(packet.Payload.First) { Subject = subject, ContentType = packet.ContentType, Headers = headers };
+        if (id is not null || expires || packet.Retain)
+        {
+            DateTimeOffset now = DateTimeOffset.UtcNow;
+            message = Wrapped(new Envelope { Id = id, Time = now, Expires = expires ? now.AddSeconds(packet.MessageExpiryInterval) : null }, message);
+        }
+
+        return _judge.WhyIllegal(message) is { } problem
+            ? throw new MqttRefusal(Reason.ImplementationSpecific, problem)
+            : new Publication(writer, message, packet.Retain);
+
+        void Add(string name, byte[]? value)
+        {
+            if (value is not null)
+            {
+                (headers ??= []).Add(new MessageHeader(name, value));
+            }
+        }
+    }
+
+    public MqttPublishPacket ToPacket(Outgoing outgoing, bool isV5, bool mayNamePublisher = true)
+    {
+        Entry entry = outgoing.Entry;
+        MqttPublishPacket packet = new()
+        {
+            Topic = entry.Name,
+            Payload = new ReadOnlySequence<byte>(entry.Message.Payload),
+            QualityOfServiceLevel = (MqttQualityOfServiceLevel)outgoing.Qos,
+            PacketIdentifier = outgoing.PacketId,
+            Retain = outgoing.IsRetained,
+            Dup = outgoing.IsRepeat && outgoing.Qos > 0,
+        };
+        if (!isV5)
+        {
+            return packet;
+        }
+
+        // Other publishers choose these bytes, and a client disconnects on a string that MQTT forbids.
+        packet.SubscriptionIdentifiers = outgoing.SubscriptionIds;
+        packet.ContentType = entry.Message.ContentType is { Length: > 0 } type && IsText(Encoding.UTF8.GetBytes(type)) ? type : null;
+        packet.ResponseTopic = entry.Header(ResponseHeader).Span is var to && IsText(to) && Encoding.UTF8.GetString(to) is var name && NameMap.IsName(name) ? name : null;
+        packet.CorrelationData = entry.Header(CorrelationHeader) is { Length: > 0 and <= ushort.MaxValue } data ? data.ToArray() : null;
+        packet.PayloadFormatIndicator = entry.Header(Utf8Header).IsEmpty ? MqttPayloadFormatIndicator.Unspecified : MqttPayloadFormatIndicator.CharacterData;
+        packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - DateTimeOffset.UtcNow).TotalSeconds), 1, uint.MaxValue) : 0;
+        packet.UserProperties = [.. (entry.Message.Headers ?? [])
+            .Where(header => (header.Name == IdHeader || !IsReserved(header.Name)) && IsText(Encoding.UTF8.GetBytes(header.Name)) && IsText(header.Value.Span))
+            .Select(header => new MqttUserProperty(header.Name, header.Value))];
+        if (mayNamePublisher && hub.Options.HasPublisherProperty)
+        {
+            packet.UserProperties.Add(_publishers.GetValueOrDefault(entry.Publisher) ?? PublisherOf(entry.Publisher.ToString()));
+        }
+
+        return packet;
+    }
+
+    private static MqttUserProperty PublisherOf(string name) => new(PublisherProperty, Encoding.UTF8.GetBytes(name).AsMemory());
+
+    /// <summary>Mosquitto's clients also refuse control characters and the code points that are no characters.</summary>
+    private static bool IsText(ReadOnlySpan<byte> bytes) => bytes.Length <= ushort.MaxValue && PropertyScan.IsText(bytes)
+        && (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') || !Encoding.UTF8.GetString(bytes).EnumerateRunes()
+            .Any(letter => Rune.IsControl(letter) || letter.Value is >= 0xFDD0 and <= 0xFDEF || (letter.Value & 0xFFFE) == 0xFFFE));
+
+    private static bool IsReserved(string name) =>
+        name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase);
+
+    private static Message Wrapped(Envelope envelope, Message message)
+    {
+        try
+        {
+            return envelope.Wrap(message);
+        }
+        catch (ArgumentException)
+        {
+            throw new MqttRefusal(Reason.ImplementationSpecific, $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes.");
+        }
+    }
+}

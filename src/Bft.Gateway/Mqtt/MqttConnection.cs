@@ -1,0 +1,229 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net.WebSockets;
+using MQTTnet.Packets;
+using MQTTnet.Protocol;
+
+namespace Bft.Gateway;
+
+/// <summary>One MQTT connection over any transport: its life cycle, and the loop that reads its packets.</summary>
+internal sealed partial class MqttConnection : IDisposable
+{
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>How long the messages of a client that has gone may wait for the publisher to take them.</summary>
+    private static readonly TimeSpan SubmitTimeout = TimeSpan.FromSeconds(30);
+
+    private readonly Broker _broker;
+    private readonly Hub _hub;
+    private readonly PipeReader _input;
+    private readonly string _address;
+    private readonly PacketCodec _codec = new();
+    private readonly PacketWriter _writer;
+    private readonly PublishPipeline _pipeline;
+    private readonly Signal _room = new();
+    private readonly CancellationTokenSource _reading = new();
+    private readonly CancellationTokenSource _publishing;
+    private TimeSpan _silenceMax = ConnectTimeout;
+    private Session? _session; // null before CONNECT and after the end
+    private string? _clientId;
+    private bool _isAccepted;
+    private bool _isDelivering;
+    private bool _isEnded;
+
+    private MqttConnection(Broker broker, PipeReader input, PipeWriter output, string address)
+    {
+        (_broker, _hub, _input, _address) = (broker, broker.Hub, input, address);
+        _publishing = CancellationTokenSource.CreateLinkedTokenSource(_hub.Stopping);
+        _writer = new PacketWriter(broker, _codec, output, _room.Set);
+        _pipeline = new PublishPipeline(broker, OnPublished, error => End(new MqttRefusal(Reason.UnspecifiedError, error.Message)), _publishing.Token);
+    }
+
+    public static async Task ServeAsync(Broker broker, PipeReader input, PipeWriter output, string address)
+    {
+        using MqttConnection connection = new(broker, input, output, address);
+        broker.Hub.Monitoring.CountConnection(1);
+        try
+        {
+            await connection.RunAsync();
+        }
+        finally
+        {
+            broker.Hub.Monitoring.CountConnection(-1);
+        }
+    }
+
+    public void Wake() => _writer.Wake();
+
+    /// <summary>Ends the connection, and tells the client the reason where MQTT has a way. Any thread may call it.</summary>
+    public void End(MqttRefusal? refusal)
+    {
+        lock (_hub.Gate)
+        {
+            if (_isEnded)
+            {
+                return;
+            }
+
+            _isEnded = true;
+            if (_session is { } session)
+            {
+                _session = null;
+                if (_will is not null)
+                {
+                    _broker.Wills.Add(session, _will, _willDelay);
+                }
+
+                _broker.Disconnect(session);
+            }
+
+            if (refusal is not null)
+            {
+                SayGoodbye(refusal);
+            }
+
+            _writer.Complete();
+            _ = _reading.CancelAsync();
+        }
+    }
+
+    public void Dispose()
+    {
+        _reading.Dispose();
+        _publishing.Dispose();
+    }
+
+    private static bool IsDisconnection(Exception error) => error is IOException or OperationCanceledException or WebSocketException or ObjectDisposedException;
+
+    private async Task RunAsync()
+    {
+        using CancellationTokenSource writing = new();
+        Task written = GuardAsync(_writer.RunAsync(Take, Discard, writing.Token));
+        await using (_hub.Stopping.Register(() => End(new MqttRefusal(Reason.ShuttingDown, "The gateway is stopping."))))
+        {
+            await GuardAsync(ReadAsync());
+        }
+
+        writing.CancelAfter(GoodbyeTimeout);
+        _publishing.CancelAfter(SubmitTimeout);
+        _pipeline.Complete();
+        await Task.WhenAll(written, _pipeline.Submitted);
+        await _publishing.CancelAsync();
+        await _pipeline.Completion;
+    }
+
+    private async Task GuardAsync(Task loop)
+    {
+        try
+        {
+            await loop;
+        }
+        catch (MqttRefusal refusal)
+        {
+            End(refusal);
+        }
+        catch (Exception error)
+        {
+            if (!IsDisconnection(error))
+            {
+                _hub.Monitoring.Log.Defect(error);
+            }
+        }
+
+        End(null);
+    }
+
+    private async Task ReadAsync()
+    {
+        using CancellationTokenSource silence = CancellationTokenSource.CreateLinkedTokenSource(_reading.Token);
+        silence.CancelAfter(_silenceMax);
+        try
+        {
+            for (ReadResult read = default; !read.IsCompleted;)
+            {
+                read = await _input.ReadAsync(silence.Token);
+                ReadOnlySequence<byte> buffer = read.Buffer;
+                bool hasPacket = false;
+                while (!_isEnded && _codec.TryRead(ref buffer) is { } packet)
+                {
+                    // The client is not silent while the gateway makes it wait.
+                    if (_isAccepted && !hasPacket)
+                    {
+                        silence.CancelAfter(Timeout.InfiniteTimeSpan);
+                    }
+
+                    hasPacket = true;
+                    while (!_writer.HasRoom || (packet is MqttPublishPacket && !_pipeline.HasRoom))
+                    {
+                        await _room.WaitAsync(_reading.Token);
+                    }
+
+                    await (packet is MqttConnectPacket connect ? OnConnectAsync(connect, silence.Token) : OnPacketAsync(packet));
+                }
+
+                _input.AdvanceTo(buffer.Start, buffer.End);
+                if (hasPacket)
+                {
+                    silence.CancelAfter(_silenceMax);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (silence.IsCancellationRequested && !_isEnded)
+        {
+            throw _isAccepted
+                ? new MqttRefusal(Reason.KeepAliveTimeout, "The client sent nothing for one and a half keep-alive periods.")
+                : new MqttRefusal(Reason.ServerUnavailable, "Connecting took longer than 10 s.");
+        }
+    }
+
+    private Outgoing? Take()
+    {
+        Outgoing? next = _isDelivering ? _session?.TryTake() : null;
+        if (next is null && _session is { HasGap: true })
+        {
+            End(new MqttRefusal(Reason.UnspecifiedError, "Retention has deleted messages that this session had not read, so the session has ended."));
+        }
+
+        return next;
+    }
+
+    private void Discard(Outgoing message)
+    {
+        lock (_hub.Gate)
+        {
+            _session?.OnAcknowledged(message.PacketId, isComplete: true);
+        }
+    }
+
+    private void SayGoodbye(MqttRefusal refusal)
+    {
+        if (refusal.Reason is not (Reason.ShuttingDown or Reason.TakenOver))
+        {
+            _hub.Monitoring.OnRefused(_clientId is null ? _address : $"'{_clientId}' at {_address}", refusal.Message);
+        }
+
+        MqttConnectReturnCode? older = refusal.Reason switch
+        {
+            Reason.UnsupportedVersion => MqttConnectReturnCode.ConnectionRefusedUnacceptableProtocolVersion,
+            Reason.InvalidClientId => MqttConnectReturnCode.ConnectionRefusedIdentifierRejected,
+            Reason.BadPassword => MqttConnectReturnCode.ConnectionRefusedBadUsernameOrPassword,
+            Reason.NotAuthorized or Reason.InvalidName => MqttConnectReturnCode.ConnectionRefusedNotAuthorized,
+            Reason.ServerUnavailable or Reason.QuotaExceeded => MqttConnectReturnCode.ConnectionRefusedServerUnavailable,
+            _ => null,
+        };
+        if (_isAccepted && _codec.IsV5)
+        {
+            _writer.Send(new MqttDisconnectPacket { ReasonCode = (MqttDisconnectReasonCode)refusal.Reason, ReasonString = TextOf(refusal) });
+        }
+        else if (!_isAccepted && _codec.HasVersion && (_codec.IsV5 || older is not null))
+        {
+            MqttConnAckPacket answer = ConnAck();
+            answer.ReasonCode = (MqttConnectReasonCode)(refusal.Reason is Reason.ShuttingDown or Reason.TakenOver ? Reason.ServerUnavailable : refusal.Reason);
+            (answer.ReturnCode, answer.ReasonString) = (older ?? default, TextOf(refusal));
+            _writer.Send(answer);
+        }
+    }
+
+    private static string TextOf(MqttRefusal refusal) => Protocol.Model.PlainText.Escape(refusal.Message[..Math.Min(refusal.Message.Length, 400)]);
+}

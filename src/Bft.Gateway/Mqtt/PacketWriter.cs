@@ -1,0 +1,105 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.IO.Pipelines;
+using MQTTnet.Formatter;
+using MQTTnet.Packets;
+
+namespace Bft.Gateway;
+
+/// <summary>Writes one connection's answers and messages. It takes messages only as fast as the client reads them.</summary>
+internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter output, Action onDrained)
+{
+    private const int BytesPerFlush = 64 * 1024;
+
+    private readonly ConcurrentQueue<MqttPacket> _answers = new(); // bound: HasRoom, and the publishes in flight
+    private readonly List<Outgoing> _messages = []; // bound: BytesPerFlush
+    private readonly Signal _signal = new();
+    private volatile bool _isCompleted;
+
+    /// <summary>The largest packet that the client takes.</summary>
+    public long PacketBytesMax { get; set; } = long.MaxValue;
+
+    public bool HasRoom => _answers.Count < Limits.InFlight;
+
+    public void Wake() => _signal.Set();
+
+    public void Send(MqttPacket answer)
+    {
+        _answers.Enqueue(answer);
+        _signal.Set();
+    }
+
+    /// <summary>Ends the loop after the answers that wait.</summary>
+    public void Complete()
+    {
+        _isCompleted = true;
+        _signal.Set();
+    }
+
+    /// <param name="take">Returns the next message or null. It is called under the hub's lock.</param>
+    /// <param name="discard">Acknowledges a message that the client cannot take.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    public async Task RunAsync(Func<Outgoing?> take, Action<Outgoing> discard, CancellationToken cancellationToken)
+    {
+        for (bool isLast = false; !isLast;)
+        {
+            await _signal.WaitAsync(cancellationToken);
+            isLast = _isCompleted;
+            lock (broker.Hub.Gate)
+            {
+                for (int bytes = 0; bytes < BytesPerFlush && take() is { } next; bytes += next.Entry.Bytes)
+                {
+                    _messages.Add(next);
+                }
+            }
+
+            // Answers go first, because a SUBACK was queued before its messages could be taken.
+            while (_answers.TryDequeue(out MqttPacket? answer))
+            {
+                _ = TryWrite(answer) || TryWrite(WithoutText(answer));
+            }
+
+            foreach (Outgoing message in _messages)
+            {
+                Write(message, discard);
+                _signal.Set();
+            }
+
+            _messages.Clear();
+            isLast |= (await output.FlushAsync(cancellationToken)).IsCompleted;
+            onDrained();
+        }
+    }
+
+    private static MqttPacket WithoutText(MqttPacket answer) => answer switch
+    {
+        MqttPubAckPacket ack => new MqttPubAckPacket { PacketIdentifier = ack.PacketIdentifier, ReasonCode = ack.ReasonCode },
+        MqttPubRecPacket ack => new MqttPubRecPacket { PacketIdentifier = ack.PacketIdentifier, ReasonCode = ack.ReasonCode },
+        MqttDisconnectPacket end => new MqttDisconnectPacket { ReasonCode = end.ReasonCode },
+        _ => answer,
+    };
+
+    private void Write(Outgoing message, Action<Outgoing> discard)
+    {
+        if (TryWrite(broker.Messages.ToPacket(message, codec.IsV5)) || TryWrite(broker.Messages.ToPacket(message, codec.IsV5, mayNamePublisher: false)))
+        {
+            broker.Hub.Monitoring.OnDelivered();
+            return;
+        }
+
+        broker.Hub.Monitoring.OnDropped(message.Entry.Topic, $"'{message.Entry.Name}' exceeds the maximum packet size of a client, which does not get it.");
+        discard(message);
+    }
+
+    private bool TryWrite(MqttPacket packet)
+    {
+        MqttPacketBuffer bytes = codec.Encode(packet);
+        if (bytes.Length <= PacketBytesMax)
+        {
+            output.Write(bytes.Packet);
+            output.Write(bytes.Payload.FirstSpan);
+        }
+
+        return bytes.Length <= PacketBytesMax;
+    }
+}

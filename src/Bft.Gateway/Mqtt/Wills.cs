@@ -1,0 +1,54 @@
+using Bft.Client;
+
+namespace Bft.Gateway;
+
+/// <summary>Publishes the wills of clients that have gone, each when its delay is over. Use it under the hub's lock.</summary>
+internal sealed class Wills(Hub hub)
+{
+    private readonly Dictionary<Session, (long DueAt, Func<Publication> Will)> _delayed = []; // bound: Limits.Sessions
+    private int _sending; // bound: Limits.Connections
+
+    public void Add(Session session, Func<Publication> will, uint delaySeconds)
+    {
+        _delayed[session] = (Environment.TickCount64 + (1000L * delaySeconds), will);
+        if (delaySeconds == 0)
+        {
+            Send(session);
+        }
+    }
+
+    /// <summary>The client has come back in time.</summary>
+    public void Cancel(Session session) => _delayed.Remove(session);
+
+    public void SendDue() => Array.ForEach([.. _delayed.Where(will => will.Value.DueAt <= Environment.TickCount64).Select(will => will.Key)], Send);
+
+    public void Send(Session session)
+    {
+        if (_delayed.Remove(session, out (long DueAt, Func<Publication> Will) due) && !hub.Stopping.IsCancellationRequested)
+        {
+            _ = Task.Run(() => PublishAsync(due.Will()), CancellationToken.None);
+        }
+    }
+
+    private async Task PublishAsync(Publication will)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _sending) > Limits.Connections)
+            {
+                hub.Monitoring.OnDropped(will.Writer.Topic, "too many wills are waiting for the witnesses.");
+                return;
+            }
+
+            await will.Writer.PublishAsync(will.Message, isRetained: false, hub.Stopping);
+        }
+        catch (Exception error) when (error is BftException or OperationCanceledException or ObjectDisposedException)
+        {
+            hub.Monitoring.OnDropped(will.Writer.Topic, $"a will was not published. {error.Message}");
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _sending);
+        }
+    }
+}

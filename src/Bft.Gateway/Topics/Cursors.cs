@@ -1,0 +1,30 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>Compares and moves positions in a topic.</summary>
+internal static class Cursors
+{
+    public static bool Covers(this Cursor cursor, StreamId stream, CursorPosition position) =>
+        cursor.PositionOf(stream) is var own && (own.Next > position.Next || (own.Next == position.Next && own.MessagesTaken >= position.MessagesTaken));
+
+    public static bool Covers(this Cursor cursor, Cursor other) => other.Positions.All(stream => cursor.Covers(stream.Key, stream.Value));
+
+    /// <summary>Moves the cursor forward to the other one, in the streams where that is ahead.</summary>
+    public static Cursor Raise(this Cursor cursor, Cursor other)
+    {
+        foreach ((StreamId stream, CursorPosition position) in other.Positions)
+        {
+            if (!cursor.Covers(stream, position))
+            {
+                cursor.Set(stream, position);
+            }
+        }
+
+        return cursor;
+    }
+
+    /// <exception cref="FormatException">The bytes are no cursor.</exception>
+    public static Cursor Parse(byte[] bytes) => Cursor.TryParse(bytes, out Cursor? cursor) ? cursor : throw new FormatException("The cursor is damaged.");
+}

@@ -1,0 +1,53 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Bft.Cli.Tests.Support;
+
+namespace Bft.Cli.Tests.Gateway;
+
+/// <summary>A `bft gateway` process on free ports of loopback.</summary>
+public sealed partial class TestGateway(TestCluster cluster, params string[] options) : IDisposable
+{
+    public BftProcess Process { get; private set; } = null!;
+
+    public int MqttPort { get; private set; }
+
+    public int HttpPort { get; private set; }
+
+    public async Task<TestGateway> StartAsync()
+    {
+        Process = BftProcess.Start(
+            ["gateway", "--cluster", cluster.Yaml, "--mqtt", $"127.0.0.1:{MqttPort}", "--http", $"127.0.0.1:{HttpPort}", "--stop-with-input", .. options]);
+        await Process.SeenAsync("ready on");
+        Match ready = Ports().Match(Process.Written());
+        (HttpPort, MqttPort) = (int.Parse(ready.Groups["http"].Value, CultureInfo.InvariantCulture), int.Parse(ready.Groups["mqtt"].Value, CultureInfo.InvariantCulture));
+        return this;
+    }
+
+    public async Task KillAsync()
+    {
+        using System.Diagnostics.Process running = System.Diagnostics.Process.GetProcessById(Process.Id);
+        running.Kill();
+        await Process.EndAsync();
+        Process.Dispose();
+    }
+
+    /// <summary>Runs a script that must succeed, with the ports in $MQTT and $HTTP.</summary>
+    public async Task<string> ShellAsync(string script)
+    {
+        BftResult result = await BftProcess.ShellAsync(
+            $"set -e -o pipefail; cd {cluster.Root}\n{script}",
+            ("BFT_CLUSTER", cluster.Yaml), ("MQTT", $"{MqttPort}"), ("HTTP", $"{HttpPort}"), ("no_proxy", "*"));
+        Assert.True(result.ExitCode == 0, $"{result}\n{Process.Written()}");
+        return result.Output;
+    }
+
+    public void Dispose()
+    {
+        string log = Process.Written();
+        Process.Dispose();
+        Assert.DoesNotContain("Internal error", log, StringComparison.Ordinal);
+    }
+
+    [GeneratedRegex(@"https?://127.0.0.1:(?<http>\d+) and mqtts?://127.0.0.1:(?<mqtt>\d+)", RegexOptions.ExplicitCapture, 1000)]
+    private static partial Regex Ports();
+}
