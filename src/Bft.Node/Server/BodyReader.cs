@@ -60,8 +60,11 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
             : null;
     }
 
-    protected override void OnExamined(long bytes) =>
+    protected override void OnExamined(long bytes)
+    {
+        Window.RoundTrip = TimeSpan.FromTicks(Math.Min(Window.RoundTrip.Ticks, state.RoundTrips.Shortest.Ticks));
         state.Grant(stream, Window.OnRead(bytes, Stopwatch.GetElapsedTime(0), state.IsMemoryShort));
+    }
 
     protected override void OnTaken(long taken, long left)
     {

@@ -72,6 +72,8 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     /// <summary>Sends credit to the caller. It is set when HTTP/2 begins.</summary>
     public WindowWriter? Windows { get; set; }
 
+    public RoundTripProbe RoundTrips { get; } = new();
+
     public bool IsMemoryShort => limiter.UnreadBytes > limits.UnreadBytesMax / 2;
 
     public ReceiveWindow NewWindow() => new(limits.StreamWindowBytes, limits.StreamWindowBytesMax);
@@ -80,6 +82,11 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     {
         if (bytes > 0 && _unread.TryGrant(stream, bytes))
         {
+            if (IsKnown && RoundTrips.TryBegin())
+            {
+                Windows?.Ping();
+            }
+
             Windows?.Grant(stream, bytes);
         }
     }

@@ -16,6 +16,8 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
     private const int HeadLength = 9;
     private const byte Data = 0;
     private const byte ResetStream = 3;
+    private const byte Ping = 6;
+    private const byte Ack = 1;
     private const byte WindowUpdate = 8;
     private const byte Padded = 8;
 
@@ -87,6 +89,11 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
         else if (type == ResetStream)
         {
             state.End(stream);
+        }
+        else if (type == Ping && (_head[4] & Ack) != 0)
+        {
+            // Kestrel pings only a silent caller, so this is the answer to our own.
+            state.RoundTrips.OnAnswer();
         }
         else if (type == WindowUpdate)
         {

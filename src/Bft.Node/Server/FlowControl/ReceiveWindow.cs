@@ -19,7 +19,7 @@ internal sealed class ReceiveWindow(int bytesMin, int bytesMax)
     private long _readBefore;
     private TimeSpan _periodBegun;
 
-    /// <summary>The time from the challenge to the hello. Until it is set, the window stays at its minimum.</summary>
+    /// <summary>The time from the challenge to the hello, or a shorter ping. Until it is set, the window stays at its minimum.</summary>
     public TimeSpan RoundTrip
     {
         get;

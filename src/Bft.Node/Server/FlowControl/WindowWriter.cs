@@ -25,6 +25,8 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     /// <summary>A frame type for experiments, which receivers ignore (RFC 9113, section 5.5).</summary>
     private const byte Ignored = 0xF0;
 
+    private static readonly byte[] PingFrame = [0, 0, 8, 6, 0, 0, 0, 0, 0, .. "distance"u8];
+
     // A flush ends only when its bytes are written, and runs on the flushing thread, as it would without this pipe.
     private readonly Pipe _frames = new(new PipeOptions(
         pool, PipeScheduler.Inline, PipeScheduler.Inline, pauseWriterThreshold: 1, resumeWriterThreshold: 1,
@@ -32,6 +34,7 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
 
     private readonly ConcurrentDictionary<int, int> _credits = new(1, 4); // bound: calls on a connection
     private readonly byte[] _update = new byte[HeadLength + sizeof(int)];
+    private int _isPingDue;
     private volatile bool _hasCredits;
     private long _restOfFrame;
     private bool _isInHeaders;
@@ -46,6 +49,9 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
         _hasCredits = true;
         _frames.Reader.CancelPendingRead();
     }
+
+    /// <summary>Sends a PING with the next credit.</summary>
+    public void Ping() => Volatile.Write(ref _isPingDue, 1);
 
     /// <summary>Drops credit for a call that has ended.</summary>
     public void End(int stream) => _credits.TryRemove(stream, out _);
@@ -152,6 +158,11 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     private async ValueTask WriteCreditsAsync(Stream connection)
     {
         _hasCredits = false;
+        if (Interlocked.Exchange(ref _isPingDue, 0) == 1)
+        {
+            await connection.WriteAsync(PingFrame);
+        }
+
         foreach (int stream in _credits.Keys)
         {
             if (_credits.TryRemove(stream, out int bytes))
