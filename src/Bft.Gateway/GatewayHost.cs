@@ -69,6 +69,7 @@ internal static class GatewayHost
         using TelemetryExport? telemetry = TelemetryExport.Start("bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector);
         await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, () =>
             Volatile.Read(ref hasQuorum) && hub.Feeds.Values.All(feed => feed.Ready.IsCompleted) ? new Probe(true, true, "serving") : new Probe(true, false, "no quorum"));
+        await ((Task)Task.WhenAll(hub.Writers.Values.Select(writer => writer.OpenAsync()))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Task.WhenAll(hub.Feeds.Values.Select(feed => feed.Ready)).WaitAsync(StartWait, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (hub.Stopping.IsCancellationRequested)
         {

@@ -10,7 +10,7 @@ namespace Bft.Gateway;
 internal sealed partial class MqttConnection : IDisposable
 {
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>How long the messages of a client that has gone may wait for the publisher to take them.</summary>
     private static readonly TimeSpan SubmitTimeout = TimeSpan.FromSeconds(30);
@@ -27,6 +27,7 @@ internal sealed partial class MqttConnection : IDisposable
     private readonly CancellationTokenSource _publishing;
     private TimeSpan _silenceMax = ConnectTimeout;
     private Session? _session; // null before CONNECT and after the end
+    private SequencePosition? _unread; // the end of the input that is being handled
     private string? _clientId;
     private bool _isAccepted;
     private bool _isDelivering;
@@ -100,15 +101,17 @@ internal sealed partial class MqttConnection : IDisposable
     {
         using CancellationTokenSource writing = new();
         Task written = GuardAsync(_writer.RunAsync(Take, Discard, writing.Token));
+        Task reading = ReadAsync();
         await using (_hub.Stopping.Register(() => End(new MqttRefusal(Reason.ShuttingDown, "The gateway is stopping."))))
         {
-            await GuardAsync(ReadAsync());
+            await GuardAsync(reading);
         }
 
         writing.CancelAfter(GoodbyeTimeout);
         _publishing.CancelAfter(SubmitTimeout);
         _pipeline.Complete();
-        await Task.WhenAll(written, _pipeline.Submitted);
+        Task lingering = _codec.IsV5 && reading.Exception?.InnerException is MqttRefusal ? GuardAsync(LingerAsync(writing.Token)) : Task.CompletedTask;
+        await Task.WhenAll(written, lingering, _pipeline.Submitted);
         await _publishing.CancelAsync();
         await _pipeline.Completion;
     }
@@ -144,6 +147,7 @@ internal sealed partial class MqttConnection : IDisposable
             {
                 read = await _input.ReadAsync(silence.Token);
                 ReadOnlySequence<byte> buffer = read.Buffer;
+                _unread = buffer.End;
                 bool hasPacket = false;
                 while (!_isEnded && _codec.TryRead(ref buffer) is { } packet)
                 {
@@ -163,6 +167,7 @@ internal sealed partial class MqttConnection : IDisposable
                 }
 
                 _input.AdvanceTo(buffer.Start, buffer.End);
+                _unread = null;
                 if (hasPacket)
                 {
                     silence.CancelAfter(_silenceMax);
@@ -174,6 +179,20 @@ internal sealed partial class MqttConnection : IDisposable
             throw _isAccepted
                 ? new MqttRefusal(Reason.KeepAliveTimeout, "The client sent nothing for one and a half keep-alive periods.")
                 : new MqttRefusal(Reason.ServerUnavailable, "Connecting took longer than 10 s.");
+        }
+    }
+
+    /// <summary>Discards what a refused client still sends. Closing at once would reset the connection before it reads the reason.</summary>
+    private async Task LingerAsync(CancellationToken cancellationToken)
+    {
+        if (_unread is { } end)
+        {
+            _input.AdvanceTo(end);
+        }
+
+        for (ReadResult read = default; !read.IsCompleted; _input.AdvanceTo(read.Buffer.End))
+        {
+            read = await _input.ReadAsync(cancellationToken);
         }
     }
 

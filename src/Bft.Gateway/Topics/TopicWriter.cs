@@ -55,7 +55,8 @@ internal sealed class TopicWriter(Hub hub, Topic topic)
         return isRetained && hub.Feeds.TryGetValue(topic, out TopicFeed? feed) ? feed.WhenPassedAsync(batch, RetainWaitMax) : Task.CompletedTask;
     }
 
-    private Task<Publisher> OpenAsync()
+    /// <summary>A start calls this too, so that the first message does not wait for the connections.</summary>
+    public Task<Publisher> OpenAsync()
     {
         lock (_opening)
         {

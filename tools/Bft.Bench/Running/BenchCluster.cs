@@ -30,7 +30,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     private readonly int[] _ports; // where each listens
     private int[] _metricsPorts = [];
     private readonly List<DelayProxy> _proxies = [];
-    private readonly List<BftClient> _clients = [];
+    private readonly OrderedDictionary<string, BftClient> _clients = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private BenchCluster(int count)
@@ -111,8 +111,12 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     /// <summary>A client under one of the cluster's identities; disposed with the cluster.</summary>
     public BftClient Connect(string name)
     {
-        BftClient client = BftClient.Connect(new BftClientOptions { Cluster = File, KeyFile = Path.Combine(_root, "clients", name, "identity.key") });
-        _clients.Add(client);
+        // A second client would leave the first one's connections to close, and their bytes would be missing from the count.
+        if (!_clients.TryGetValue(name, out BftClient? client))
+        {
+            client = _clients[name] = BftClient.Connect(new BftClientOptions { Cluster = File, KeyFile = Path.Combine(_root, "clients", name, "identity.key") });
+        }
+
         return client;
     }
 
@@ -147,7 +151,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
 
     /// <summary>The run that a witness is in, as it says.</summary>
     public async Task<Run> RunOfAsync(int index, CancellationToken cancellationToken) =>
-        (await _clients[^1].GetStatusAsync(cancellationToken))[index].Status?.Run ?? throw new InvalidOperationException($"Witness {index} does not answer.");
+        (await _clients.Values.Last().GetStatusAsync(cancellationToken))[index].Status?.Run ?? throw new InvalidOperationException($"Witness {index} does not answer.");
 
     /// <summary>How long everything that the odd witness says, and that it is told, is under way; each way. Needs slow links.</summary>
     public void SetDelay(TimeSpan delay) => _proxies.ForEach(proxy => proxy.Delay = delay);
@@ -165,7 +169,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     {
         try
         {
-            await Task.WhenAll(_clients.Select(client => client.DisposeAsync().AsTask()));
+            await Task.WhenAll(_clients.Values.Select(client => client.DisposeAsync().AsTask()));
         }
         finally
         {

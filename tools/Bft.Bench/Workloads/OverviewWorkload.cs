@@ -20,6 +20,11 @@ internal static class OverviewWorkload
             IsWarmedFirst = false,
             Loads = given.IsDetailed ? given.Loads : [0, 50],
         };
+        if (given.IsDetailed)
+        {
+            output.Noted("The baselines of throughput are too brief to be warm here. `bft bench throughput` measures them fairly.");
+        }
+
         output.Doing("starting the cluster");
         await using BenchCluster cluster = await BenchCluster.StartAsync(options.Witnesses, hasSlowLinks: false, cancellationToken, hasMetrics: true);
         await using LoadGroup small = await LoadGroup.OpenAsync(cluster, new Payloads(options.Seed, options.Size), cancellationToken);
