@@ -16,7 +16,7 @@ public static class Merkle
     private const byte LeafPrefix = 0;
     private const byte NodePrefix = 1;
 
-    /// <summary>Fewer bytes or leaves gain too little to be worth compiling and timing a kernel.</summary>
+    /// <summary>Fewer bytes or leaves gain too little to be worth compiling a kernel.</summary>
     private const int SideBySideBytesMin = 32 * 1024;
     private const int SideBySideLeavesMin = 4;
 

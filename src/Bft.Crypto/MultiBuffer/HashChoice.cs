@@ -1,50 +1,24 @@
-using System.Diagnostics;
+using System.Runtime.Intrinsics.X86;
 
 namespace Bft.Crypto.MultiBuffer;
 
-/// <summary>Times the widest kernel against the framework, once for the process.</summary>
-/// <remarks>
-/// The processor's flags cannot decide it. With the SHA extensions either can win, and the framework's library can be
-/// told not to use them.
-/// </remarks>
+/// <summary>Chooses between the widest kernel and the framework by the processor's features.</summary>
+/// <remarks>Each break-even point lies above the measured one, so that a doubtful group goes to the framework.</remarks>
 internal static class HashChoice
 {
-    private const int PieceBytes = 8 * 1024;
-    private const int Trials = 12;
-
-    /// <summary>The kernel must win by this factor, because the measurement is short.</summary>
-    private const double Margin = 1.1;
-
-    // An explicit constructor delays the measurement until the first use.
-#pragma warning disable CA1810
-    static HashChoice() => Best = MultiHash.Supported.FirstOrDefault() is { } widest ? Measure(widest) : null;
-#pragma warning restore CA1810
+    private const int ExtendedFeatures = 7;
+    private const int ShaBit = 1 << 29;
 
     /// <summary>The kernel with its break-even point, or null if the framework is always faster.</summary>
-    public static MultiHash? Best { get; }
+    public static MultiHash? Best { get; } = MultiHash.Supported is [var widest, ..]
+        ? For(widest, hasShaExtensions: (X86Base.CpuId(ExtendedFeatures, 0).Ebx & ShaBit) != 0)
+        : null;
 
-#pragma warning disable RS0030 // The clock chooses between ways to the same digests, so no result depends on it.
-    private static MultiHash? Measure(MultiHash hash)
+    /// <summary>The framework uses the SHA extensions, and then only sixteen nearly full lanes are faster.</summary>
+    private static MultiHash? For(MultiHash kernel, bool hasShaExtensions) => (kernel.Lanes, hasShaExtensions) switch
     {
-        byte[] data = new byte[PieceBytes];
-        Piece[] pieces = [.. Enumerable.Range(0, hash.Lanes).Select(lane => new Piece(lane, 0, PieceBytes))];
-        Digest[] digests = new Digest[hash.Lanes];
-
-        // The fastest trial counts, because other processes can only make one slower.
-        (long kernel, long framework) = (long.MaxValue, long.MaxValue);
-        for (int trial = 0; trial < Trials; trial++)
-        {
-            long begun = Stopwatch.GetTimestamp();
-            hash.Kernel(0, data, pieces, digests);
-            long between = Stopwatch.GetTimestamp();
-            Sha256.Hash(0, data);
-            Sha256.Hash(0, data);
-            framework = Math.Min(framework, Stopwatch.GetTimestamp() - between);
-            kernel = Math.Min(kernel, between - begun);
-        }
-
-        double breakEven = Margin * kernel / (framework / 2.0);
-        return breakEven < hash.Lanes ? hash with { BreakEven = breakEven } : null;
-    }
-#pragma warning restore RS0030
+        (16, true) => kernel with { BreakEven = 13 },
+        (_, true) => null,
+        _ => kernel with { BreakEven = 5 },
+    };
 }

@@ -10,7 +10,8 @@ namespace Bft.Gateway;
 internal sealed partial class MqttConnection : IDisposable
 {
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LingerSilence = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How long the messages of a client that has gone may wait for the publisher to take them.</summary>
     private static readonly TimeSpan SubmitTimeout = TimeSpan.FromSeconds(30);
@@ -190,9 +191,11 @@ internal sealed partial class MqttConnection : IDisposable
             _input.AdvanceTo(end);
         }
 
+        using CancellationTokenSource silence = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         for (ReadResult read = default; !read.IsCompleted; _input.AdvanceTo(read.Buffer.End))
         {
-            read = await _input.ReadAsync(cancellationToken);
+            silence.CancelAfter(LingerSilence);
+            read = await _input.ReadAsync(silence.Token);
         }
     }
 
