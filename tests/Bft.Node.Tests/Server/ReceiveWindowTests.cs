@@ -70,7 +70,7 @@ public sealed class ReceiveWindowTests
 
         Assert.Equal(
             [
-                .. Frame(4, 0, 0, [0, 3, 0, 0, 0, 64, 0, 4, 0, 0x10, 0, 0]), .. Frame(8, 0, 0, [1, 0, 0, 0]), .. Frame(0xF0, 0, 1, [4, 0, 0, 0]),
+                .. Frame(4, 0, 0, [0, 3, 0, 0, 0, 64, 0, 4, 0, 0x10, 0, 0]), .. Frame(8, 0, 0, [1, 0, 0, 0]),
                 .. data, .. headers, .. Frame(8, 0, 1, [0, 0, 0, 5]),
             ],
             connection.ToArray());

@@ -22,9 +22,6 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     private const byte EndHeaders = 4;
     private const ushort InitialWindowSize = 4;
 
-    /// <summary>A frame type for experiments, which receivers ignore (RFC 9113, section 5.5).</summary>
-    private const byte Ignored = 0xF0;
-
     private static readonly byte[] PingFrame = [0, 0, 8, 6, 0, 0, 0, 0, 0, .. "distance"u8];
 
     // A flush ends only when its bytes are written, and runs on the flushing thread, as it would without this pipe.
@@ -66,21 +63,26 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
             do
             {
                 read = await _frames.Reader.ReadAsync();
-                ReadOnlySequence<byte> ready = read.Buffer.Slice(0, Edit(read.Buffer));
-                foreach (ReadOnlyMemory<byte> segment in ready)
+                ReadOnlySequence<byte> rest = read.Buffer;
+                int dropped;
+                do
                 {
-                    if (!segment.IsEmpty)
+                    ReadOnlySequence<byte> ready = rest.Slice(0, Edit(rest, out dropped));
+                    foreach (ReadOnlyMemory<byte> segment in ready)
                     {
-                        await connection.WriteAsync(segment);
+                        await (segment.IsEmpty ? ValueTask.CompletedTask : connection.WriteAsync(segment));
                     }
+
+                    rest = rest.Slice(ready.Length + dropped);
                 }
+                while (dropped > 0);
 
                 if (_hasCredits && _restOfFrame == 0 && !_isInHeaders)
                 {
                     await WriteCreditsAsync(connection);
                 }
 
-                _frames.Reader.AdvanceTo(ready.End, read.Buffer.End);
+                _frames.Reader.AdvanceTo(rest.Start, read.Buffer.End);
             }
             while (!read.IsCompleted);
         }
@@ -105,9 +107,12 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
         }
     }
 
-    /// <summary>Edits the frames in place, and returns how many bytes may be sent. A head or settings must be whole first.</summary>
-    private long Edit(in ReadOnlySequence<byte> buffer)
+    /// <summary>Edits the settings in place, and returns how many bytes may be sent. What is edited or dropped must be whole first.</summary>
+    /// <param name="buffer">Kestrel's frames.</param>
+    /// <param name="dropped">The length of a stream's window update after those bytes, which must not be sent.</param>
+    private long Edit(in ReadOnlySequence<byte> buffer, out int dropped)
     {
+        dropped = 0;
         SequenceReader<byte> reader = new(buffer);
         Span<byte> head = stackalloc byte[HeadLength];
         while (true)
@@ -132,7 +137,8 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
             }
             else if (type == WindowUpdate && BinaryPrimitives.ReadInt32BigEndian(head[5..]) != 0)
             {
-                Overwrite(buffer, reader.Consumed + 3, [Ignored]);
+                dropped = reader.Remaining < HeadLength + length ? 0 : HeadLength + length;
+                return reader.Consumed;
             }
 
             // No other frame may come between the frames of one header block.
