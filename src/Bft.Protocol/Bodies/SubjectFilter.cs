@@ -65,8 +65,13 @@ public sealed class SubjectFilter
             return $"A subject pattern must be 1 to {FormatLimits.SubjectBytesMax} bytes of UTF-8.";
         }
 
-        string[] levels = pattern.Split('/');
-        bool isMisplaced = levels.SkipLast(1).Contains("#", StringComparer.Ordinal) || levels.Any(level => level.Length > 1 && level.AsSpan().ContainsAny('+', '#'));
+        // A witness checks patterns from the wire, so this allocates nothing.
+        bool isMisplaced = pattern.AsSpan(..^1).Contains('#');
+        foreach (Range level in pattern.AsSpan().Split('/'))
+        {
+            isMisplaced |= pattern.AsSpan(level) is { Length: > 1 } text && text.ContainsAny('+', '#');
+        }
+
         return isMisplaced
             ? $"The subject pattern '{PlainText.Escape(pattern)}' is invalid. A wildcard must be a whole level between "
                 + "slashes, and # must be the last level, as in fx/+/usd or fx/#."

@@ -58,8 +58,8 @@ public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeRep
             _ = reader.Bytes(1, ref nonce) || reader.Bytes(2, ref cluster);
         }
 
-        return reader.IsWhole && nonce.TryDigest(out Digest value)
-            ? new ChallengeFrame(value) { Cluster = cluster.TryDigest(out Digest id) ? new ClusterId(id) : null }
+        return reader.IsWhole && nonce.TryDigest(out Digest value) && (cluster.TryDigest(out Digest id) || cluster.IsEmpty)
+            ? new ChallengeFrame(value) { Cluster = cluster.IsEmpty ? null : new ClusterId(id) }
             : null;
     }
 }
