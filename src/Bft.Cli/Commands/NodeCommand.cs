@@ -58,6 +58,11 @@ internal static class NodeCommand
         DefaultValueFactory = _ => 16,
     };
 
+    private static readonly Option<bool> ReloadOnChange = new("--reload-on-change")
+    {
+        Description = "Reload cluster.yaml and the TLS certificate within a few seconds of a change, without SIGHUP.",
+    };
+
     internal static readonly Option<string?> Metrics = new("--metrics")
     {
         HelpName = "IP:PORT",
@@ -85,7 +90,7 @@ internal static class NodeCommand
         Command command = new("node", "Run a witness.")
         {
             Options.Cluster, Index, Key, HostOptions.KeyPermissions, Data, DataLost, Listen, HostOptions.Proxy, Metrics,
-            HostOptions.Otlp, Format, Level, Scrub, StopWithInput,
+            HostOptions.Otlp, Format, Level, Scrub, ReloadOnChange, StopWithInput,
         };
         HelpWithExamples.Add(command, """
             Examples:
@@ -157,6 +162,7 @@ internal static class NodeCommand
             TlsKeyFile = Path.Combine(home, ClusterFolder.TlsKeyName),
             DataDirectory = session.Get(Data) ?? Path.Combine(home, ClusterFolder.DataName),
             IsDataLost = session.Get(DataLost),
+            ReloadsOnChange = session.Get(ReloadOnChange),
             Listen = session.Get(Listen) is { } listen ? EndPoint("--listen", listen) : null,
             Metrics = session.Get(Metrics) is { } metrics ? EndPoint("--metrics", metrics) : null,
             ScrubBytesPerSecond = session.Get(Scrub) is >= 0 and var rate

@@ -44,6 +44,7 @@ public static class NodeHost
 
     private static async Task RunAsync(NodeOptions options, SystemLimits system, SighupHandler sighup, CancellationToken cancellationToken)
     {
+        FileWatch? watch = options.ReloadsOnChange ? new FileWatch(options) : null;
         using NodeIdentity identity = NodeIdentity.Load(options);
         NodeLog LogTo(TextWriter output) => new(output, identity.Index, options.LogFormat, options.LogLevel);
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
@@ -55,11 +56,11 @@ public static class NodeHost
         fitted = MemoryBudget.Fit(fitted, system.HeapBytes, identity.Cluster.Limits, peers, log);
         fitted = DescriptorBudget.Fit(fitted, system, peers, log);
         using DirectoryLock directory = Take(options.DataDirectory);
-        await ServeAsync(fitted, identity, directory, sighup, lines, log, cancellationToken);
+        await ServeAsync(fitted, identity, directory, sighup, watch, lines, log, cancellationToken);
     }
 
     private static async Task ServeAsync(
-        NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, LogQueue lines, ILogger log,
+        NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, FileWatch? watch, LogQueue lines, ILogger log,
         CancellationToken cancellationToken)
     {
         using NodeInstruments instruments = new();
@@ -135,6 +136,13 @@ public static class NodeHost
             offers.RunAsync(mailbox, lifetime.Stopping),
             peers.RunAsync(lifetime.Stopping),
             lifetime.EverySecondAsync(limiter.Sweep),
+            lifetime.EverySecondAsync(_ =>
+            {
+                if (watch?.HasChanged() == true)
+                {
+                    sighup.Reload();
+                }
+            }),
             lifetime.EverySecondAsync(slowReaders.Relieve),
             lifetime.EverySecondAsync(_ => clock.OnSecond()),
             lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),

@@ -59,6 +59,9 @@ public sealed record NodeOptions
     /// <value>The default is null, which sends nothing.</value>
     public Uri? OtlpEndpoint { get; init; }
 
+    /// <summary>Reloads cluster.yaml and the TLS certificate within a few seconds of a change, without SIGHUP.</summary>
+    public bool ReloadsOnChange { get; init; }
+
     /// <summary>The limits on the state that the protocol keeps in memory.</summary>
     public NodeLimits Limits { get; init; } = NodeLimits.Default;
 

@@ -31,13 +31,19 @@ internal sealed class SighupHandler : IDisposable
 
     public void Dispose() => _registration.Dispose();
 
-    private void OnSignal(PosixSignalContext signal)
+    /// <summary>Reloads as if the signal had arrived.</summary>
+    public void Reload()
     {
-        signal.Cancel = true;
         lock (_lock)
         {
             _isDue = _reload is null;
             _reload?.Invoke();
         }
+    }
+
+    private void OnSignal(PosixSignalContext signal)
+    {
+        signal.Cancel = true;
+        Reload();
     }
 }

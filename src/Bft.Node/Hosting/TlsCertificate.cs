@@ -30,9 +30,7 @@ internal sealed class TlsCertificate : IDisposable
     /// <exception cref="KeyFileException">The key file is missing or accessible to others.</exception>
     public static TlsCertificate Load(NodeOptions options, WitnessEntry self)
     {
-        string directory = Path.GetDirectoryName(Path.GetFullPath(options.KeyFile))!;
-        string certificatePath = options.TlsCertificateFile ?? Path.Combine(directory, "tls.crt");
-        string keyPath = options.TlsKeyFile ?? Path.Combine(directory, "tls.key");
+        (string certificatePath, string keyPath) = PathsOf(options);
         X509Certificate2 certificate = Read(certificatePath, keyPath, options.KeyPermissions);
         if (PinnedChannel.PinOf(certificate) is var pin && !self.Accepts(pin))
         {
@@ -69,6 +67,12 @@ internal sealed class TlsCertificate : IDisposable
         CertificateChainPolicy = PinnedChannel.OfflineChainPolicy(),
         AllowTlsResume = false, // Every connection shall see the key that it compares with the pin.
     };
+
+    public static (string Certificate, string Key) PathsOf(NodeOptions options)
+    {
+        string directory = Path.GetDirectoryName(Path.GetFullPath(options.KeyFile))!;
+        return (options.TlsCertificateFile ?? Path.Combine(directory, "tls.crt"), options.TlsKeyFile ?? Path.Combine(directory, "tls.key"));
+    }
 
     public void Dispose() => _context.TargetCertificate.Dispose();
 
