@@ -216,6 +216,8 @@ tests:
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="0.001"}', values: 0+100x4 400x20}
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="0.128"}', values: 0+100x25}
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="+Inf"}', values: 0+100x25}
+      - {series: 'bft_tiering_failing{job="bft"}', values: 0x4 1x20}
+      - {series: 'bft_tiering_behind{job="bft"}', values: 0x4 1x20}
       - {series: 'bft_reload_failed{job="bft"}', values: 0x4 1x20}
       - {series: 'bft_log_dropped_lines_total{job="bft"}', values: 0x4 1+1x20}
     promql_expr_test:
@@ -230,5 +232,7 @@ tests:
           - {labels: '{alertname="BftDamagedRecords"}', value: 1}
           - {labels: '{alertname="BftDiskFilling"}', value: 1}
           - {labels: '{alertname="BftSlowDisk"}', value: 1}
+          - {labels: '{alertname="BftObjectStoreFailing"}', value: 1}
+          - {labels: '{alertname="BftUploadsBehind"}', value: 1}
           - {labels: '{alertname="BftReloadFailed"}', value: 1}
           - {labels: '{alertname="BftLogDropped"}', value: 1}

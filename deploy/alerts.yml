@@ -73,6 +73,20 @@ groups:
         annotations:
           summary: One disk flush in a hundred takes over 50 ms, and every acknowledgement waits for one.
 
+      - alert: BftObjectStoreFailing
+        expr: bft_tiering_failing == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The object store is down or refuses requests, so old segments stay on this witness's disk.
+
+      - alert: BftUploadsBehind
+        expr: bft_tiering_behind == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Uploads to the object store lag behind, so this witness's disk is filling up.
+
       - alert: BftReloadFailed
         expr: bft_reload_failed == 1
         labels: {severity: warning}

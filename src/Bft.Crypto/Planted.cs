@@ -45,6 +45,10 @@ public static class Planted
         new("forgotten-acked", "a witness that knows that it lost its memory acks all the same"),
         new("proven-acked", "there are fresh acks for a publisher that is proven faulty"),
         new("retired-acked", "a retired incarnation may join again"),
+        new("tiering-trusts-upload", "an upload is not verified"),
+        new("tiering-evicts-unrecorded", "a local segment is deleted before its upload is recorded durably"),
+        new("tiering-evicts-unchecked", "a local segment is deleted without asking whether its object is still there"),
+        new("tiering-pins-nothing", "the tips of idle streams leave the disk with their segments"),
     ];
 
     public static string? Active

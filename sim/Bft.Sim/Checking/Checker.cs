@@ -236,6 +236,11 @@ internal abstract class Checker
     {
     }
 
+    /// <summary>A witness has done a step of moving segments between its disk and its object store.</summary>
+    public virtual void OnSegmentsMoved(int witness)
+    {
+    }
+
     /// <summary>All that this checker waits for after the chaos has happened.</summary>
     public virtual bool IsSettled => true;
 
@@ -335,6 +340,9 @@ internal abstract class RunFacts
 
     /// <summary>What a witness would replay if its power were cut now. The witness itself is not disturbed.</summary>
     public virtual WitnessContents? ContentsAfterPowerCut(int witness) => null;
+
+    /// <summary>Lets a checker read what witnesses keep in their object stores.</summary>
+    public virtual void ReadStores(Action read) => read();
 
     /// <summary>More parties are faulty than the model allows (profile beyond-f): safety checks expect findings.</summary>
     public abstract bool IsBeyondModel { get; }

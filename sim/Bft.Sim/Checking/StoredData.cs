@@ -59,7 +59,7 @@ internal sealed class StoredData : Checker
             // Reading a damaged record would report it, which is the work of the witness's own scrub.
             if (!MayBeDamaged(party))
             {
-                Read(party, "after its start", contents);
+                Facts.ReadStores(() => Read(party, "after its start", contents));
             }
         }
     }

@@ -31,6 +31,8 @@ public enum ChoiceStream
 
     /// <summary>Floods and stalled calls.</summary>
     Flood,
+
+    ObjectStore,
 }
 
 /// <summary>One choice of a run. An entity is a party, a link, or whatever the stream counts by.</summary>

@@ -16,7 +16,7 @@ internal sealed class StoreScrub(SimulatedDisk disk, Journal journal, BatchStore
     {
         for (int i = 0; i < BlocksPerTick; i++)
         {
-            Scrubbed step = _scrub.Next();
+            Scrubbed step = Next();
             if (step.Bytes == 0)
             {
                 Rounds++;
@@ -31,9 +31,9 @@ internal sealed class StoreScrub(SimulatedDisk disk, Journal journal, BatchStore
     }
 
     /// <summary>Flips a bit of a statement, body or certificate that is stored, in a segment that nothing is written to any more.</summary>
-    public static bool TryRot(SimulatedDisk disk, Journal journal, BatchStore store, ref Lot lot)
+    public static bool TryRot(WitnessParty witness, Journal journal, ref Lot lot)
     {
-        StreamLog[] logs = [.. store.Streams.Where(log => log.End > log.FirstKept)];
+        StreamLog[] logs = [.. witness.Store.Streams.Where(log => log.End > log.FirstKept)];
         if (logs.Length == 0)
         {
             return false;
@@ -46,8 +46,22 @@ internal sealed class StoreScrub(SimulatedDisk disk, Journal journal, BatchStore
             return false;
         }
 
-        disk.FlipBit($"{at.Segment:D16}.journal", at.Offset, at.Length, ref lot);
+        if (journal.IsEvicted(at.Segment))
+        {
+            witness.Bucket.Rot(journal.Tier!.Manifest.KeyOf(at.Segment), at.Offset, ref lot);
+        }
+        else
+        {
+            witness.Disk.FlipBit($"{at.Segment:D16}.journal", at.Offset, at.Length, ref lot);
+        }
+
         return true;
+    }
+
+    private Scrubbed Next()
+    {
+        using StoreWaiting waiting = StoreWaiting.Allow();
+        return _scrub.Next();
     }
 
     private static JournalPosition PlaceOf(StreamLog log, ref Lot lot)

@@ -52,6 +52,11 @@ internal class WitnessParty : Party, IWitnessOutputs
 
     public WitnessRole Role => _role;
 
+    public SimulatedObjectStore Bucket => field ??= new SimulatedObjectStore(Cluster, this);
+
+    /// <summary>Null unless it uses its object store.</summary>
+    public WitnessTiering? Tiering { get; private set; }
+
     /// <summary>How often its disk was damaged since it was last up; each time may cost the last commit, which looks torn then.</summary>
     public ulong Damages { get; set; }
 
@@ -70,7 +75,7 @@ internal class WitnessParty : Party, IWitnessOutputs
     public int ScrubRounds => _scrub?.Rounds ?? -1;
 
     /// <summary>A bit of what it stores flips; false when nothing is there yet.</summary>
-    public bool Rot(ref Lot lot) => StoreScrub.TryRot(Disk, _journal, _store, ref lot);
+    public bool Rot(ref Lot lot) => StoreScrub.TryRot(this, _journal, ref lot);
 
     /// <summary>S2: it makes a checkpoint as soon as it may.</summary>
     public void WantCheckpoint() => _driver.IsCheckpointWanted = true;
@@ -83,7 +88,12 @@ internal class WitnessParty : Party, IWitnessOutputs
     /// <summary>Opens the journal on a disk, and restores it into an empty role and store.</summary>
     public WitnessJournal Replay(SimulatedDisk disk, WitnessContents into)
     {
-        JournalOptions options = new() { NewId = Cluster.JournalIdOf(this), SegmentBytes = Cluster.Plan.SegmentBytes };
+        JournalOptions options = new()
+        {
+            NewId = Cluster.JournalIdOf(this),
+            SegmentBytes = Cluster.Plan.SegmentBytes,
+            Tier = WitnessTiering.Open(Cluster, this, disk),
+        };
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
         return WitnessJournal.Open(
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store, _ => retention);
@@ -97,6 +107,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         _role = new WitnessRole(Cluster.Committee, Index, Signer, Cluster.NodeLimits);
         WitnessJournal journal = Replay(Disk, new WitnessContents(_role, _store));
         _journal = journal.Journal;
+        Tiering = _journal.Tier is { } tier ? new WitnessTiering(Cluster, this, tier, _store) : null;
         _scrub = Cluster.Plan.StoreRotPpm > 0 ? new StoreScrub(Disk, journal.Journal, _store) : null;
         Cluster.OnReplayed(this, journal);
         foreach (Checker check in Cluster.ChecksOf(this))
@@ -152,6 +163,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         _testimony.OnClock();
         _driver.Tick(ClockMs);
         _scrub?.OnTick(found => Apply(new ScrubbedInput(found)));
+        Tiering?.OnTick(found => Apply(new ScrubbedInput(found)));
         _testimony.OnTick();
         for (int peer = 0; peer < _peers.Length; peer++)
         {

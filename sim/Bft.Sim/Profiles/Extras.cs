@@ -55,6 +55,15 @@ internal static class Extras
         };
     }
 
+    /// <summary>Small segments and frequent checkpoints, so that many segments leave the disk in a short run.</summary>
+    public static RunPlan Tiering(PlanLot lot, RunPlan plan) => plan with
+    {
+        LocalBytes = lot.Of(Knob.LocalBytes, 1, 1, 30_000, 80_000),
+        ObjectFaultPpm = lot.Ppm(Knob.ObjectFault, 5_000, 200_000),
+        SegmentBytes = Math.Min(plan.SegmentBytes, 16_384),
+        Witnesses = Math.Min(plan.Witnesses, 7),
+    };
+
     /// <summary>Faults that go on after the core has healed.</summary>
     public static RunPlan Lasting(PlanLot lot, RunPlan plan)
     {

@@ -116,6 +116,8 @@ internal static class PlanKeys
         new("HasRichMessages", 0, 1, 0, "true: messages have subjects, keys, content types and headers"),
         new("HasSmallLimits", 0, 1, 0, "true: batches of 64 KiB and 16 messages; 48 streams and 64 uncertified slots a publisher"),
         new("HasRealTimeouts", 0, 1, 0, "true: the product's default timeouts, which assume a tick of 20 ms; false: shorter ones"),
+        new("LocalBytes", 0, int.MaxValue, 0, "bytes of segments that stay on a witness's disk; 0 uses no object store"),
+        new("ObjectFaultPpm", 0, Million, 0, "ppm of requests to an object store that fail, arrive late or store other bytes"),
     ];
 
     /// <summary>What is wrong with a plan; null when it is legal.</summary>

@@ -108,6 +108,8 @@ internal enum Knob
     RichCount,
     Compressed,
     SmallLimits,
+    LocalBytes,
+    ObjectFault,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

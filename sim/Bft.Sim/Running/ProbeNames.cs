@@ -27,5 +27,7 @@ internal static class ProbeNames
         "undecodable batch delivered (R1)",
         "history given up by a laggard (S3)",
         "stalled fetch abandoned (W8)",
+        "segment evicted (S4)",
+        "segment brought back (S4)",
     ];
 }

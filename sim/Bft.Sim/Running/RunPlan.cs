@@ -224,6 +224,12 @@ public sealed record RunPlan
     /// <summary>Witnesses and publishers use the product's default timeouts instead of shorter ones.</summary>
     public bool HasRealTimeouts { get; init; }
 
+    /// <summary>The size of the segments that a correct witness keeps on its disk. With 0 it has no object store.</summary>
+    public int LocalBytes { get; init; }
+
+    /// <summary>Requests to an object store that go wrong.</summary>
+    public int ObjectFaultPpm { get; init; }
+
     /// <summary>f: what the protocol tolerates of n. The simulator's own arithmetic, on purpose.</summary>
     public int FaultyMax => (Witnesses - 1) / 3;
 

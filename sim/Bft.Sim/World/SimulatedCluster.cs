@@ -74,6 +74,11 @@ internal sealed class SimulatedCluster : RunFacts
             Checks.Add(new Readable(this));
         }
 
+        if (plan.LocalBytes > 0)
+        {
+            Checks.Add(new SegmentPlaces(this));
+        }
+
         Conspiracy = new Conspiracy(this);
         Sides = new Sides(this);
         int firstSeat = simulation.Choices.Next(ChoiceStream.Plan, SeatsEntity).Below(plan.Witnesses);
@@ -176,6 +181,9 @@ internal sealed class SimulatedCluster : RunFacts
 
     public bool IsHealed { get; private set; }
 
+    /// <summary>A checker is reading what witnesses store, so their object stores do not fail.</summary>
+    public bool IsChecking { get; private set; }
+
     public override ClusterId Cluster => Committee.Cluster;
 
     public override IReadOnlyList<PublicKey> WitnessKeys { get; }
@@ -240,6 +248,14 @@ internal sealed class SimulatedCluster : RunFacts
         return contents;
     }
 
+    public override void ReadStores(Action read)
+    {
+        using StoreWaiting waiting = StoreWaiting.Allow();
+        IsChecking = true;
+        read();
+        IsChecking = false;
+    }
+
     public override int Outstanding(int publisher) => _parties[publisher] is PublisherParty party ? party.Left + party.InFlight : 0;
 
     public ISigner SignerOf(WitnessIndex witness) => _signers[witness.Value];
@@ -300,7 +316,7 @@ internal sealed class SimulatedCluster : RunFacts
 
         if (Violation is null)
         {
-            Checks.ForEach(check => check.OnEnd());
+            ReadStores(() => Checks.ForEach(check => check.OnEnd()));
         }
 
         foreach (KeyValuePair<string, long> excuse in Checks.SelectMany(check => check.Excuses))

@@ -58,6 +58,18 @@ internal static class NodeCommand
         DefaultValueFactory = _ => 16,
     };
 
+    private static readonly Option<string?> Tiering = new("--tiering")
+    {
+        HelpName = "FILE",
+        Description = "Keep old history in the S3-compatible store that this YAML file names (bucket, prefix, endpoint, "
+            + "localBytes). See docs/tiering.md. Default: keep everything on the local disk.",
+    };
+
+    private static readonly Option<bool> TieringOff = new("--tiering-off")
+    {
+        Description = "With --tiering: download all history from the store, then run without it.",
+    };
+
     private static readonly Option<bool> ReloadOnChange = new("--reload-on-change")
     {
         Description = "Reload cluster.yaml and the TLS certificate within a few seconds of a change, without SIGHUP.",
@@ -90,7 +102,7 @@ internal static class NodeCommand
         Command command = new("node", "Run a witness.")
         {
             Options.Cluster, Index, Key, HostOptions.KeyPermissions, Data, DataLost, Listen, HostOptions.Proxy, Metrics,
-            HostOptions.Otlp, Format, Level, Scrub, ReloadOnChange, StopWithInput,
+            HostOptions.Otlp, Format, Level, Scrub, Tiering, TieringOff, ReloadOnChange, StopWithInput,
         };
         HelpWithExamples.Add(command, """
             Examples:
@@ -98,6 +110,7 @@ internal static class NodeCommand
               bft node --cluster cluster.yaml --key my-witness
               bft node --cluster cluster.yaml --key /etc/bft/witness --data /var/lib/bft --listen 0.0.0.0:7400
               bft node --cluster cluster.yaml --key /run/secrets/bft --key-permissions relaxed --data /data
+              bft node --cluster cluster.yaml --key my-witness --tiering tiering.yaml
 
             The witness logs to standard output, and prints a line containing "ready" once it accepts connections.
             If the log is blocked or its disk is full, the witness drops lines and keeps running.
@@ -162,6 +175,8 @@ internal static class NodeCommand
             TlsKeyFile = Path.Combine(home, ClusterFolder.TlsKeyName),
             DataDirectory = session.Get(Data) ?? Path.Combine(home, ClusterFolder.DataName),
             IsDataLost = session.Get(DataLost),
+            TieringFile = session.Get(Tiering),
+            TurnsTieringOff = session.Get(TieringOff),
             ReloadsOnChange = session.Get(ReloadOnChange),
             Listen = session.Get(Listen) is { } listen ? EndPoint("--listen", listen) : null,
             Metrics = session.Get(Metrics) is { } metrics ? EndPoint("--metrics", metrics) : null,

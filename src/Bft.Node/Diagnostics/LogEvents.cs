@@ -150,4 +150,38 @@ internal static partial class LogEvents
     [LoggerMessage(506, LogLevel.Warning,
         "Failed to repair stream {Stream} from peer {Peer}, starting at batch {Batch}: {Reason}")]
     public static partial void RepairFailed(this ILogger log, string stream, int peer, ulong batch, string reason);
+
+    [LoggerMessage(600, LogLevel.Error,
+        "Segments stay on the local disk until the object store works again. {Reason}")]
+    public static partial void StoreFailing(this ILogger log, string reason);
+
+    [LoggerMessage(601, LogLevel.Information, "The object store {Store} works again.")]
+    public static partial void StoreRecovered(this ILogger log, string store);
+
+    [LoggerMessage(602, LogLevel.Warning,
+        "Uploads to the object store are behind: the data directory exceeds localBytes by {ExcessMiB} MiB, and the disk "
+        + "has {FreeMiB} MiB free. The witness stops when the disk is full.")]
+    public static partial void UploadsBehind(this ILogger log, long excessMiB, long freeMiB);
+
+    [LoggerMessage(603, LogLevel.Information, "Uploads to the object store have caught up.")]
+    public static partial void UploadsCaughtUp(this ILogger log);
+
+    [LoggerMessage(604, LogLevel.Warning,
+        "The objects under {Folder}/ in {Store} belong to an earlier data directory of this witness. Nothing uses "
+        + "them, so you can delete them.")]
+    public static partial void EarlierObjects(this ILogger log, string folder, string store);
+
+    [LoggerMessage(605, LogLevel.Warning,
+        "The disk has only {FreeMiB} MiB free, so the witness moves segments to the object store before it starts.")]
+    public static partial void MakingRoom(this ILogger log, long freeMiB);
+
+    [LoggerMessage(606, LogLevel.Information, "Downloading segment {Number} of {Count} from the object store.")]
+    public static partial void BringingBack(this ILogger log, int number, int count);
+
+    [LoggerMessage(607, LogLevel.Error, "The object {Key} is missing. The scrub will repair its records from peers.")]
+    public static partial void ObjectMissing(this ILogger log, string key);
+
+    [LoggerMessage(608, LogLevel.Information,
+        "Tiering is off, and all segments are local. You can delete the objects under {Folder}/ in {Store}.")]
+    public static partial void TieringTurnedOff(this ILogger log, string folder, string store);
 }

@@ -12,7 +12,7 @@ internal sealed class StatusReport(
     StallDetector stalls, ConfigurationReload reload,
     NodeLoad load)
 {
-    private const long LowSpace = 256L * 1024 * 1024; // free bytes from which on it is told
+    internal const long LowSpace = 256L * 1024 * 1024; // free bytes from which on it is told
     internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
     private readonly long _startedUnixMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
@@ -25,7 +25,10 @@ internal sealed class StatusReport(
         identity.Committee.Limits);
 
     /// <summary>What the disk has left for this user; 0 when the data directory is gone. Unit: bytes.</summary>
-    public long FreeBytes => Measured(() => new DriveInfo(dataDirectory).AvailableFreeSpace);
+    public long FreeBytes => FreeBytesIn(dataDirectory);
+
+    /// <summary>Null unless the witness uses an object store.</summary>
+    public Tiering? Tiering { get; init; }
 
     public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
 
@@ -49,14 +52,14 @@ internal sealed class StatusReport(
     public StatusFrame Summary()
     {
         (WitnessState state, bool hasReloadFailed) = (State, reload.HasFailed);
-        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed))
+        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed, Tiering?.Warning ?? ""))
         {
             HasReloadFailed = hasReloadFailed,
             Load = load.Now,
             Run = run,
             Mark = driver.DurableMark,
             StartedUnixMs = _startedUnixMs,
-            JournalBytes = Measured(() => BytesOf(new DirectoryInfo(dataDirectory).EnumerateFiles())),
+            JournalBytes = BytesIn(dataDirectory),
             EvidenceCount = driver.EvidenceCount,
             StreamCount = store.StreamCount,
             DamagedCount = store.Damages.Count,
@@ -67,7 +70,7 @@ internal sealed class StatusReport(
     }
 
     /// <summary>What an operator should know, as a sentence without its full stop; nothing when all is well.</summary>
-    internal static string TextOf(WitnessState state, long freeBytes, bool hasReloadFailed = false) => string.Join(". ", ((string[])
+    internal static string TextOf(WitnessState state, long freeBytes, bool hasReloadFailed = false, string tiering = "") => string.Join(". ", ((string[])
     [
         state switch
         {
@@ -85,10 +88,15 @@ internal sealed class StatusReport(
             ? "The last reload failed, so the previous cluster.yaml still applies and removed clients are still admitted. "
                 + "The witness's log has the reason"
             : "",
+        tiering,
         freeBytes < LowSpace
             ? $"Only {freeBytes >> 20} MiB of disk space is left. The witness stops when the disk is full"
             : "",
     ]).Where(sentence => sentence.Length > 0));
+
+    internal static long FreeBytesIn(string directory) => Measured(() => new DriveInfo(directory).AvailableFreeSpace);
+
+    internal static long BytesIn(string directory) => Measured(() => BytesOf(new DirectoryInfo(directory).EnumerateFiles()));
 
     /// <summary>The bytes of files. One that is gone since it was listed (a segment retired, a checkpoint renamed) counts nothing.</summary>
     internal static long BytesOf(IEnumerable<FileInfo> listed) => listed.Sum(file => file.Exists ? file.Length : 0);

@@ -22,7 +22,7 @@ public static class NodeExitCode
     /// <summary>Another process is listening on the port or Unix socket.</summary>
     public const int PortTaken = 32;
 
-    /// <summary>The data directory belongs to another cluster or witness.</summary>
+    /// <summary>The data directory, or the prefix in the object store, belongs to another cluster or witness.</summary>
     public const int ForeignData = 33;
 
     /// <summary>Records that had been flushed to the journal are damaged or missing.</summary>
@@ -59,7 +59,7 @@ public sealed class NodeFailure : Exception
         NodeFailure failure => failure,
         ClusterFileException => new NodeFailure(NodeExitCode.Settings, cause.Message, cause),
         KeyFileException => new NodeFailure(NodeExitCode.Key, cause.Message, cause),
-        ForeignJournalException or JournalMismatchException => new NodeFailure(NodeExitCode.ForeignData, cause.Message, cause),
+        ForeignJournalException or JournalMismatchException or ForeignStoreException => new NodeFailure(NodeExitCode.ForeignData, cause.Message, cause),
         JournalDamageException => new NodeFailure(NodeExitCode.JournalDamaged, cause.Message, cause),
         DiskException { Errno: 23 or 24 } => new NodeFailure( // ENFILE, EMFILE
             NodeExitCode.Disk, $"{cause.Message} The witness has stopped, because it could open no more files. Raise the "

@@ -36,6 +36,10 @@ public static class NodeHost
             Ed25519.EnsureStrict();
             await RunAsync(options, system, sighup, cancellationToken);
         }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // The witness was stopped while it moved segments, before it served anything.
+        }
         catch (Exception e)
         {
             throw NodeFailure.Of(e);
@@ -69,14 +73,16 @@ public static class NodeHost
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
         WitnessRole role = new(identity.Committee, identity.Index, RememberedSignatures.Instance.Remembering(identity.Signer), options.Limits);
+        IDisk disk = options.Disk(options.DataDirectory);
+        using Tiering? tiering = await Tiering.OpenAsync(options, identity, disk, log, cancellationToken);
         long begun = Stopwatch.GetTimestamp();
         JournalOptions journalOptions = new()
         {
             NewId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes)),
-            SegmentBytes = options.Edge.JournalSegmentBytes,
+            SegmentBytes = tiering?.SegmentBytes ?? options.Edge.JournalSegmentBytes,
+            Tier = tiering?.Tier,
             OpenSegmentsMax = options.OpenSegmentsMax,
         };
-        IDisk disk = options.Disk(options.DataDirectory);
         using WitnessJournal journal = WitnessJournal.Open(
             disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, RetentionPolicies.In(identity));
         long loadMs = (long)Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
@@ -85,6 +91,7 @@ public static class NodeHost
             log.CheckpointsDamaged();
         }
 
+        tiering?.MakeRoom();
         CoreMailbox mailbox = new();
         ByteBudget input = new(options.Edge.InputBytesMax);
         AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone))
@@ -112,8 +119,9 @@ public static class NodeHost
         StallDetector stalls = new(() => core.Progress, log);
         ConfigurationReload reload = new(options, identity, lifetime, limiter, log);
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
-        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load);
+        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load) { Tiering = tiering };
         new NodeGauges(instruments.Meter, status).Register(identity.Committee.Size, driver.Recorded, load, limiter, lines);
+        tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(Path.Combine(options.DataDirectory, "clock"), () => journal.ClockMs, TimeProvider.System);
         ListCall listings = new(new Catalog(store, clock), options.Edge.MessagePatience);
@@ -133,6 +141,7 @@ public static class NodeHost
         [
             inPlace,
             scrub.RunAsync(lifetime.Stopping),
+            tiering?.RunAsync(journal.Journal, store, mailbox, lifetime) ?? Task.CompletedTask,
             offers.RunAsync(mailbox, lifetime.Stopping),
             peers.RunAsync(lifetime.Stopping),
             lifetime.EverySecondAsync(limiter.Sweep),

@@ -40,6 +40,11 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
             OnCallFailed?.Invoke(failure.StatusCode);
             throw;
         }
+        catch (Exception failure) when (failure is ObjectStoreException or StoreDamageException { Reading.Status: JournalReadStatus.Unavailable })
+        {
+            OnCallFailed?.Invoke(StatusCode.Unavailable);
+            throw new RpcException(new Status(StatusCode.Unavailable, "This witness cannot read its object store right now. Use another witness."));
+        }
         catch (StoreDamageException damage)
         {
             log.DamageRead(damage.Message);

@@ -59,6 +59,13 @@ public sealed record NodeOptions
     /// <value>The default is null, which sends nothing.</value>
     public Uri? OtlpEndpoint { get; init; }
 
+    /// <summary>The path of a YAML file that names the S3-compatible store in which the witness keeps old segments.</summary>
+    /// <value>The default is null, which keeps everything on the local disk.</value>
+    public string? TieringFile { get; init; }
+
+    /// <summary>Downloads all segments from the store of <see cref="TieringFile"/> at the start, and then runs without it.</summary>
+    public bool TurnsTieringOff { get; init; }
+
     /// <summary>Reloads cluster.yaml and the TLS certificate within a few seconds of a change, without SIGHUP.</summary>
     public bool ReloadsOnChange { get; init; }
 
@@ -108,6 +115,7 @@ public sealed record NodeOptions
         ClusterFile = FullPathOf(ClusterFile, "cluster.yaml"),
         KeyFile = FullPathOf(KeyFile, "the key"),
         DataDirectory = FullPathOf(DataDirectory, "the data directory"),
+        TieringFile = TieringFile is null ? null : FullPathOf(TieringFile, "the tiering file"),
         TlsCertificateFile = TlsCertificateFile is null ? null : FullPathOf(TlsCertificateFile, "the TLS certificate"),
         TlsKeyFile = TlsKeyFile is null ? null : FullPathOf(TlsKeyFile, "the TLS key"),
     };

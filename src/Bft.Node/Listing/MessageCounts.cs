@@ -39,15 +39,18 @@ internal sealed class MessageCounts
             }
             catch (StoreDamageException)
             {
-                // The statement was deleted meanwhile, or is being repaired.
+                // The statement was deleted meanwhile, is being repaired, or is only in the object store.
             }
 
-            return ((long)(tally.Average * (end.Value - from.Value)), true);
+            double average = tally.Average ?? (log.TipStatement() is { } tip ? MessagesIn(log, tip) : 1);
+            return ((long)(average * (end.Value - from.Value)), true);
         }
     }
 
-    private static int MessagesIn(StreamLog log, ulong slot) =>
-        BatchStatement.TryParse(log.Header.Cluster, log.ReadStatement(new Sequence(slot)).Bytes.Span, out BatchStatement? statement, out _)
+    private static int MessagesIn(StreamLog log, ulong slot) => MessagesIn(log, log.ReadStatement(new Sequence(slot)));
+
+    private static int MessagesIn(StreamLog log, SignedStatement original) =>
+        BatchStatement.TryParse(log.Header.Cluster, original.Bytes.Span, out BatchStatement? statement, out _)
             ? statement.Body.MessageCount
             : 0;
 
@@ -60,7 +63,7 @@ internal sealed class MessageCounts
 
         public long Total { get; private set; }
 
-        public double Average => Next == _origin ? 1 : (double)Total / (Next - _origin);
+        public double? Average => Next == _origin ? null : (double)Total / (Next - _origin);
 
         public void ReadOn(StreamLog log, ulong end, long deadline)
         {

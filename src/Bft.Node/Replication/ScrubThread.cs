@@ -14,6 +14,9 @@ namespace Bft.Node;
 /// <param name="interval">From the beginning of a round to that of the next, at least.</param>
 internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store, CoreMailbox core, string placeFile, long bytesPerSecond, TimeSpan interval)
 {
+    /// <summary>Each object is read in one round of this many. A prime number spreads them evenly.</summary>
+    private const int ObjectRounds = 29;
+
     public Task RunAsync(CancellationToken stopping)
     {
         if (bytesPerSecond <= 0)
@@ -45,6 +48,7 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
     private void Run(CancellationToken stopping)
     {
         (long done, DateTimeOffset begun) = ReadPlace();
+        using StoreWaiting waiting = StoreWaiting.Allow();
         using Scrub scrub = new(disk, journal, store, done);
         while (!stopping.IsCancellationRequested)
         {
@@ -69,6 +73,8 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
         long started = Stopwatch.GetTimestamp();
         long read = 0;
         long done = scrub.Done;
+        long round = begun.UtcTicks / Math.Max(1, interval.Ticks);
+        scrub.IsObjectDue = segment => (segment - round) % ObjectRounds == 0;
         while (scrub.Next() is { Bytes: > 0 } step)
         {
             if (step.Fault is not null)

@@ -38,7 +38,15 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
     /// <summary>W6: one batch, certified or not.</summary>
     private IEnumerable<Served<IFetchReply>> Answer(FetchFrame fetch, Digest digest)
     {
-        BatchFrame? batch = store.TryFind(fetch.Stream, out StreamLog? log) ? StoredFrames.Batch(log, fetch.From, digest) : null;
+        StoredRead<BatchFrame?> read = store.TryFind(fetch.Stream, out StreamLog? log)
+            ? new StoredRead<BatchFrame?>(log, () => StoredFrames.Batch(log, fetch.From, digest))
+            : default;
+        if (read.Pending is { } pending)
+        {
+            yield return new Served<IFetchReply> { Pending = pending };
+        }
+
+        BatchFrame? batch = read.Result;
         if (batch is not null)
         {
             yield return new Served<IFetchReply>(batch, IsLast: false);

@@ -28,6 +28,12 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
         {
             any = true;
             cancellationToken.ThrowIfCancellationRequested();
+            if (served.Pending is { } pending)
+            {
+                // A cancelled call waits too, so that the limit on calls also bounds the reads. The enumerator throws.
+                await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                continue;
+            }
 
             // gRPC may read the body at any time until the write ends. The marshaller knows when it has been copied,
             // and releases it then, so that a slow reader does not hold it twice.

@@ -10,6 +10,9 @@ namespace Bft.Node;
 internal readonly record struct Served<T>(T Frame, bool IsLast = true)
     where T : class, IFrame
 {
+    /// <summary>If set, there is no frame: the next one is being read from the object store, and this must end first.</summary>
+    public Task? Pending { get; init; }
+
     /// <summary>A certified range: certificate and statements, then bodies, as far as they are not cut meanwhile (S2).</summary>
     /// <param name="log">Whose slots.</param>
     /// <param name="range">Which.</param>
@@ -18,10 +21,23 @@ internal readonly record struct Served<T>(T Frame, bool IsLast = true)
     public static IEnumerable<Served<T>> Range(StreamLog log, StoredRange range, Sequence? bodiesTo)
     {
         Sequence end = bodiesTo is not { } to ? range.From : to < range.To ? to.Following : range.To.Following;
-        yield return new Served<T>((T)(object)StoredFrames.Certified(log, range), IsLast: end <= range.From);
+        StoredRead<CertifiedFrame> certified = new(log, () => StoredFrames.Certified(log, range));
+        if (certified.Pending is { } pendingRange)
+        {
+            yield return new Served<T> { Pending = pendingRange };
+        }
+
+        yield return new Served<T>((T)(object)certified.Result, IsLast: end <= range.From);
         for (Sequence sequence = range.From; sequence < end && sequence >= log.Floor; sequence = sequence.Following)
         {
-            yield return new Served<T>((T)(object)StoredFrames.Body(log, sequence), IsLast: sequence.Following == end);
+            Sequence slot = sequence;
+            StoredRead<BodyFrame> body = new(log, () => StoredFrames.Body(log, slot));
+            if (body.Pending is { } pendingBody)
+            {
+                yield return new Served<T> { Pending = pendingBody };
+            }
+
+            yield return new Served<T>((T)(object)body.Result, IsLast: sequence.Following == end);
         }
     }
 }

@@ -117,8 +117,26 @@ internal sealed class SubscriptionFeed
             Cursor cursor = share.Waiting.Dequeue();
             while (turn < TurnBytes && cursor.TryServe(out Served<ISubscribeReply> next))
             {
+                if (next.Pending is not null)
+                {
+                    yield return next;
+                    continue;
+                }
+
                 turn += FrameBytes.Of(next.Frame);
-                yield return new Served<ISubscribeReply>(_selector?.Select(next.Frame, cursor.Log) ?? next.Frame, next.IsLast || turn >= TurnBytes);
+                if (_selector is not null)
+                {
+                    ISubscribeReply whole = next.Frame;
+                    StoredRead<ISubscribeReply> selected = new(cursor.Log, () => _selector.Select(whole, cursor.Log));
+                    if (selected.Pending is { } pending)
+                    {
+                        yield return new Served<ISubscribeReply> { Pending = pending };
+                    }
+
+                    next = next with { Frame = selected.Result };
+                }
+
+                yield return new Served<ISubscribeReply>(next.Frame, next.IsLast || turn >= TurnBytes);
             }
 
             cursor.IsWaiting = cursor.HasNews;

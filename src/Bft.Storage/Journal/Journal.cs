@@ -45,6 +45,8 @@ public sealed class Journal : IDisposable
         _segmentBytes = options.SegmentBytes;
         _writer = writer;
         _readers = new SegmentReaders(disk, options.OpenSegmentsMax);
+        Tier = options.Tier;
+        Tier?.Restored = _readers.Close;
         _segments = found.Segments;
         _firstSegment = found.Segments.GetKeyAtIndex(0);
         _archive = [.. found.Archive];
@@ -127,6 +129,9 @@ public sealed class Journal : IDisposable
         try
         {
             RecoveredJournal found = JournalRecovery.Run(disk, writer, replay, options.NewId);
+
+            // S4: recovery sees only the disk, so the store is never taken for the witness's memory.
+            found = found with { Archive = [.. found.Archive, .. options.Tier?.Attach(replay.IsNeeded) ?? []] };
             return new Journal(disk, options, writer, found);
         }
         catch
@@ -311,6 +316,14 @@ public sealed class Journal : IDisposable
     /// <summary>The segment that the last durable commit went to: nothing is written to lower ones. On any thread.</summary>
     internal long DurableSegment => _durable.Segment;
 
+    internal SegmentTier? Tier { get; }
+
+    /// <summary>A snapshot of <see cref="Archive"/>. On any thread.</summary>
+    internal IReadOnlySet<long> ArchiveSet => _archive;
+
+    /// <summary>The segment is only in the object store. On any thread.</summary>
+    internal bool IsEvicted(long segment) => Tier?.Evicted.Contains(segment) == true;
+
     /// <summary>The segment is not given up. On any thread.</summary>
     internal bool Holds(long segment) => !IsDropped(segment);
 
@@ -334,15 +347,25 @@ public sealed class Journal : IDisposable
         }
 
         string? reason = null;
+        bool isEvicted = IsEvicted(position.Segment);
         try
         {
-            int got = _readers.Read(position.Segment, position.Offset, destination);
+            int got = isEvicted ? Tier!.Read(position, destination) : _readers.Read(position.Segment, position.Offset, destination);
             reason = got < destination.Length ? $"the file ends after {got} of {destination.Length} bytes."
                 : Checksum.Of(destination) != position.Checksum ? "the data does not match its checksum." : null;
         }
         catch (DiskException refused)
         {
             reason = refused.Message;
+        }
+        catch (ObjectStoreException failure)
+        {
+            return new JournalRead(JournalReadStatus.Unavailable, SegmentName.Of(position.Segment), position.Offset, failure.Message);
+        }
+
+        if (reason is not null && isEvicted != IsEvicted(position.Segment))
+        {
+            return Read(position, destination);
         }
 
         // It may have been given up since it was looked at, and then there is no damage.
@@ -389,7 +412,15 @@ public sealed class Journal : IDisposable
             foreach (long segment in commit.Dropped)
             {
                 // No flush of the directory: a name that comes back is deleted when the journal is opened.
-                _disk.Delete(SegmentName.Of(segment));
+                if (Tier is null)
+                {
+                    _disk.Delete(SegmentName.Of(segment));
+                }
+                else
+                {
+                    Tier.Delete(segment);
+                }
+
                 _readers.Close(segment);
             }
         }

@@ -19,4 +19,7 @@ public sealed record JournalOptions
 
     /// <value>The most segments that are open for reading, each with a file descriptor. Default 128, at least 1.</value>
     public int OpenSegmentsMax { get; init; } = OpenSegmentsByDefault;
+
+    /// <summary>The object store that holds old segments. Null keeps all of them on the disk.</summary>
+    internal SegmentTier? Tier { get; init; }
 }

@@ -10,6 +10,9 @@ public enum JournalReadStatus
 
     /// <summary>The segment was given up by <see cref="Journal.DropSegmentsBefore"/>.</summary>
     Dropped,
+
+    /// <summary>The record is in the object store, which cannot be read right now. It is not known to be damaged.</summary>
+    Unavailable,
 }
 
 /// <summary>What became of a read. Never garbage: a body is either what was appended or not there.</summary>

@@ -12,7 +12,13 @@ internal sealed class Compaction(BatchStore store, Journal journal)
     /// <summary>Pages that are put together in one checkpoint, so that they do not lie in ever more small files. Unit: bytes.</summary>
     private const long MergedBytesMax = 4 << 20;
 
+    /// <summary>The most evicted segments that are brought back at once to be compacted.</summary>
+    private const int EvictedMax = 4;
+
     private readonly List<byte[]> _rented = []; // for what the next commit moves; bound: see CommitBytesMax
+
+    /// <summary>The segments that <see cref="Run"/> has emptied, or would empty if they were local (S4).</summary>
+    public List<long> Wanted { get; } = [];
 
     /// <summary>Bytes by segment that something refers to, pages aside.</summary>
     public SortedDictionary<long, long> Live()
@@ -118,6 +124,7 @@ internal sealed class Compaction(BatchStore store, Journal journal)
         KeyValuePair<long, long>[] live = [.. Live().Where(each => each.Key < journal.CurrentSegment).OrderBy(each => each.Value)];
         long used = live.Sum(each => each.Value);
         long unused = (live.Length * segmentBytes) - used;
+        int evicted = 0;
         long unusedMax = Math.Max(2 * segmentBytes, used / 2);
         foreach ((long segment, long bytes) in live)
         {
@@ -127,6 +134,18 @@ internal sealed class Compaction(BatchStore store, Journal journal)
                 break;
             }
 
+            if (journal.IsEvicted(segment))
+            {
+                if (!journal.Tier!.IsMissing(segment) && evicted++ < EvictedMax)
+                {
+                    Wanted.Add(segment);
+                    unused -= segmentBytes - bytes;
+                }
+
+                continue;
+            }
+
+            Wanted.Add(segment);
             room -= bytes;
             if (room < 0)
             {

@@ -1,5 +1,3 @@
-using Bft.Protocol.Model;
-
 namespace Bft.Storage;
 
 /// <summary>What one step of a scrub came to.</summary>
@@ -20,9 +18,13 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
     private BlockCursor? _cursor;
     private (long Segment, ulong Mark) _before;
     private string? _fault;
+    private bool _isEvicted;
 
     /// <summary>The last segment that was read whole in this round.</summary>
     public long Done { get; private set; } = after;
+
+    /// <summary>Chooses the evicted segments that this round reads, because the store charges for reading.</summary>
+    internal Predicate<long> IsObjectDue { get; set; } = _ => true;
 
     /// <summary>Reads the next block.</summary>
     public Scrubbed Next()
@@ -39,7 +41,12 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         long bytes = BlockHeader.Bytes;
         try
         {
-            _cursor ??= new BlockCursor(disk.Open(SegmentName.Of(segment)), segment);
+            if (_cursor is null)
+            {
+                _isEvicted = journal.IsEvicted(segment);
+                _cursor = new BlockCursor(_isEvicted ? journal.Tier!.Open(segment) : disk.Open(SegmentName.Of(segment)), segment);
+            }
+
             if (_cursor.TryAdvance())
             {
                 bytes = _cursor.Header.TotalBytes;
@@ -59,6 +66,11 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         {
             _fault = refused.Message;
         }
+        catch (ObjectStoreException)
+        {
+            // A store that is down is no damage. The rest of this segment waits for another round.
+            _cursor = null;
+        }
 
         return new Scrubbed(bytes, segment, Leave(segment));
     }
@@ -71,14 +83,15 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
 
     private string? Leave(long segment)
     {
-        string? fault = journal.Holds(segment) ? _fault : null; // else it was given up meanwhile
+        // A file that was deleted while it was read is not damaged.
+        string? fault = journal.Holds(segment) && (_isEvicted || !journal.IsEvicted(segment)) ? _fault : null;
         _fault = null;
         _before = (segment, _cursor is { End: > 0 } ? _cursor.Header.Mark : ulong.MaxValue - 1);
         Dispose();
         Done = segment;
         if (fault is not null)
         {
-            FindParts(segment);
+            StoredParts.Check(store, each => each == segment);
         }
 
         return fault;
@@ -91,15 +104,9 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
             FindEnds();
         }
 
-        foreach (string name in disk.List())
-        {
-            if (SegmentName.TryParse(name, out long segment) && segment > Done && segment < journal.DurableSegment)
-            {
-                return segment;
-            }
-        }
-
-        return 0;
+        long local = disk.Segments().Find(segment => segment > Done && segment < journal.DurableSegment);
+        long evicted = journal.Tier?.Evicted.FirstOrDefault(segment => segment > Done && IsObjectDue(segment)) ?? 0;
+        return evicted > 0 && (local == 0 || evicted < local) ? evicted : local;
     }
 
     /// <summary>How far each segment must reach: a file that became shorter may end with a whole block.</summary>
@@ -122,29 +129,5 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         }
 
         void Reach(long segment, long end) => _ends[segment] = Math.Max(end, _ends.GetValueOrDefault(segment));
-    }
-
-    /// <summary>Reads all that lies in a segment and is stored: what cannot be read is noted by the read itself.</summary>
-    private void FindParts(long segment)
-    {
-        foreach (StreamLog log in store.Streams)
-        {
-            StreamIndex index = log.Index;
-            for (long row = 0; row < index.Slots.Count; row++)
-            {
-                if (index.Slots[row].Segment == segment)
-                {
-                    log.Check(new DamagedPart(log.Header.Id, new Sequence(index.First.Value + (ulong)row)));
-                }
-            }
-
-            for (long row = 0; row < index.Certificates.Count; row++)
-            {
-                if (index.Certificates[row] is var certificate && certificate.Position.Segment == segment)
-                {
-                    log.Check(new DamagedPart(log.Header.Id, new Sequence(certificate.Top), IsCertificate: true));
-                }
-            }
-        }
     }
 }

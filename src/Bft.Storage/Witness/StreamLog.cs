@@ -81,6 +81,9 @@ public sealed class StreamLog : IOfStream
 
     internal StreamIndex Index => _index;
 
+    /// <summary>Null unless the witness uses an object store.</summary>
+    internal SegmentTier? Tier => _store.Journal?.Tier;
+
     /// <summary>The slots from <paramref name="from"/> up to the next certificate that is kept; null when nothing is stored there yet, or nothing is left.</summary>
     public StoredRange? RangeFrom(Sequence from)
     {
@@ -250,7 +253,7 @@ public sealed class StreamLog : IOfStream
     public bool TryRead(RecordedBody body, Span<byte> destination) => _store.Journal is { } journal && journal.Read(body.Position, destination).IsOk;
 
     /// <summary>Reads a part; notes it when it is damaged.</summary>
-    internal void Check(DamagedPart part)
+    internal JournalReadStatus Check(DamagedPart part)
     {
         try
         {
@@ -270,10 +273,12 @@ public sealed class StreamLog : IOfStream
                 }
             }
         }
-        catch (StoreDamageException)
+        catch (StoreDamageException failure)
         {
-            // Noted, or cut meanwhile.
+            return failure.Reading.Status;
         }
+
+        return JournalReadStatus.Ok;
     }
 
     /// <summary>What is known of the batch in a stored slot, whether its own record can be read or not: by that, by the tip's certificate, or by the batch that follows.</summary>

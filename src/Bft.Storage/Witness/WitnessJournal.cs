@@ -33,6 +33,7 @@ public sealed class WitnessJournal : IDisposable
     private readonly SortedSet<long> _superseded; // segments of earlier checkpoints, some of which hold pages that are named still; bound: the archive
     private HashSet<long> _named = []; // segments with pages that the last checkpoint names
     private bool _isCopyLost;
+    private List<long> _wanted = []; // segments that the last compaction chose
     private bool _hasAll;
     private bool _isDeletionDue;
     private long _evidenceCount;
@@ -72,7 +73,7 @@ public sealed class WitnessJournal : IDisposable
     /// <summary>S2: a start would replay nearly a segment (a little less: or the next one would be begun for a commit or two); or enough was cut that a checkpoint gives back more than it costs; or a copy of the last one is damaged. Seal one when all is durable.</summary>
     public bool IsCheckpointDue => Journal.IsTwinMissing || _isCopyLost
         || Journal.BytesSinceCheckpoint >= Math.Max(_segmentBytes - (_segmentBytes / 16), 8 * Journal.CheckpointBytes)
-        || IsCompactionDue;
+        || IsCompactionDue || Journal.Tier?.HasArrivals == true;
 
     private bool IsCompactionDue => _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes);
 
@@ -104,6 +105,7 @@ public sealed class WitnessJournal : IDisposable
 
         // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
         journal._cutBytes = new Compaction(store, journal.Journal).CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll);
+        options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)
         {
             journal.Journal.Append((byte)WitnessRecordKind.Identity, WitnessRecords.Identity(committee.Cluster, self));
@@ -279,12 +281,14 @@ public sealed class WitnessJournal : IDisposable
 
         CutWhatIsDurable();
         Compaction compaction = new(_store, Journal);
+        Journal.Tier?.HasArrivals = false;
         _hasAll &= !IsCompactionDue;
         if (!_hasAll && !compaction.Run(_segmentBytes))
         {
             _cutBytes = 0;
         }
 
+        _wanted = compaction.Wanted;
         compaction.MergePages();
         _superseded.UnionWith(Journal.CheckpointSegments);
         Snapshot snapshot = TakeSnapshot(role);
@@ -321,6 +325,7 @@ public sealed class WitnessJournal : IDisposable
             Journal.DropArchived(dropped);
             _superseded.ExceptWith(dropped);
             _isDeletionDue = dropped.Length > 0 && !_hasAll;
+            Journal.Tier?.Plan = TierPlan.Of(Journal, _store, _wanted);
         }
     }
 

@@ -77,7 +77,7 @@ public sealed class FullDiskTests : IAsyncLifetime
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class MountFactAttribute : FactAttribute
 {
-    public MountFactAttribute() => Skip = Why;
+    public MountFactAttribute(params string[] programs) => Skip = Why ?? OutsideProgram.SkipReason(programs);
 
     private static string? Why { get; } = OutsideProgram.IsOnPath("mount") ? Probe() : OutsideProgram.SkipReason("mount");
 

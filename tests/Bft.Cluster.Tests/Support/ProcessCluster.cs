@@ -18,6 +18,7 @@ public sealed partial class ProcessCluster : IAsyncDisposable
     private readonly WitnessProcess?[] _witnesses = new WitnessProcess?[Count];
     private readonly string?[] _data = new string?[Count];
     private readonly string?[] _paths = new string?[Count];
+    private readonly string[]?[] _options = new string[]?[Count];
 
     private ProcessCluster(string root) => Root = root;
 
@@ -66,6 +67,9 @@ public sealed partial class ProcessCluster : IAsyncDisposable
 
     public void PutData(int index, string folder) => _data[index] = folder;
 
+    /// <summary>Gives a witness more options of `bft node` from its next start on.</summary>
+    public void PutOptions(int index, params string[] options) => _options[index] = options;
+
     /// <summary>The cluster.yaml that this witness reads; each may see the others at other addresses.</summary>
     public string ClusterPathOf(int index) => _paths[index] ?? ClusterPath;
 
@@ -98,7 +102,7 @@ public sealed partial class ProcessCluster : IAsyncDisposable
     /// <summary>Starts one that does not run, and does not wait.</summary>
     /// <param name="index">Which.</param>
     /// <param name="before">As for <see cref="WitnessProcess"/>.</param>
-    public WitnessProcess Launch(int index, params string[] before) => _witnesses[index] ??= new WitnessProcess(ClusterPathOf(index), index, ["--data", DataOf(index)], before);
+    public WitnessProcess Launch(int index, params string[] before) => _witnesses[index] ??= new WitnessProcess(ClusterPathOf(index), index, ["--data", DataOf(index), .. _options[index] ?? []], before);
 
     /// <summary>SIGKILL to all four, or to some, at once.</summary>
     public async Task KillAsync(params int[] some)

@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using Bft.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>Runs the mover and the audit, and tries again after a failure.</summary>
+internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger log)
+{
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan AuditInterval = TimeSpan.FromHours(1);
+    private static readonly TimeSpan AuditPauseMin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReminderInterval = TimeSpan.FromMinutes(10);
+
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private TimeSpan _auditDue;
+    private TimeSpan _auditAllowed;
+    private TimeSpan _reminderDue;
+    private long _damagesSeen;
+    private volatile bool _isFailing;
+    private volatile bool _isIdle;
+
+    public bool IsFailing => _isFailing;
+
+    /// <summary>Everything that can be in the store is there.</summary>
+    public bool IsIdle => _isIdle;
+
+    public Task RunAsync(Journal journal, BatchStore store, CoreMailbox core, CancellationToken stopping) =>
+        Task.Factory.StartNew(
+            () => Run(journal, store, core, stopping), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private void Run(Journal journal, BatchStore store, CoreMailbox core, CancellationToken stopping)
+    {
+        using StoreWaiting waiting = StoreWaiting.Allow();
+        TierAudit audit = new(tier, mover, store);
+        (long, TierPlan, TierManifest)? done = null;
+        for (TimeSpan pause = TimeSpan.Zero; !stopping.WaitHandle.WaitOne(pause);)
+        {
+            try
+            {
+                (long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.Plan, tier.Manifest);
+                _isIdle = state == done;
+                done = _isIdle || !mover.Step() ? state : null;
+                if (IsAuditDue(store))
+                {
+                    Audit(audit, store, core);
+                }
+
+                pause = done is null ? TimeSpan.Zero : Poll;
+                if (_isFailing)
+                {
+                    _isFailing = false;
+                    log.StoreRecovered(tier.Options.Store.Location);
+                }
+            }
+            catch (Exception failure) when (failure is ObjectStoreException or DiskException)
+            {
+                done = null;
+                pause = TimeSpan.FromTicks(Math.Clamp(2 * pause.Ticks, 5 * Poll.Ticks, RetryMax.Ticks));
+                if (!stopping.IsCancellationRequested && (!_isFailing || _clock.Elapsed >= _reminderDue))
+                {
+                    (_isFailing, _reminderDue) = (true, _clock.Elapsed + ReminderInterval);
+                    log.StoreFailing(failure.Message);
+                }
+            }
+        }
+    }
+
+    /// <summary>A reader that meets damage finds one record. The audit finds the rest of a missing object.</summary>
+    private bool IsAuditDue(BatchStore store) =>
+        _clock.Elapsed >= _auditDue
+        || (_clock.Elapsed >= _auditAllowed && store.Damages.Mended + store.Damages.Count != _damagesSeen);
+
+    private void Audit(TierAudit audit, BatchStore store, CoreMailbox core)
+    {
+        TimeSpan begun = _clock.Elapsed;
+
+        // Damage that this audit finds calls for another, which sees whether the repair is complete.
+        long damages = store.Damages.Mended + store.Damages.Count;
+        foreach (Scrubbed damaged in audit.Run())
+        {
+            core.Post(new ScrubbedInput(damaged));
+        }
+
+        _damagesSeen = damages;
+        _auditDue = _clock.Elapsed + AuditInterval;
+        _auditAllowed = _clock.Elapsed + AuditPauseMin + (10 * (_clock.Elapsed - begun));
+    }
+}

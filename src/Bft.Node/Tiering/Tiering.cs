@@ -1,0 +1,167 @@
+using System.Diagnostics.Metrics;
+using System.Security.Cryptography;
+using Bft.Storage;
+using Bft.Storage.S3;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>A witness's use of its object store: the start, the mover's thread, and what operators are told.</summary>
+internal sealed class Tiering : IDisposable
+{
+    /// <summary>A start waits only this long to learn whether the prefix is another witness's.</summary>
+    private static readonly TimeSpan OwnerTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly S3ObjectStore _store;
+    private readonly CancellationTokenSource _stop;
+    private readonly string _directory;
+    private readonly DiskReserve _reserve;
+    private readonly SegmentMover _mover;
+    private readonly MoverThread _thread;
+    private readonly ILogger _log;
+    private volatile bool _isBehind;
+
+    private Tiering(NodeOptions options, NodeIdentity identity, IDisk disk, ILogger log, CancellationToken stopping)
+    {
+        TieringFile settings = TieringFile.Load(options.TieringFile!);
+        (_directory, _log) = (options.DataDirectory, log);
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token);
+        SegmentBytes = Math.Min(options.Edge.JournalSegmentBytes, settings.LocalBytes / 8);
+        string owner = $"witness {identity.Index} of cluster {identity.Committee.Cluster}";
+        Tier = new SegmentTier(disk, new TierOptions(
+            _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), new WaitingReads().RunAsync));
+        _reserve = new DiskReserve(disk, SegmentBytes);
+        _mover = new SegmentMover(Tier, SegmentBytes) { FoundEarlierFolder = folder => log.EarlierObjects(folder, _store.Location) };
+        _thread = new MoverThread(Tier, _mover, log);
+    }
+
+    public SegmentTier Tier { get; }
+
+    public long SegmentBytes { get; }
+
+    /// <summary>What the status says about the store; empty if all is well. Only the log has the store's own words.</summary>
+    public string Warning =>
+        _thread.IsFailing ? "The object store is failing, so old segments stay on the disk. The witness's log has the reason"
+        : _isBehind ? "Uploads to the object store are slower than publishing, so the disk is filling up"
+        : "";
+
+    private long FreeBytes => StatusReport.FreeBytesIn(_directory);
+
+    /// <summary>Prepares the data directory before the journal is opened. Returns null if tiering is off.</summary>
+    public static async Task<Tiering?> OpenAsync(
+        NodeOptions options, NodeIdentity identity, IDisk disk, ILogger log, CancellationToken stopping)
+    {
+        Tiering? tiering = options.TieringFile is null ? null : new Tiering(options, identity, disk, log, stopping);
+        bool isOn = false;
+        try
+        {
+            if (tiering is not null && !options.TurnsTieringOff)
+            {
+                await tiering.RefuseForeignPrefixAsync();
+                tiering._reserve.Release();
+                isOn = true;
+                return tiering;
+            }
+
+            if (tiering is not null)
+            {
+                TieringOff.BringBack(tiering.Tier, tiering.FreeBytes, log);
+            }
+
+            TieringOff.Finish(disk, log);
+            return null;
+        }
+        catch (NodeFailure) when (stopping.IsCancellationRequested)
+        {
+            throw new OperationCanceledException(stopping);
+        }
+        finally
+        {
+            if (!isOn)
+            {
+                tiering?.Dispose();
+            }
+        }
+    }
+
+    /// <summary>If the disk is nearly full, uploads before the witness takes any more batches.</summary>
+    /// <exception cref="NodeFailure">The disk is nearly full and the store fails.</exception>
+    public void MakeRoom()
+    {
+        try
+        {
+            if (FreeBytes < 4 * SegmentBytes)
+            {
+                _log.MakingRoom(FreeBytes >> 20);
+                while (_mover.Step())
+                {
+                }
+            }
+        }
+        catch (ObjectStoreException failure)
+        {
+            _stop.Token.ThrowIfCancellationRequested();
+            throw new NodeFailure(NodeExitCode.Disk,
+                $"The disk is full, and no segment can be moved. {failure.Message} Start the witness again when the store "
+                + "works, or enlarge the disk.", failure);
+        }
+        finally
+        {
+            _reserve.Take(FreeBytes);
+        }
+    }
+
+    public async Task RunAsync(Journal journal, BatchStore batches, CoreMailbox core, NodeLifetime lifetime)
+    {
+        await using CancellationTokenRegistration ending = lifetime.Stopping.Register(_stop.Cancel);
+        await Task.WhenAll(
+            _thread.RunAsync(journal, batches, core, _stop.Token), lifetime.EverySecondAsync(_ => WatchBacklog()));
+    }
+
+    public void Register(Meter meter)
+    {
+        Gauge("bft_tiering_failing", "1 while the object store is down or refuses requests, otherwise 0.", () => _thread.IsFailing ? 1 : 0);
+        Gauge("bft_tiering_behind", "1 while uploads lag so far that the disk is filling up, otherwise 0.", () => _isBehind ? 1 : 0);
+        Gauge("bft_tiering_objects", "Journal segments in the object store.", () => Tier.Manifest.Segments.Count);
+        Gauge("bft_tiering_stored_bytes", "Total size of those segments.", () => Tier.Manifest.Segments.Values.Sum(segment => segment.Length));
+        Gauge("bft_tiering_evicted_segments", "Journal segments that are only in the object store.", () => Tier.Evicted.Count);
+
+        void Gauge(string name, string help, Func<long> read) => meter.CreateObservableGauge(name, read, description: help);
+    }
+
+    public void Dispose()
+    {
+        _stop.Cancel();
+        _store.Dispose();
+    }
+
+    private async Task RefuseForeignPrefixAsync()
+    {
+        try
+        {
+            await PrefixOwner.CheckAsync(Tier).WaitAsync(OwnerTimeout, CancellationToken.None);
+        }
+        catch (Exception failure) when (failure is TimeoutException or ObjectStoreException and not ForeignStoreException)
+        {
+            // The mover asks again before it writes anything, and reports the failure.
+        }
+    }
+
+    private void WatchBacklog()
+    {
+        long local = Tier.Options.LocalBytes;
+        long excess = _thread.IsIdle ? 0 : StatusReport.BytesIn(_directory) - local;
+        bool isBehind = excess > (_isBehind ? 0 : Math.Min(local / 2, FreeBytes));
+        if (isBehind && !_isBehind)
+        {
+            _log.UploadsBehind(excess >> 20, FreeBytes >> 20);
+        }
+        else if (_isBehind && !isBehind)
+        {
+            _log.UploadsCaughtUp();
+        }
+
+        _isBehind = isBehind;
+    }
+}

@@ -1,0 +1,75 @@
+using Bft.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>Starts a witness without tiering on a data directory that has used it.</summary>
+internal static class TieringOff
+{
+    /// <summary>Downloads every evicted segment. An interrupted download goes on at the next start.</summary>
+    /// <exception cref="NodeFailure">The disk is too small, or the store failed.</exception>
+    public static void BringBack(SegmentTier tier, long freeBytes, ILogger log)
+    {
+        long[] segments = [.. tier.Evicted];
+        if (segments.Length == 0)
+        {
+            return;
+        }
+
+        long bytes = segments.Sum(segment => tier.Manifest.Segments[segment].Length);
+        if (bytes + StatusReport.LowSpace > freeBytes)
+        {
+            throw new NodeFailure(NodeExitCode.Settings,
+                $"Tiering cannot be turned off: the object store holds {bytes >> 20} MiB of segments, and the disk has "
+                + $"only {freeBytes >> 20} MiB free. Enlarge the disk until {StatusReport.LowSpace >> 20} MiB are left over, "
+                + "or start without --tiering-off.");
+        }
+
+        try
+        {
+            // No object is taken for missing unless this is the right store.
+            StoreWaiting.For(PrefixOwner.CheckAsync(tier));
+            foreach ((int index, long segment) in segments.Index())
+            {
+                log.BringingBack(index + 1, segments.Length);
+                if (!SegmentTransfer.TryDownload(tier, segment))
+                {
+                    // The scrub finds what the file lacks, and the peers supply it.
+                    log.ObjectMissing(tier.Manifest.KeyOf(segment));
+                    SegmentTransfer.Install(tier, segment);
+                }
+            }
+        }
+        catch (ObjectStoreException failure) when (failure is not ForeignStoreException)
+        {
+            throw new NodeFailure(NodeExitCode.Disk,
+                $"{failure.Message} Tiering is not turned off yet. Start the witness again to download the rest.", failure);
+        }
+    }
+
+    /// <summary>Forgets the store, if all segments are local.</summary>
+    /// <exception cref="NodeFailure">Some are not.</exception>
+    public static void Finish(IDisk disk, ILogger log)
+    {
+        if (TierManifest.Load(disk) is not { } manifest)
+        {
+            return;
+        }
+
+        if (manifest.Segments.Keys.Except(disk.Segments()).Count() is > 0 and int evicted)
+        {
+            throw new NodeFailure(NodeExitCode.Settings,
+                $"This witness keeps {evicted} journal segments only in {manifest.Location}, so it cannot start without "
+                + "--tiering FILE. To turn tiering off, start it once with --tiering FILE --tiering-off, which downloads them.");
+        }
+
+        disk.FlushDirectory();
+        foreach (string name in PinnedRecords.Segments(disk).Select(PinnedRecords.NameOf).Append(TierFiles.Temporary).Append(DiskReserve.Name).ToArray())
+        {
+            disk.DeleteIfPresent(name);
+        }
+
+        TierManifest.Delete(disk);
+        log.TieringTurnedOff(manifest.Folder, manifest.Location);
+    }
+}

@@ -1,0 +1,51 @@
+using Amazon.Runtime;
+using Amazon.Runtime.CredentialManagement;
+using Bft.Configuration;
+
+namespace Bft.Storage.S3;
+
+/// <summary>Finds the credentials for the object store.</summary>
+internal static class StoreCredentials
+{
+    /// <summary>Returns null if the SDK should look for an AWS role, which it does only for Amazon S3 itself.</summary>
+    /// <exception cref="ClusterFileException">There are none, or their file is invalid.</exception>
+    public static AWSCredentials? Of(TieringFile settings)
+    {
+        if (settings.CredentialsFile is { } path)
+        {
+            return Read(path);
+        }
+
+        // A Secret made from a file often ends with a line break.
+        static string? Variable(string name) => Environment.GetEnvironmentVariable(name)?.Trim();
+        return Of(Variable("AWS_ACCESS_KEY_ID"), Variable("AWS_SECRET_ACCESS_KEY"), Variable("AWS_SESSION_TOKEN"))
+            ?? (settings.Endpoint is null
+                ? null
+                : throw new ClusterFileException(
+                    settings.Path, 0, "the store needs credentials. Set credentialsFile, or the environment variables "
+                    + "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."));
+    }
+
+    private static AWSCredentials? Of(string? id, string? secret, string? token) =>
+        string.IsNullOrEmpty(id) || string.IsNullOrEmpty(secret) ? null
+        : string.IsNullOrEmpty(token) ? new BasicAWSCredentials(id, secret)
+        : new SessionAWSCredentials(id, secret, token);
+
+    private static AWSCredentials Read(string path)
+    {
+        SettingsFile.Read(path, "Check credentialsFile in the tiering file.");
+        CredentialProfileOptions? keys = null;
+        try
+        {
+            keys = new SharedCredentialsFile(path).TryGetProfile("default", out CredentialProfile? profile) ? profile.Options : null;
+        }
+        catch (Exception error) when (error is InvalidDataException or IOException or AmazonClientException)
+        {
+            // The SDK's message may quote a line with the secret.
+        }
+
+        return Of(keys?.AccessKey, keys?.SecretKey, keys?.Token) ?? throw new ClusterFileException(
+            path, 0, "the file must have the line [default], followed by the lines 'aws_access_key_id = …' and "
+            + "'aws_secret_access_key = …'.");
+    }
+}

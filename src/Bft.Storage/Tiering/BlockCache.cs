@@ -1,0 +1,153 @@
+namespace Bft.Storage;
+
+/// <summary>Reads objects in blocks, keeps the blocks used last, and reads ahead of a sequential reader. Thread-safe.</summary>
+/// <param name="store">Where the objects are.</param>
+/// <param name="blockBytes">The size of one ranged read.</param>
+internal sealed class BlockCache(IObjectStore store, int blockBytes)
+{
+    public const int BlocksMax = 48;
+
+    private const int ReadAheadBlocks = 8;
+
+    /// <summary>The most reads that nobody waits for. The other blocks are left to the threads that wait.</summary>
+    private const int BackgroundMax = 16;
+
+    private readonly Lock _lock = new();
+    private readonly List<Block> _blocks = []; // bound: BlocksMax; the one used last is at the end
+
+    /// <summary>Fills the destination up to the object's end.</summary>
+    /// <returns>The number of bytes read, or null if there is no such object.</returns>
+    /// <exception cref="ObjectStoreException">The store failed, or this thread may not wait for it.</exception>
+    public int? Read(string key, long length, long offset, Span<byte> destination)
+    {
+        int total = 0;
+        while (total < destination.Length && offset + total < length)
+        {
+            Block block = Take(key, length, (offset + total) / blockBytes);
+            try
+            {
+                if (StoreWaiting.For(block.Loading) is not { } loaded)
+                {
+                    return null;
+                }
+
+                int from = (int)((offset + total) % blockBytes);
+                int count = Math.Min(loaded - from, destination.Length - total);
+                if (count <= 0)
+                {
+                    break;
+                }
+
+                block.Bytes.AsSpan(from, count).CopyTo(destination[total..]);
+                total += count;
+            }
+            finally
+            {
+                lock (_lock)
+                {
+                    block.Readers--;
+                }
+            }
+        }
+
+        return total;
+    }
+
+    /// <summary>Makes the next reads of an object go to the store.</summary>
+    public void Forget(string key)
+    {
+        lock (_lock)
+        {
+            foreach (Block block in _blocks.Where(block => block.Key == key))
+            {
+                block.Key = null;
+            }
+        }
+    }
+
+    private Block Take(string key, long length, long index)
+    {
+        lock (_lock)
+        {
+            Block? block = Find(key, index);
+            bool mayRead = StoreWaiting.IsAllowed || block?.Loading.IsCompleted == true;
+            block ??= Load(key, length, index, isBackground: !mayRead);
+            if (block is not null)
+            {
+                _blocks.Remove(block);
+                _blocks.Add(block);
+            }
+
+            if (block is null || !mayRead)
+            {
+                throw new ObjectStoreException("the record has not been fetched from the object store yet.");
+            }
+
+            block.Readers++;
+            if (!block.WasRead && Find(key, index - 1) is { WasRead: true })
+            {
+                for (long next = index + 1; next <= index + ReadAheadBlocks && next * blockBytes < length; next++)
+                {
+                    _ = Find(key, next) ?? Load(key, length, next, isBackground: true);
+                }
+            }
+
+            block.WasRead = true;
+            return block;
+        }
+    }
+
+    /// <summary>A read that failed, or found no object, is tried again.</summary>
+    private Block? Find(string key, long index)
+    {
+        for (int i = _blocks.Count - 1; i >= 0; i--)
+        {
+            if (_blocks[i] is var block && block.Index == index && block.Key == key && !block.HasFailed)
+            {
+                return block;
+            }
+        }
+
+        return null;
+    }
+
+    private Block? Load(string key, long length, long index, bool isBackground)
+    {
+        if (isBackground && _blocks.Count(block => !block.Loading.IsCompleted) >= BackgroundMax)
+        {
+            return null;
+        }
+
+        Block? unused = _blocks.Find(block => block.IsFree && (block.Key is null || block.HasFailed));
+        if (unused is null && _blocks.Count == BlocksMax && (unused = _blocks.Find(block => block.IsFree)) is null)
+        {
+            return null;
+        }
+
+        _blocks.Remove(unused!);
+        byte[] bytes = unused?.Bytes ?? GC.AllocateUninitializedArray<byte>(blockBytes);
+        long offset = index * blockBytes;
+        Task<int?> loading = store.ReadAsync(key, offset, bytes.AsMemory(0, (int)Math.Min(blockBytes, length - offset)));
+        _blocks.Add(new Block(index, bytes, loading) { Key = key });
+        return _blocks[^1];
+    }
+
+    private sealed class Block(long index, byte[] bytes, Task<int?> loading)
+    {
+        public string? Key { get; set; }
+
+        public long Index => index;
+
+        public byte[] Bytes => bytes;
+
+        public Task<int?> Loading => loading;
+
+        public int Readers { get; set; }
+
+        public bool WasRead { get; set; }
+
+        public bool IsFree => Readers == 0 && loading.IsCompleted;
+
+        public bool HasFailed => loading.IsCompleted && (loading.Exception is not null || StoreWaiting.For(loading) is null);
+    }
+}

@@ -1,0 +1,209 @@
+namespace Bft.Storage;
+
+/// <summary>Uploads sealed segments, deletes their local copies, and deletes the objects that are no longer needed (S4).</summary>
+/// <remarks>It has no thread or clock of its own. One thread calls it, and that thread waits for the store.</remarks>
+/// <param name="tier">What is where.</param>
+/// <param name="segmentBytes">The space that the newest segment reserves.</param>
+internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
+{
+    /// <summary>One connection to a distant store is slower than a witness can write.</summary>
+    private const int UploadsMax = 4;
+
+    private const int DeletionsMax = 64;
+
+    private readonly Dictionary<long, LocalSegment> _sealed = []; // bound: the local segments
+    private TierManifest? _saved;
+
+    /// <summary>Is told the folder of an earlier data directory of this witness, whose objects nothing uses.</summary>
+    public Action<string>? FoundEarlierFolder { get; init; }
+
+    private IDisk Disk => tier.Disk;
+
+    /// <summary>Does some of the work that is due, and returns false if there was none.</summary>
+    /// <exception cref="ObjectStoreException">The store failed. Nothing is lost, and the next step tries again.</exception>
+    /// <exception cref="DiskException">The disk refused.</exception>
+    public bool Step()
+    {
+        try
+        {
+            long[] abandoned = Save();
+            if (!tier.IsClaimed && PrefixOwner.Claim(tier) is { } earlier)
+            {
+                FoundEarlierFolder?.Invoke(earlier);
+            }
+
+            TierPlan plan = tier.Plan;
+            long bytes = Survey(plan);
+
+            // Freeing the disk comes first, and uploading second. The rest must not hold them up if the store refuses it.
+            bool hasWorked = Evict(plan, bytes - tier.Options.LocalBytes);
+            hasWorked |= Upload();
+            hasWorked |= BringBack(plan);
+            foreach (long segment in abandoned.Take(DeletionsMax))
+            {
+                StoreWaiting.For(tier.Options.Store.DeleteAsync(tier.Manifest.KeyOf(segment)));
+                tier.OnObjectDeleted(segment);
+            }
+
+            return hasWorked || abandoned.Length > 0;
+        }
+        catch (ObjectStoreException)
+        {
+            // The next step then asks the store even if it has nothing else to do, and so learns when it is back.
+            tier.IsClaimed = false;
+            throw;
+        }
+    }
+
+    /// <summary>Makes the manifest durable, and returns the objects that it no longer lists.</summary>
+    public long[] Save()
+    {
+        (TierManifest manifest, long[] abandoned) = tier.Snapshot();
+#if PLANTED
+        if (Crypto.Planted.Is("tiering-evicts-unrecorded") && _saved is not null)
+        {
+            return [];
+        }
+#endif
+        if (!ReferenceEquals(manifest, _saved))
+        {
+            manifest.Save(Disk);
+            _saved = manifest;
+        }
+
+        return abandoned;
+    }
+
+    /// <summary>Looks at the segments that were sealed since the last step, and returns the size of all local ones.</summary>
+    private long Survey(TierPlan plan)
+    {
+        List<long> local = Disk.Segments();
+        foreach (long gone in _sealed.Keys.Except(local).ToArray())
+        {
+            _sealed.Remove(gone);
+        }
+
+        long bytes = segmentBytes;
+        foreach (long segment in local.SkipLast(1))
+        {
+            if (!_sealed.TryGetValue(segment, out LocalSegment found))
+            {
+                found = Inspect(segment);
+                if (plan.Sealed.Contains(segment))
+                {
+                    _sealed.Add(segment, found);
+                }
+            }
+
+            bytes += found.Length;
+        }
+
+        return bytes;
+    }
+
+    /// <summary>A checkpoint stays, because a start reads the index from it. So does a file that might be one.</summary>
+    private LocalSegment Inspect(long segment)
+    {
+        try
+        {
+            using IDiskFile file = Disk.Open(SegmentName.Of(segment));
+            BlockCursor cursor = new(file, segment);
+            return new LocalSegment(file.Length, IsMovable: cursor.TryAdvance() && cursor.Twin is null);
+        }
+        catch (Exception refused) when (refused is DiskException or JournalMismatchException)
+        {
+            return default;
+        }
+    }
+
+    private IEnumerable<long> Movable(bool isUploaded) => _sealed
+        .Where(each => each.Value.IsMovable && tier.Manifest.Segments.ContainsKey(each.Key) == isUploaded)
+        .Select(each => each.Key)
+        .Order();
+
+    private bool Evict(TierPlan plan, long excess)
+    {
+        bool hasWorked = false;
+        foreach (long segment in Movable(isUploaded: true).Except(plan.Wanted).ToArray())
+        {
+            if (excess <= 0)
+            {
+                break;
+            }
+
+            // The upload may be days old, so the store is asked once more before the last other copy goes.
+            StoredObject? stored = StoreWaiting.For(tier.Options.Store.FindAsync(tier.Manifest.KeyOf(segment)));
+            hasWorked = true;
+            if (!tier.Manifest.Segments.TryGetValue(segment, out UploadedSegment uploaded))
+            {
+                continue;
+            }
+
+            bool isThere = stored is not null && UploadedSegment.Of(stored) == uploaded;
+#if PLANTED
+            isThere |= Crypto.Planted.Is("tiering-evicts-unchecked");
+#endif
+            if (!isThere)
+            {
+                tier.Record(segment, null);
+                continue;
+            }
+
+            if (plan.Pinned.TryGetValue(segment, out List<JournalPosition>? records))
+            {
+                using IDiskFile file = Disk.Open(SegmentName.Of(segment));
+                PinnedRecords.Write(Disk, segment, records, (record, bytes) => file.Read(record.Offset, bytes));
+                Disk.FlushDirectory();
+            }
+
+            tier.Evict(segment);
+            excess -= _sealed[segment].Length;
+            _sealed.Remove(segment);
+        }
+
+        return hasWorked;
+    }
+
+    private bool Upload()
+    {
+        (long Segment, Task<UploadedSegment> Done)[] uploads =
+            [.. Movable(isUploaded: false).Take(UploadsMax).Select(segment => (segment, SegmentTransfer.UploadAsync(tier, segment)))];
+        ObjectStoreException? failure = null;
+        foreach ((long segment, Task<UploadedSegment> done) in uploads)
+        {
+            try
+            {
+                tier.Record(segment, StoreWaiting.For(done));
+            }
+            catch (DiskException)
+            {
+                // Retention deleted it, or it is damaged, which the scrub reports. The other segments go on.
+                _sealed[segment] = _sealed[segment] with { IsMovable = false };
+            }
+            catch (ObjectStoreException error)
+            {
+                failure ??= Disk.Segments().Contains(segment) ? error : null;
+            }
+        }
+
+        return failure is null ? uploads.Length > 0 : throw failure;
+    }
+
+    private bool BringBack(TierPlan plan)
+    {
+        long[] wanted = [.. plan.Wanted.Where(segment => tier.Evicted.Contains(segment) && !tier.IsMissing(segment))];
+        foreach (long segment in wanted)
+        {
+            tier.SetMissing(segment, isMissing: !SegmentTransfer.TryDownload(tier, segment));
+        }
+
+        if (wanted.Length > 0)
+        {
+            tier.HasArrivals = true;
+        }
+
+        return wanted.Length > 0;
+    }
+
+    private readonly record struct LocalSegment(long Length, bool IsMovable);
+}

@@ -1,0 +1,98 @@
+using Bft.Cluster.Tests.Faults;
+using Bft.Cluster.Tests.Support;
+using Bft.Node;
+using Xunit.Abstractions;
+
+namespace Bft.Cluster.Tests.Tiering;
+
+/// <summary>Witnesses whose history is several times as large as their disks.</summary>
+public sealed class SmallDiskTests(ITestOutputHelper output)
+{
+    [MountFact("minio")]
+    public async Task S4_all_is_read_back_although_the_witness_and_the_store_are_killed_at_random()
+    {
+        (int localMiB, int diskMiB, int publishedMiB) = TestRun.Size((64, 256, 512), (256, 1024, 5120));
+        await using TieredCluster tiered = await TieredCluster.MadeAsync(TestRun.Size(1, 4), $"{localMiB}MiB");
+        ProcessCluster cluster = tiered.Cluster;
+        for (int witness = 0; witness < TestRun.Size(1, 4); witness++)
+        {
+            tiered.Mount(witness, $"{diskMiB}m");
+        }
+
+        await cluster.StartAsync();
+        int seed = Random.Shared.Next();
+        output.WriteLine($"Seed {seed}");
+        Random random = new(seed);
+        Blobs blobs = new(cluster);
+        (int witnessKills, int storeKills, int fullDisks) = (0, 0, 0);
+        Task publishing = blobs.PublishAsync(publishedMiB);
+        while (!publishing.IsCompleted || witnessKills == 0 || storeKills == 0)
+        {
+            await Wait.PassAsync(TimeSpan.FromMilliseconds(random.Next(200, 6_000)));
+            int victims = random.Next(1, 4);
+            if ((victims & 1) != 0)
+            {
+                witnessKills++;
+                await cluster.KillAsync(0);
+                cluster.Launch(0);
+            }
+
+            if ((victims & 2) != 0)
+            {
+                storeKills++;
+                await tiered.Server.KillAsync();
+                await tiered.Server.StartAsync();
+            }
+
+            fullDisks += await RestartFullAsync(cluster);
+        }
+
+        await publishing;
+        Task level = Levels.ReachedAsync(cluster);
+        while (!level.IsCompleted)
+        {
+            fullDisks += await RestartFullAsync(cluster);
+            await Wait.PassAsync(TimeSpan.FromMilliseconds(100));
+        }
+
+        await level;
+        await tiered.EvictedAsync(0, localMiB);
+        await blobs.AssertServedByAsync(0);
+        Assert.DoesNotContain("damage", cluster[0].Log, StringComparison.OrdinalIgnoreCase);
+        output.WriteLine($"{publishedMiB} MiB; {witnessKills} kills of the witness, {storeKills} of the store; {fullDisks} full disks");
+    }
+
+    [MountFact("minio")]
+    public async Task S4_a_witness_whose_disk_filled_during_an_outage_starts_again_when_the_store_is_back()
+    {
+        await using TieredCluster tiered = await TieredCluster.MadeAsync();
+        ProcessCluster cluster = tiered.Cluster;
+        tiered.Mount(0, "160m");
+        await tiered.Server.KillAsync();
+        await cluster.StartAsync();
+        Blobs blobs = new(cluster);
+        await blobs.PublishAsync(170);
+        Assert.Equal(NodeExitCode.Disk, await cluster[0].EndedAsync());
+        await cluster.KillAsync(0);
+        await tiered.AssertRefusedAsync(NodeExitCode.Disk, "The disk is full, and no segment can be moved");
+        await tiered.AssertRefusedAsync(NodeExitCode.Disk, "The disk is full, and no segment can be moved");
+
+        await tiered.Server.StartAsync();
+        await cluster.StartAsync(0);
+        await blobs.AssertServedByAsync(0);
+    }
+
+    /// <summary>Does what a service manager does. A full disk is the only reason for which a witness may stop here.</summary>
+    private static async Task<int> RestartFullAsync(ProcessCluster cluster)
+    {
+        int[] stopped = [.. Enumerable.Range(0, ProcessCluster.Count).Where(witness => !cluster[witness].IsRunning)];
+        foreach (int witness in stopped)
+        {
+            Assert.True(await cluster[witness].EndedAsync() == NodeExitCode.Disk, cluster[witness].Log);
+            await cluster.KillAsync(witness);
+            cluster.Launch(witness);
+        }
+
+        return stopped.Length;
+    }
+}
