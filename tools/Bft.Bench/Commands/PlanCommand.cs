@@ -105,6 +105,7 @@ internal static class PlanCommand
         {
             Witnesses, Options.Cluster, Size, Rate, Publishers, Receivers, LinkName, Bandwidth, Delay, Cores, Shared, Retention, Costs, Validate, Seconds, Seed,
         };
+        StorageOptions.AddTo(command);
         Options.Demand(
             command,
             result => result.GetResult(Options.Cluster) is null or { Implicit: true } || result.GetResult(Witnesses) is null or { Implicit: true },
@@ -122,6 +123,14 @@ internal static class PlanCommand
             It times hashing, signing, flushing and copying, and what a batch, a byte and a message cost in real
             clusters. It then predicts the figures with a formula, and shows a queueing simulation beside them.
             docs/cli.md describes the model.
+
+            Object storage for a year of history, with example prices:
+              bft plan --rate 10 --size 16KiB --retention 1y --local-bytes 100GB \
+                --read-back 500GB --price-storage 0.02 --price-egress 0.01 \
+                --price-put 0.005 --price-get 0.0004 --price-delete 0
+
+            No prices are built in. Without any, the plan shows only bytes and requests. A GB is 1,000,000,000 bytes.
+            docs/sizing.md explains the figures, and how to spread topics over several clusters.
             """);
         Measurement.Bind(command, interruption, RunAsync);
         return command;
@@ -130,6 +139,7 @@ internal static class PlanCommand
     private static async Task<ExitCode> RunAsync(Session session)
     {
         Deployment deployment = DeploymentOf(session);
+        Tiering? tiering = StorageOptions.TieringOf(session, deployment);
         PlanView view = new(session);
         StageCosts costs;
         await using (new ProgressLine(session, () => view.Bench.Progress))
@@ -137,7 +147,14 @@ internal static class PlanCommand
             costs = await CostsAsync(session, view);
         }
 
-        view.Show(costs, Plan.Of(costs, deployment, session.Get(Rate)), session.Get(Seed));
+        Plan plan = Plan.Of(costs, deployment, session.Get(Rate));
+        view.Show(costs, plan, session.Get(Seed));
+        ClusterSplitView.Show(session, plan);
+        if (tiering is not null)
+        {
+            new StorageView(session).Show(plan, tiering, StorageOptions.PricesOf(session));
+        }
+
         if (!session.Get(Validate))
         {
             return ExitCode.Ok;

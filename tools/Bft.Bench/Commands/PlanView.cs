@@ -2,9 +2,9 @@ using System.Globalization;
 using System.Text.Json;
 using Bft.Bench.Planning;
 using Bft.Cli;
-using Bft.Cli.Output;
 using Bft.Protocol.Membership;
 using Spectre.Console;
+using static Bft.Bench.Commands.PlanOutput;
 using Link = Bft.Bench.Planning.Link;
 
 namespace Bft.Bench.Commands;
@@ -17,6 +17,8 @@ internal sealed class PlanView(Session session)
     private const double SimulatedSeconds = 5;
     private static readonly int[] Committees = [4, 7, 10, 16, 31, 64];
     private static readonly double[] QueueTimes = [1, 10, 60, 600, 3600];
+
+    private readonly PlanOutput _output = new(session);
 
     /// <summary>Says what goes on while something is measured.</summary>
     public BenchView Bench { get; } = new(session, isMachineShown: false);
@@ -51,10 +53,10 @@ internal sealed class PlanView(Session session)
         foreach (Validated one in validated)
         {
             table.AddRow(Markup.Escape(one.Name), Text(one.Predicted), Text(one.Simulated), Text(one.Measured), Percent(one.Error), Percent(one.SimulationError), one.IsMet ? "" : "[red]off[/]");
-            Write("validation", ("name", one.Name), ("predicted", one.Predicted), ("simulated", one.Simulated), ("measured", one.Measured), ("error", one.Error), ("simulationError", one.SimulationError), ("isMet", one.IsMet));
+            _output.Write("validation", ("name", one.Name), ("predicted", one.Predicted), ("simulated", one.Simulated), ("measured", one.Measured), ("error", one.Error), ("simulationError", one.SimulationError), ("isMet", one.IsMet));
         }
 
-        Show(table);
+        _output.Show(table);
         int off = validated.Count(one => !one.IsMet);
         session.Say(string.Create(CultureInfo.InvariantCulture, $"{off} of {validated.Count} predictions are off by more than {Validated.ErrorMax:P0}."));
         return off > 0 ? ExitCode.Slower : ExitCode.Ok;
@@ -68,10 +70,10 @@ internal sealed class PlanView(Session session)
             Stage now = plan.Times.Stages().Single(one => one.Name == stage.Name);
             (double busy, double queue) = (plan.BatchesPerSecond * now.SecondsPerBatch, plan.QueueOf(now));
             table.AddRow(Markup.Escape(stage.Name), Text(stage.Capacity), Percent(busy), now.IsWindow ? "" : Text(queue));
-            Write("stage", ("name", stage.Name), ("capacityPerSecond", stage.Capacity), ("busy", busy), ("queuedBatches", now.IsWindow ? null : queue), ("isSlowest", stage.Name == plan.Slowest.Name));
+            _output.Write("stage", ("name", stage.Name), ("capacityPerSecond", stage.Capacity), ("busy", busy), ("queuedBatches", now.IsWindow ? null : queue), ("isSlowest", stage.Name == plan.Slowest.Name));
         }
 
-        Show(table);
+        _output.Show(table);
     }
 
     private void ShowPath(Plan plan)
@@ -81,7 +83,7 @@ internal sealed class PlanView(Session session)
         {
             foreach (PathStep step in steps)
             {
-                Write("step", ("to", end), ("name", step.Name), ("transferMilliseconds", step.Transfer * 1e3), ("delayMilliseconds", step.Delay * 1e3), ("workMilliseconds", step.Work * 1e3));
+                _output.Write("step", ("to", end), ("name", step.Name), ("transferMilliseconds", step.Transfer * 1e3), ("delayMilliseconds", step.Delay * 1e3), ("workMilliseconds", step.Work * 1e3));
                 if (end == "delivered")
                 {
                     table.AddRow(Markup.Escape(step.Name), Text(step.Transfer * 1e3), Text(step.Delay * 1e3), Text(step.Work * 1e3), Text(step.Seconds * 1e3));
@@ -89,7 +91,7 @@ internal sealed class PlanView(Session session)
             }
         }
 
-        Show(table);
+        _output.Show(table);
     }
 
     private void ShowQueues(Plan plan, PlanSimulation simulation)
@@ -100,10 +102,10 @@ internal sealed class PlanView(Session session)
         foreach ((string name, double seconds, double messages) in rows)
         {
             table.AddRow(name, Text(seconds), Text(messages), Text(messages * plan.Deployment.Size / Mega));
-            Write("queue", ("by", name), ("seconds", seconds), ("messages", messages), ("bytes", messages * plan.Deployment.Size));
+            _output.Write("queue", ("by", name), ("seconds", seconds), ("messages", messages), ("bytes", messages * plan.Deployment.Size));
         }
 
-        Show(table);
+        _output.Show(table);
     }
 
     /// <summary>The same messages with more witnesses and longer links.</summary>
@@ -118,20 +120,20 @@ internal sealed class PlanView(Session session)
                 Plan other = Plan.Of(costs, plan.Deployment with { Witnesses = new CommitteeSize(count), Link = link });
                 Plan same = Plan.Of(costs, other.Deployment, plan.Rate);
                 cells.AddRange([Text(other.Capacity), same.Fits ? Text(same.DeliveredSeconds * 1e3) : "–"]);
-                Write("other", ("witnesses", count), ("link", link.Name), ("capacityPerSecond", other.Capacity), ("fits", same.Fits), ("deliveredMilliseconds", same.Fits ? same.DeliveredSeconds * 1e3 : null));
+                _output.Write("other", ("witnesses", count), ("link", link.Name), ("capacityPerSecond", other.Capacity), ("fits", same.Fits), ("deliveredMilliseconds", same.Fits ? same.DeliveredSeconds * 1e3 : null));
             }
 
             table.AddRow([.. cells.Select(Markup.Escape)]);
         }
 
-        Show(table);
+        _output.Show(table);
     }
 
     private void ShowPlan(Plan plan, PlanSimulation simulation, PlanSimulation fast)
     {
         Deployment what = plan.Deployment;
         double egress = (plan.PublisherEgress * what.Publishers) + (plan.WitnessEgress * what.Witnesses.Count);
-        Write(
+        _output.Write(
             "plan", ("witnesses", what.Witnesses.Count), ("publishers", what.Publishers), ("receivers", what.Receivers), ("payloadBytes", what.Size), ("ratePerSecond", plan.Rate), ("link", what.Link.Name),
             ("bandwidthBytesPerSecond", what.Link.BytesPerSecond), ("delayMilliseconds", what.Link.DelaySeconds * 1e3), ("cores", what.Cores), ("shared", what.IsShared),
             ("capacityPerSecond", plan.Capacity), ("simulatedCapacityPerSecond", fast.PerSecond), ("slowest", plan.Slowest.Name), ("fits", plan.Fits), ("growthPerSecond", plan.Growth),
@@ -150,7 +152,7 @@ internal sealed class PlanView(Session session)
         Row("sent by each witness", plan.WitnessEgress);
         Row("sent by all", egress);
         Row("written by each witness", plan.WitnessDisk);
-        Show(table);
+        _output.Show(table);
         session.Say(string.Create(CultureInfo.InvariantCulture, $"The slowest stage is '{plan.Slowest.Name}', with {Text(plan.Capacity)} messages/s. ") + (plan.Fits
             ? string.Create(CultureInfo.InvariantCulture, $"A rate of {Text(plan.Rate)}/s fits and uses {plan.Rate / plan.Capacity:P0} of that.")
             : string.Create(CultureInfo.InvariantCulture, $"A rate of {Text(plan.Rate)}/s does not fit. The queue grows by {Text(plan.Growth)} messages/s, and publishers have to wait after {Text(plan.Room / plan.Growth)} s.")));
@@ -158,63 +160,5 @@ internal sealed class PlanView(Session session)
 
         void Row(string name, double perSecond) => table.AddRow(
             name, string.Create(CultureInfo.InvariantCulture, $"{Text(perSecond / Mega)} MB/s, {Text(Plan.PerDay(perSecond) / Giga)} GB a day, {Text(Plan.PerMonth(perSecond) / Giga)} GB in 30 days"), "");
-    }
-
-    private static Table NewTable(string first, params string[] others)
-    {
-        Table table = new() { Border = TableBorder.Simple };
-        table.AddColumn(new TableColumn(Markup.Escape(first)));
-        foreach (string other in others)
-        {
-            table.AddColumn(new TableColumn(Markup.Escape(other)).RightAligned());
-        }
-
-        return table;
-    }
-
-    private static string Percent(double share) => share.ToString("P0", CultureInfo.InvariantCulture);
-
-    /// <summary>Three digits that say something.</summary>
-    private static string Text(double value) => !double.IsFinite(value) ? "–" : value.ToString(Math.Abs(value) switch { >= 100 => "N0", >= 10 => "N1", >= 1 or 0 => "N2", _ => "0.00##" }, CultureInfo.InvariantCulture);
-
-    private void Show(Table table)
-    {
-        if (!session.IsJson)
-        {
-            Screen.Out.Write(table);
-        }
-    }
-
-    private void Write(string kind, params (string Name, object? Value)[] values)
-    {
-        if (!session.IsJson)
-        {
-            return;
-        }
-
-        session.Json.Write(kind, fields =>
-        {
-            foreach ((string name, object? value) in values)
-            {
-                switch (value)
-                {
-                    case string text:
-                        fields.WriteString(name, text);
-                        break;
-                    case bool isSo:
-                        fields.WriteBoolean(name, isSo);
-                        break;
-                    case int count:
-                        fields.WriteNumber(name, count);
-                        break;
-                    case double number when double.IsFinite(number):
-                        fields.WriteNumber(name, Math.Round(number, 4));
-                        break;
-                    default:
-                        fields.WriteNull(name);
-                        break;
-                }
-            }
-        });
     }
 }

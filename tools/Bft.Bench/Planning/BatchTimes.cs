@@ -85,9 +85,9 @@ public sealed class BatchTimes
             yield return Of("publisher: processors", (PublisherBefore + PublisherAfter) / cores / _deployment.Publishers);
             yield return Of("publisher: journal", Write / _deployment.Publishers);
             yield return Of("publisher: link", count * Copy / _deployment.Publishers);
-            yield return Of("witness: processors", (WitnessBefore + WitnessAfter + (copies * Serve)) / cores);
-            yield return Of("witness: journal", Write);
-            yield return Of("witness: link", Math.Max((copies * Copy) + ((count - 1) * Talk), Copy + ((count - 1) * Talk)));
+            yield return OfWitness("witness: processors", (WitnessBefore + WitnessAfter + (copies * Serve)) / cores);
+            yield return OfWitness("witness: journal", Write);
+            yield return OfWitness("witness: link", Math.Max((copies * Copy) + ((count - 1) * Talk), Copy + ((count - 1) * Talk)));
             if (_deployment.Receivers > 0)
             {
                 yield return Of("receiver: processors", Receive / cores);
@@ -104,6 +104,7 @@ public sealed class BatchTimes
         }
 
         Stage Of(string name, double seconds) => new(name, seconds, _messages);
+        Stage OfWitness(string name, double seconds) => Of(name, seconds) with { IsOfWitness = true };
         Stage Window(string name, double seconds) => new(name, seconds, _messages, IsWindow: true);
     }
 

@@ -7,6 +7,9 @@ namespace Bft.Bench.Planning;
 /// <param name="IsWindow">Batches do not queue here, they wait for room: it bounds the rate and nothing else.</param>
 public readonly record struct Stage(string Name, double SecondsPerBatch, double Messages, bool IsWindow = false)
 {
+    /// <summary>Whether a witness's own machine does this work, so that further clusters share it.</summary>
+    public bool IsOfWitness { get; init; }
+
     /// <summary>Messages per second at most.</summary>
     public double Capacity => SecondsPerBatch > 0 ? Messages / SecondsPerBatch : double.PositiveInfinity;
 }
