@@ -1,0 +1,23 @@
+# The image of bft. docs/kubernetes.md explains it. Build it from the root of the repository:
+#   docker build -f deploy/container/Dockerfile -t bft:0.1.0 .
+
+FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+ENV DOTNET_CLI_TELEMETRY_OPTOUT=1
+WORKDIR /source
+COPY . .
+RUN ./bft install --prefix /opt/bft
+
+# The installation brings its own .NET runtime, and needs only the system's libraries, such as OpenSSL.
+FROM mcr.microsoft.com/dotnet/runtime-deps:10.0
+COPY --from=build /opt/bft /opt/bft
+# A new named volume takes over the owner of this folder.
+RUN install -d -o 1654 -g 1654 -m 0700 /var/lib/bft
+ENV PATH=/opt/bft/bin:$PATH
+# The runtime's diagnostics would need a writable /tmp.
+ENV DOTNET_EnableDiagnostics=0
+# This is the base image's user "app". Kubernetes can check runAsNonRoot only against a number.
+USER 1654:1654
+WORKDIR /var/lib/bft
+EXPOSE 7400
+ENTRYPOINT ["bft"]
+CMD ["--help"]
