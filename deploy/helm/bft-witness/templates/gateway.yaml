@@ -1,0 +1,129 @@
+{{- if .Values.gateway.enabled }}
+{{- $gateway := .Values.gateway }}
+{{- $component := list . "gateway" }}
+{{- $host := empty $gateway.tlsSecret | ternary "127.0.0.1" (include "bft.listenHost" .) }}
+{{- $annotations := deepCopy .Values.podAnnotations }}
+{{- with .Values.cluster.file }}
+  {{- /* A gateway reads cluster.yaml only when it starts. */}}
+  {{- $_ := set $annotations "checksum/cluster" (sha256sum .) }}
+{{- end }}
+# A StatefulSet never runs two gateways with one key and journal, as a Deployment could.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}-gateway
+  labels: {{- include "bft.labels" $component | nindent 4 }}
+spec:
+  replicas: 1
+  serviceName: {{ .Release.Name }}-gateway-pods
+  # With the default policy, an upgrade would not replace a gateway that is not ready.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "bft.selector" $component | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "bft.selector" $component | nindent 8 }}
+      {{- with $annotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- include "bft.pod" . | nindent 6 }}
+      containers:
+        - name: gateway
+          {{- include "bft.container" . | nindent 10 }}
+          args:
+            - gateway
+            - --cluster=/etc/bft/cluster/cluster.yaml
+            - --identity=/etc/bft/keys/identity.key
+            - --key-permissions=relaxed
+            - --data=/var/lib/bft/data
+            - --mqtt={{ $host }}:1883
+            - --http={{ $host }}:8080
+            - --metrics={{ include "bft.listenHost" . }}:9464
+            - --log-format={{ .Values.log.format }}
+            - --log-level={{ .Values.log.level }}
+            {{- range $gateway.topics }}
+            - {{ printf "--topic=%s" . | quote }}
+            {{- end }}
+            {{- with $gateway.root }}
+            - {{ printf "--root=%s" . | quote }}
+            {{- end }}
+            {{- range $gateway.allowOrigins }}
+            - {{ printf "--allow-origin=%s" . | quote }}
+            {{- end }}
+            {{- if $gateway.tlsSecret }}
+            - --tls-cert=/etc/bft/keys/tls.crt
+            - --tls-key=/etc/bft/keys/tls.key
+            - --users=/etc/bft/keys/users.yaml
+            {{- end }}
+            {{- range $gateway.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          {{- with $gateway.extraEnv }}
+          env: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          ports:
+            - {name: mqtt, containerPort: 1883}
+            - {name: http, containerPort: 8080}
+            - {name: metrics, containerPort: 9464}
+          resources: {{- toYaml $gateway.resources | nindent 12 }}
+          volumeMounts:
+            - {name: cluster, mountPath: /etc/bft/cluster, readOnly: true}
+            - {name: keys, mountPath: /etc/bft/keys, readOnly: true}
+            - {name: data, mountPath: /var/lib/bft}
+      volumes:
+        - name: cluster
+          configMap:
+            name: {{ include "bft.clusterConfigMap" . | quote }}
+        - name: keys
+          projected:
+            defaultMode: 288 # This is 0440.
+            sources:
+              - secret:
+                  name: {{ quote $gateway.keySecret }}
+                  items:
+                    - {key: identity.key, path: identity.key}
+              {{- if $gateway.tlsSecret }}
+              - secret:
+                  name: {{ quote $gateway.tlsSecret }}
+                  items:
+                    - {key: tls.crt, path: tls.crt}
+                    - {key: tls.key, path: tls.key}
+              - secret:
+                  name: {{ quote $gateway.usersSecret }}
+                  items:
+                    - {key: users.yaml, path: users.yaml}
+              {{- end }}
+  volumeClaimTemplates: {{- include "bft.claim" $gateway.persistence | nindent 4 }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-gateway-pods
+  labels: {{- include "bft.labels" $component | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "bft.selector" $component | nindent 4 }}
+  ports:
+    - {name: metrics, port: 9464, targetPort: metrics}
+{{- if $gateway.tlsSecret }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-gateway
+  labels: {{- include "bft.labels" $component | nindent 4 }}
+  {{- with $gateway.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $gateway.service.type }}
+  # There is no other gateway to turn to, and without a quorum this one still serves readers and explains errors.
+  publishNotReadyAddresses: true
+  selector: {{- include "bft.selector" $component | nindent 4 }}
+  ports:
+    - {name: mqtt, port: {{ int $gateway.service.mqttPort }}, targetPort: mqtt, appProtocol: tcp}
+    - {name: http, port: {{ int $gateway.service.httpPort }}, targetPort: http, appProtocol: tcp}
+{{- end }}
+{{- end }}
