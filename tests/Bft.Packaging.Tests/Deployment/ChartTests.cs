@@ -1,0 +1,117 @@
+using System.Text.Json.Nodes;
+using Bft.Packaging.Tests.Support;
+using Bft.Style.Tests;
+
+namespace Bft.Packaging.Tests.Deployment;
+
+/// <summary>What the chart renders, and which values it refuses.</summary>
+public sealed class ChartTests
+{
+    private static readonly string ExampleCluster = Path.Combine(Repository.Root, "cluster.yaml");
+
+    [ProgramFact("helm")]
+    public async Task The_chart_passes_helm_lint()
+    {
+        foreach (string[] values in new string[][] { [], [Chart.Trial], [Chart.Everything] })
+        {
+            string output = await Child.RunAsync(Chart.Helm(["lint", "--strict", Chart.Folder, .. values]));
+
+            Assert.Contains("1 chart(s) linted, 0 chart(s) failed", output, StringComparison.Ordinal);
+        }
+    }
+
+    [ProgramTheory("helm")]
+    [InlineData(1, "cluster.size=0", 1)]
+    [InlineData(4, "cluster.size=0", 1)]
+    [InlineData(6, "cluster.size=0", 1)]
+    [InlineData(7, "cluster.size=0", 2)]
+    [InlineData(3, "cluster.size=9", 2)]
+    [InlineData(4, "cluster.size=10", 3)]
+    [InlineData(2, "cluster.size=13", 2)]
+    [InlineData(64, "cluster.size=64", 21)]
+    [InlineData(7, "disruptionBudget.maxUnavailable=1", 1)]
+    [InlineData(4, "disruptionBudget.maxUnavailable=0", 0)]
+    public async Task The_disruption_budget_never_takes_more_than_f_witnesses(int own, string setting, int expected)
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Witnesses(own), $"--set={setting}");
+
+        Assert.Equal(expected, (int)manifests.Find("PodDisruptionBudget", "bft").At("spec.maxUnavailable")!);
+    }
+
+    [ProgramFact("helm")]
+    public async Task The_disruption_budget_counts_the_witnesses_in_a_given_cluster_file()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Witnesses(3), "--set-literal=cluster.file=Witnesses: [a,b,c,d,e,f,g]");
+
+        Assert.Equal(2, (int)manifests.Find("PodDisruptionBudget", "bft").At("spec.maxUnavailable")!);
+    }
+
+    [ProgramTheory("helm")]
+    [InlineData("disruptionBudget.maxUnavailable=2", "at most 1 in a cluster of 4")]
+    [InlineData("disruptionBudget.maxUnavailable=50%", "maxUnavailable")]
+    [InlineData("witnesses[0].keySecret=a,witnesses[1].keySecret=a", "Two witnesses use the Secret a")]
+    [InlineData("witnesses[0].keySecret=a,witnesses[0].nodePort=30400", "service.type must be NodePort")]
+    [InlineData("cluster.size=3", "at least 4")]
+    [InlineData("cluster.configMap=", "Set cluster.configMap")]
+    [InlineData("cluster.file=cluster.yaml", "Pass it with --set-file")]
+    [InlineData("cluster.size=7,cluster.file=witnesses: [a\\,b\\,c\\,d]", "cluster.file lists 4 witnesses")]
+    [InlineData("persistence.size=10GB", "size")]
+    [InlineData("replicas=4", "replicas")]
+    [InlineData("tiering.enabled=true,tiering.bucket=b", "Tiering needs tiering.localBytes")]
+    [InlineData("gateway.enabled=true", "The gateway needs a topic")]
+    [InlineData("gateway.enabled=true,gateway.root=a,gateway.tlsSecret=tls", "Set both")]
+    [InlineData("gateway.enabled=true,gateway.root=a,gateway.service.type=NodePort", "gets a Service only with")]
+    public async Task Bad_values_are_refused_with_the_reason(string settings, string reason)
+    {
+        string output = await Child.RunAsync(Chart.Helm("template", "bft", Chart.Folder, $"--set={settings}"), exitCode: 1);
+
+        Assert.Contains(reason, output, StringComparison.Ordinal);
+    }
+
+    [ProgramFact("helm")]
+    public async Task A_new_cluster_file_restarts_the_gateway_and_no_witness()
+    {
+        JsonNode[] before = await Chart.RenderAsync(Chart.Trial, $"--set-file=cluster.file={ExampleCluster}");
+        JsonNode[] after = await Chart.RenderAsync(Chart.Trial, "--set-literal=cluster.file=witnesses: [a,b,c,d]");
+
+        Assert.Equal(Repository.Text("cluster.yaml"), before.Find("ConfigMap", "bft-cluster-file").Map("data")["cluster.yaml"]);
+        Assert.Equal(before.Find("StatefulSet", "bft").Text("spec"), after.Find("StatefulSet", "bft").Text("spec"));
+        Assert.NotEqual(
+            before.Find("StatefulSet", "bft-gateway").Text("spec"), after.Find("StatefulSet", "bft-gateway").Text("spec"));
+    }
+
+    [ProgramFact("helm")]
+    public async Task The_alert_rules_are_those_of_the_repository_and_see_only_witnesses()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Everything);
+        string JobOf(string monitor) =>
+            manifests.Find("ServiceMonitor", monitor).Text("spec.endpoints.0.relabelings.0.replacement");
+
+        JsonNode rules = Assert.Single(Chart.Parse(Repository.Text("deploy/alerts.yml")));
+        Assert.True(JsonNode.DeepEquals(rules, manifests.Find("PrometheusRule", "bft").At("spec")));
+        Assert.Matches("^bft", JobOf("bft-witness"));
+        Assert.DoesNotMatch("^bft", JobOf("bft-gateway"));
+    }
+
+    [ProgramFact("helm")]
+    public async Task Each_witness_tiers_to_a_prefix_of_its_own()
+    {
+        Dictionary<string, string> files = (await Chart.RenderAsync(Chart.Everything)).Find("ConfigMap", "bft-tiering").Map("data");
+
+        Assert.Equal(["bft-0.yaml", "bft-1.yaml"], files.Keys);
+        Assert.Equal(["audit/bft-0", "audit/bft-1"], files.Values.Select(file => Chart.Parse(file)[0].Text("prefix")));
+        Assert.Equal("false", Chart.Parse(files["bft-0.yaml"])[0].Text("pathStyle"));
+    }
+
+    [ProgramFact("helm")]
+    public async Task The_default_image_has_the_version_of_the_program()
+    {
+        JsonNode witnesses = (await Chart.RenderAsync()).Find("StatefulSet", "bft");
+
+        string version = typeof(ChartTests).Assembly.GetName().Version!.ToString(3);
+        Assert.Equal($"bft:{version}", witnesses.Text("spec.template.spec.containers.0.image").Split('-')[0]);
+    }
+
+    private static string Witnesses(int count) =>
+        "--set=" + string.Join(',', Enumerable.Range(0, count).Select(index => $"witnesses[{index}].keySecret=key-{index}"));
+}
