@@ -5,14 +5,18 @@ FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
 ENV DOTNET_CLI_TELEMETRY_OPTOUT=1
 WORKDIR /source
 COPY . .
-RUN ./bft install --prefix /opt/bft
+# The normal build runs the analyzers, and ReadyToRun takes the place of its native code.
+RUN dotnet publish src/Bft.Cli -c Release --use-current-runtime --self-contained --output /opt/bft \
+    -p:RunAnalyzers=false -p:NativeCode=false -p:PublishReadyToRun=true \
+    -p:PublishDocumentationFile=false -p:PublishReferencesDocumentationFiles=false
 
-# The installation brings its own .NET runtime, and needs only the system's libraries, such as OpenSSL.
+# The program brings its own .NET runtime, and needs only the system's libraries, such as OpenSSL.
 FROM mcr.microsoft.com/dotnet/runtime-deps:10.0
 COPY --from=build /opt/bft /opt/bft
+COPY LICENSE /opt/bft/
 # A new named volume takes over the owner of this folder.
 RUN install -d -o 1654 -g 1654 -m 0700 /var/lib/bft
-ENV PATH=/opt/bft/bin:$PATH
+ENV PATH=/opt/bft:$PATH
 # The runtime's diagnostics would need a writable /tmp.
 ENV DOTNET_EnableDiagnostics=0
 # This is the base image's user "app". Kubernetes can check runAsNonRoot only against a number.
