@@ -20,7 +20,8 @@ public sealed class ApiServerTests : IDisposable
         string definitions = Chart.TestFile("monitoring-crds.yaml");
         await Child.RunAsync(_kubernetes.Kubectl("create", "-f", definitions));
         await _kubernetes.WaitForAsync("default", "customresourcedefinitions", all => all.All(definition =>
-            definition.Items("status.conditions").Any(it => it.Text("type") == "Established" && it.Text("status") == "True")));
+            definition.Items("status.conditions")
+                .Any(it => it.Text("type") == "Established" && it.Text("status") == "True")));
 
         string clusterFile = $"--set-file=cluster.file={Path.Combine(Repository.Root, "cluster.yaml")}";
         await Task.WhenAll(
@@ -56,7 +57,8 @@ public sealed class ApiServerTests : IDisposable
     {
         const string Ready = """{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}""";
         await Child.RunAsync(_kubernetes.Kubectl(
-            "patch", "-n", "trial", "pod", "bft-0", "bft-1", "bft-2", "bft-3", "bft-gateway-0", "--subresource=status", "-p", Ready));
+            "patch", "-n", "trial", "pod", "bft-0", "bft-1", "bft-2", "bft-3", "bft-gateway-0",
+            "--subresource=status", "-p", Ready));
         await _kubernetes.WaitForAsync(
             "trial", "poddisruptionbudgets", budgets => budgets[0].Text("status.currentHealthy") == "4");
     }

@@ -54,7 +54,8 @@ internal static class Chart
 
     public static string Text(this JsonNode node, string path) => node.At(path)?.ToString() ?? "";
 
-    public static JsonNode[] Items(this JsonNode node, string path) => [.. node.At(path)?.AsArray().OfType<JsonNode>() ?? []];
+    public static JsonNode[] Items(this JsonNode node, string path) =>
+        [.. node.At(path)?.AsArray().OfType<JsonNode>() ?? []];
 
     public static string[] Texts(this JsonNode node, string path) => [.. node.Items(path).Select(item => item.ToString())];
 

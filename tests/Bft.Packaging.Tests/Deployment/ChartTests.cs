@@ -41,7 +41,8 @@ public sealed class ChartTests
     [ProgramFact("helm")]
     public async Task The_disruption_budget_counts_the_witnesses_in_a_given_cluster_file()
     {
-        JsonNode[] manifests = await Chart.RenderAsync(Witnesses(3), "--set-literal=cluster.file=Witnesses: [a,b,c,d,e,f,g]");
+        JsonNode[] manifests =
+            await Chart.RenderAsync(Witnesses(3), "--set-literal=cluster.file=Witnesses: [a,b,c,d,e,f,g]");
 
         Assert.Equal(2, (int)manifests.Find("PodDisruptionBudget", "bft").At("spec.maxUnavailable")!);
     }
@@ -74,7 +75,8 @@ public sealed class ChartTests
         JsonNode[] before = await Chart.RenderAsync(Chart.Trial, $"--set-file=cluster.file={ExampleCluster}");
         JsonNode[] after = await Chart.RenderAsync(Chart.Trial, "--set-literal=cluster.file=witnesses: [a,b,c,d]");
 
-        Assert.Equal(Repository.Text("cluster.yaml"), before.Find("ConfigMap", "bft-cluster-file").Map("data")["cluster.yaml"]);
+        Assert.Equal(Repository.Text("cluster.yaml"),
+            before.Find("ConfigMap", "bft-cluster-file").Map("data")["cluster.yaml"]);
         Assert.Equal(before.Find("StatefulSet", "bft").Text("spec"), after.Find("StatefulSet", "bft").Text("spec"));
         Assert.NotEqual(
             before.Find("StatefulSet", "bft-gateway").Text("spec"), after.Find("StatefulSet", "bft-gateway").Text("spec"));
@@ -96,7 +98,8 @@ public sealed class ChartTests
     [ProgramFact("helm")]
     public async Task Each_witness_tiers_to_a_prefix_of_its_own()
     {
-        Dictionary<string, string> files = (await Chart.RenderAsync(Chart.Everything)).Find("ConfigMap", "bft-tiering").Map("data");
+        Dictionary<string, string> files =
+            (await Chart.RenderAsync(Chart.Everything)).Find("ConfigMap", "bft-tiering").Map("data");
 
         Assert.Equal(["bft-0.yaml", "bft-1.yaml"], files.Keys);
         Assert.Equal(["audit/bft-0", "audit/bft-1"], files.Values.Select(file => Chart.Parse(file)[0].Text("prefix")));

@@ -21,7 +21,12 @@ public sealed class ComposeTests : IDisposable
         string file = Path.Combine(Repository.Root, "deploy", "container", "compose.yaml");
         ProcessStartInfo config = new("docker-compose", ["-f", file, "config", "--format=json"])
         {
-            Environment = { ["BFT_MQTT_PORT"] = $"{ports[0]}", ["BFT_HTTP_PORT"] = $"{ports[1]}", ["BFT_DASHBOARD_PORT"] = $"{ports[2]}" },
+            Environment =
+            {
+                ["BFT_MQTT_PORT"] = $"{ports[0]}",
+                ["BFT_HTTP_PORT"] = $"{ports[1]}",
+                ["BFT_DASHBOARD_PORT"] = $"{ports[2]}",
+            },
         };
         JsonNode services = JsonNode.Parse(await Child.ReadAsync(config))!["services"]!;
         string volume = _image.CreateVolume("state"), clusterFile = Path.Combine(volume, "cluster", "cluster.yaml");
@@ -34,7 +39,8 @@ public sealed class ComposeTests : IDisposable
         // A witness listens on its address in cluster.yaml. The usual ports may be in use on this machine.
         Regex loopback = new(@"https://127\.0\.0\.1:\d+");
         Assert.Equal(4, loopback.Count(cluster));
-        await File.WriteAllTextAsync(clusterFile, loopback.Replace(cluster, _ => $"https://127.0.0.1:{FreePorts.Take(1)[0]}"));
+        await File.WriteAllTextAsync(
+            clusterFile, loopback.Replace(cluster, _ => $"https://127.0.0.1:{FreePorts.Take(1)[0]}"));
         Dictionary<string, Child> servers = services.AsObject().Where(service => service.Key != "init")
             .ToDictionary(service => service.Key, service => _image.Start(CommandOf(service.Value!, volume)));
         await servers["gateway"].WaitForAsync($"127.0.0.1:{ports[1]}");
@@ -42,11 +48,14 @@ public sealed class ComposeTests : IDisposable
 
         using HttpClient http = new(new SocketsHttpHandler { UseProxy = false });
         using StringContent body = new("1.08");
-        using HttpResponseMessage certified = await http.PostAsync(new Uri($"http://127.0.0.1:{ports[1]}/topics/rates"), body);
+        using HttpResponseMessage certified =
+            await http.PostAsync(new Uri($"http://127.0.0.1:{ports[1]}/topics/rates"), body);
         certified.EnsureSuccessStatusCode();
-        string read = await Child.ReadAsync(_image.Bft("subscribe", "-c", clusterFile, "-i", "client", "rates", "--count=1", "--raw"));
+        string read = await Child.ReadAsync(
+            _image.Bft("subscribe", "-c", clusterFile, "-i", "client", "rates", "--count=1", "--raw"));
         Assert.Equal("1.08", read.Trim());
-        Assert.Contains("<html", await http.GetStringAsync(new Uri($"http://127.0.0.1:{ports[2]}/")), StringComparison.Ordinal);
+        string page = await http.GetStringAsync(new Uri($"http://127.0.0.1:{ports[2]}/"));
+        Assert.Contains("<html", page, StringComparison.Ordinal);
         await Task.WhenAll(servers.Values.Select(Image.StopAsync));
     }
 

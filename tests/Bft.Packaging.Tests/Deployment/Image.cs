@@ -9,7 +9,8 @@ namespace Bft.Packaging.Tests.Deployment;
 /// <remarks>Only root can change the user. Any other user runs the program as itself.</remarks>
 internal sealed class Image : IDisposable
 {
-    private static readonly string[] Dockerfile = Repository.Text("deploy/container/Dockerfile").Split("\nFROM ")[^1].Split('\n');
+    private static readonly string[] Dockerfile =
+        Repository.Text("deploy/container/Dockerfile").Split("\nFROM ")[^1].Split('\n');
 
     private readonly List<Child> _started = [];
 
@@ -43,12 +44,14 @@ internal sealed class Image : IDisposable
 
     public ProcessStartInfo Bft(params string[] arguments) => Command(["bft", .. arguments], User, []);
 
-    public ProcessStartInfo Command(string[] command, string user, Dictionary<string, string> environment, string? group = null)
+    public ProcessStartInfo Command(
+        string[] command, string user, Dictionary<string, string> environment, string? group = null)
     {
         string[] ids = user.Split(':');
         Assert.NotEqual("0", ids[0]);
         ProcessStartInfo start = Environment.IsPrivilegedProcess
-            ? new("setpriv", [$"--reuid={ids[0]}", $"--regid={ids[1]}", $"--groups={group ?? ids[1]}", "--no-new-privs", .. command])
+            ? new("setpriv", [$"--reuid={ids[0]}", $"--regid={ids[1]}", $"--groups={group ?? ids[1]}",
+                "--no-new-privs", .. command])
             : new("env", command);
         start.WorkingDirectory = "/";
         start.Environment.Clear();
@@ -58,7 +61,8 @@ internal sealed class Image : IDisposable
         }
 
         start.Environment["PATH"] = $"{Folder}/bin:/usr/bin:/bin";
-        start.Environment["DOTNET_ROOT"] = Path.GetFullPath(Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "../../.."));
+        start.Environment["DOTNET_ROOT"] =
+            Path.GetFullPath(Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "../../.."));
         // With a read-only root file system, nothing can be written to these two.
         start.Environment["HOME"] = start.Environment["TMPDIR"] = "/nonexistent";
         foreach ((string name, string value) in environment)

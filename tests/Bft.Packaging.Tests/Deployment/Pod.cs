@@ -7,7 +7,7 @@ using Bft.Packaging.Tests.Support;
 
 namespace Bft.Packaging.Tests.Deployment;
 
-/// <summary>Runs one pod of a rendered StatefulSet as a plain process, with its volumes laid out as the kubelet does.</summary>
+/// <summary>Runs one pod of a rendered StatefulSet as a plain process, with the kubelet's layout of volumes.</summary>
 /// <remarks>Mount paths move below a folder of the pod, and container ports move to free ports of 127.0.0.1.</remarks>
 [SupportedOSPlatform("linux")]
 internal sealed class Pod
@@ -108,7 +108,8 @@ internal sealed class Pod
     /// <summary>Returns the status that a probe such as "readinessProbe" gets, or null if nothing listens.</summary>
     public async Task<HttpStatusCode?> ProbeAsync(string probe)
     {
-        Uri uri = new($"http://{AddressOf(Container.Text($"{probe}.httpGet.port"))}{Container.Text($"{probe}.httpGet.path")}");
+        JsonNode request = Container.At($"{probe}.httpGet")!;
+        Uri uri = new($"http://{AddressOf(request.Text("port"))}{request.Text("path")}");
         try
         {
             using HttpResponseMessage response = await Http.GetAsync(uri);
@@ -123,7 +124,8 @@ internal sealed class Pod
     public Task WaitForAsync(string probe) =>
         Process.WaitUntilAsync($"the {probe} of {Name} passes", async () => await ProbeAsync(probe) == HttpStatusCode.OK);
 
-    private JsonNode MountOf(string volume) => Assert.Single(Container.Items("volumeMounts"), mount => mount.Text("name") == volume);
+    private JsonNode MountOf(string volume) =>
+        Assert.Single(Container.Items("volumeMounts"), mount => mount.Text("name") == volume);
 
     private string Relocate(string argument) => Regex.Replace(
         argument.Replace("=/", $"={Root}/", StringComparison.Ordinal),

@@ -49,7 +49,8 @@ public sealed class PodTests : IDisposable
         gateway.Start();
         await gateway.WaitForAsync("readinessProbe");
         Assert.Equal(HttpStatusCode.OK, await PostAsync(http, $"http://{gateway.AddressOf("http")}"));
-        string read = await Child.ReadAsync(_image.Bft("subscribe", "-c", ClusterFile, "-i", "client", "rates", "--count=2", "--raw"));
+        string read = await Child.ReadAsync(
+            _image.Bft("subscribe", "-c", ClusterFile, "-i", "client", "rates", "--count=2", "--raw"));
         Assert.Equal("1.081.08", read.Trim());
     }
 
@@ -61,9 +62,12 @@ public sealed class PodTests : IDisposable
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = new CertificateRequest("CN=gateway", key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
-        string hash = await Child.ReadAsync(_image.Command(["sh", "-c", "echo secret | bft gateway password"], Image.User, []));
-        _objects["tls"] = new() { ["tls.crt"] = certificate.ExportCertificatePem(), ["tls.key"] = key.ExportPkcs8PrivateKeyPem() };
-        _objects["users"] = new() { ["users.yaml"] = $"users: [{{name: ann, password: \"{hash.Trim()}\", publish: [rates]}}]" };
+        string hash = await Child.ReadAsync(
+            _image.Command(["sh", "-c", "echo secret | bft gateway password"], Image.User, []));
+        _objects["tls"] =
+            new() { ["tls.crt"] = certificate.ExportCertificatePem(), ["tls.key"] = key.ExportPkcs8PrivateKeyPem() };
+        _objects["users"] =
+            new() { ["users.yaml"] = $"users: [{{name: ann, password: \"{hash.Trim()}\", publish: [rates]}}]" };
 
         Array.ForEach(_witnesses, pod => pod.Start());
         Pod gateway = StartGateway(manifests);
@@ -78,7 +82,8 @@ public sealed class PodTests : IDisposable
             SslOptions = { RemoteCertificateValidationCallback = (_, shown, _, _) => certificate.Equals(shown) },
         });
         Assert.Equal(HttpStatusCode.Unauthorized, await PostAsync(http, address));
-        http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Basic", Convert.ToBase64String("ann:secret"u8));
+        http.DefaultRequestHeaders.Authorization =
+            new AuthenticationHeaderValue("Basic", Convert.ToBase64String("ann:secret"u8));
         Assert.Equal(HttpStatusCode.OK, await PostAsync(http, address));
     }
 
@@ -89,14 +94,16 @@ public sealed class PodTests : IDisposable
         return response.StatusCode;
     }
 
-    /// <summary>Creates the keys, Secrets and ConfigMap as docs/kubernetes.md says, and the pods without starting them.</summary>
+    /// <summary>Creates the keys, Secrets and ConfigMap as docs/kubernetes.md says. It starts no pod.</summary>
     private async Task CreateClusterAsync(JsonNode[] manifests)
     {
         JsonNode set = manifests.Find("StatefulSet", "bft");
-        _witnesses = [.. Enumerable.Range(0, (int)set.At("spec.replicas")!).Select(ordinal => new Pod(_image, set, ordinal))];
+        _witnesses =
+            [.. Enumerable.Range(0, (int)set.At("spec.replicas")!).Select(ordinal => new Pod(_image, set, ordinal))];
         string trial = Path.Combine(_home, "trial");
         await Child.RunAsync(_image.Bft(
-            ["init", "--out", trial, "--client=client", "--client=gateway", .. _witnesses.Select(pod => $"--host={pod.Name}")]));
+            ["init", "--out", trial, "--client=client", "--client=gateway",
+                .. _witnesses.Select(pod => $"--host={pod.Name}")]));
 
         // Each address is resolved through the rendered Service of that name, as DNS and kube-proxy would do.
         string cluster = await File.ReadAllTextAsync(ClusterFile);
@@ -104,7 +111,8 @@ public sealed class PodTests : IDisposable
         {
             JsonNode service = manifests.Find("Service", $"bft-{index}");
             Assert.Equal("true", service.Text("spec.publishNotReadyAddresses"));
-            string target = Assert.Single(_witnesses, pod => pod.IsSelectedBy(service)).AddressOf(service.Text("spec.ports.0.targetPort"));
+            string target = Assert.Single(_witnesses, pod => pod.IsSelectedBy(service))
+                .AddressOf(service.Text("spec.ports.0.targetPort"));
             string address = $"bft-{index}:{service.Text("spec.ports.0.port")}";
             Assert.Contains(address, cluster, StringComparison.Ordinal);
             cluster = cluster.Replace(address, target, StringComparison.Ordinal);
@@ -135,7 +143,8 @@ public sealed class PodTests : IDisposable
 
     private async Task AdmitClientAsync(string name)
     {
-        JsonNode identity = JsonNode.Parse(await Child.ReadAsync(_image.Bft("identity", name, "-c", ClusterFile, "--json")))!;
+        JsonNode identity =
+            JsonNode.Parse(await Child.ReadAsync(_image.Bft("identity", name, "-c", ClusterFile, "--json")))!;
         JsonNode cluster = Chart.Parse(await File.ReadAllTextAsync(ClusterFile))[0];
         cluster["clients"]!.AsArray().Add(new JsonObject { ["name"] = name, ["key"] = identity.Text("key") });
         cluster["topics"]!["news"] = new JsonObject { ["publish"] = new JsonArray(name) };
