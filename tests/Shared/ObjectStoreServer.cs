@@ -84,7 +84,11 @@ internal sealed class ObjectStoreServer : IAsyncDisposable
         using PeriodicTimer again = new(TimeSpan.FromMilliseconds(100));
         while (!await IsReadyAsync(http, limit.Token))
         {
-            Assert.False(_process.HasExited, $"{_program} ended: {await File.ReadAllTextAsync(Path.Combine(_root, "log"))}");
+            if (_process.HasExited)
+            {
+                Assert.Fail($"{_program} ended: {await File.ReadAllTextAsync(Path.Combine(_root, "log"))}");
+            }
+
             await again.WaitForNextTickAsync(limit.Token);
         }
     }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Bft.Storage;
 
 namespace Bft.Sim;
@@ -42,7 +43,7 @@ internal sealed class WitnessTiering(SimulatedCluster cluster, WitnessParty witn
         }
 
         List<Scrubbed> damaged = [];
-        int evicted = tier.Evicted.Count;
+        ImmutableSortedSet<long> evicted = tier.Evicted;
         int powerCutAt = witness.Disk.PowerCutAt;
         PlanPowerCut();
         try
@@ -61,9 +62,14 @@ internal sealed class WitnessTiering(SimulatedCluster cluster, WitnessParty witn
         }
 
         witness.Disk.PowerCutAt = powerCutAt;
-        if (tier.Evicted.Count != evicted)
+        if (tier.Evicted.Count > evicted.Count)
         {
-            cluster.Simulation.Probe(tier.Evicted.Count > evicted ? "segment evicted (S4)" : "segment brought back (S4)", witness.Id);
+            cluster.Simulation.Probe("segment evicted (S4)", witness.Id);
+        }
+
+        if (witness.Disk.Segments().Exists(evicted.Contains))
+        {
+            cluster.Simulation.Probe("segment brought back (S4)", witness.Id);
         }
 
         cluster.ChecksOf(witness).ForEach(check => check.OnSegmentsMoved(witness.Id));

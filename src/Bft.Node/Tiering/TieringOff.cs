@@ -32,11 +32,9 @@ internal static class TieringOff
             foreach ((int index, long segment) in segments.Index())
             {
                 log.BringingBack(index + 1, segments.Length);
-                if (!SegmentTransfer.TryDownload(tier, segment))
+                if (!SegmentTransfer.TryDownload(tier, segment, orEmpty: true))
                 {
-                    // The scrub finds what the file lacks, and the peers supply it.
                     log.ObjectMissing(tier.Manifest.KeyOf(segment));
-                    SegmentTransfer.Install(tier, segment);
                 }
             }
         }

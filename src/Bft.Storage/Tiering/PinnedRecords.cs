@@ -63,10 +63,24 @@ internal static class PinnedRecords
         }
     }
 
-    /// <summary>Tells whether the file has all these records, and not much more.</summary>
-    public static bool Fits(IDisk disk, long segment, IReadOnlyList<JournalPosition> records)
+    /// <summary>Drops the records that need not stay any longer, and fetches the ones that were lost.</summary>
+    public static void Refresh(SegmentTier tier, TierPlan plan, long segment)
     {
-        if (!records.All(record => TryRead(disk, record, new byte[record.Length])))
+        if (!plan.Pinned.TryGetValue(segment, out List<JournalPosition>? records))
+        {
+            tier.Disk.DeleteIfPresent(NameOf(segment));
+        }
+        else if (tier.Evicted.Contains(segment) && !tier.IsMissing(segment) && !Fits(tier.Disk, segment, records))
+        {
+            Write(tier.Disk, segment, records, (record, bytes) => tier.Read(record, bytes));
+            tier.Disk.FlushDirectory();
+        }
+    }
+
+    /// <summary>Tells whether the file has all these records, and not much more.</summary>
+    private static bool Fits(IDisk disk, long segment, List<JournalPosition> records)
+    {
+        if (!records.TrueForAll(record => TryRead(disk, record, new byte[record.Length])))
         {
             return false;
         }

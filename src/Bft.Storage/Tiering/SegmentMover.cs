@@ -11,7 +11,11 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
 
     private const int DeletionsMax = 64;
 
+    /// <summary>Pinned records beyond this size are mostly batches, which are soon certified.</summary>
+    private const int PinnedTipBytes = 16 * 1024;
+
     private readonly Dictionary<long, LocalSegment> _sealed = []; // bound: the local segments
+    private readonly SortedDictionary<long, long> _pinnedBodies = []; // bound: the segments with uncertified batches
     private TierManifest? _saved;
 
     /// <summary>Is told the folder of an earlier data directory of this witness, whose objects nothing uses.</summary>
@@ -24,6 +28,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
     /// <exception cref="DiskException">The disk refused.</exception>
     public bool Step()
     {
+        using StoreWaiting waiting = StoreWaiting.Allow();
         try
         {
             long[] abandoned = Save();
@@ -33,7 +38,8 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
             }
 
             TierPlan plan = tier.Plan;
-            long bytes = Survey(plan);
+            Unpin(plan);
+            long bytes = Survey(plan) + _pinnedBodies.Values.Sum();
 
             // Freeing the disk comes first, and uploading second. The rest must not hold them up if the store refuses it.
             bool hasWorked = Evict(plan, bytes - tier.Options.LocalBytes);
@@ -72,6 +78,24 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
         }
 
         return abandoned;
+    }
+
+    private void Unpin(TierPlan plan)
+    {
+        foreach (long segment in _pinnedBodies.Keys.Where(segment => 2 * plan.PinnedBytes(segment) < _pinnedBodies[segment]).ToArray())
+        {
+            PinnedRecords.Refresh(tier, plan, segment);
+            _pinnedBodies.Remove(segment);
+            NotePinned(plan, segment);
+        }
+    }
+
+    private void NotePinned(TierPlan plan, long segment)
+    {
+        if (plan.PinnedBytes(segment) > PinnedTipBytes)
+        {
+            _pinnedBodies[segment] = plan.PinnedBytes(segment);
+        }
     }
 
     /// <summary>Looks at the segments that were sealed since the last step, and returns the size of all local ones.</summary>
@@ -131,6 +155,12 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
                 break;
             }
 
+            if (2 * plan.PinnedBytes(segment) > _sealed[segment].Length + PinnedTipBytes)
+            {
+                // Most of it would have to stay.
+                continue;
+            }
+
             // The upload may be days old, so the store is asked once more before the last other copy goes.
             StoredObject? stored = StoreWaiting.For(tier.Options.Store.FindAsync(tier.Manifest.KeyOf(segment)));
             hasWorked = true;
@@ -157,7 +187,8 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
             }
 
             tier.Evict(segment);
-            excess -= _sealed[segment].Length;
+            NotePinned(plan, segment);
+            excess -= _sealed[segment].Length - plan.PinnedBytes(segment);
             _sealed.Remove(segment);
         }
 

@@ -42,7 +42,10 @@ internal static class SegmentTransfer
     }
 
     /// <summary>Makes an evicted segment local again. Returns false if its object is missing.</summary>
-    public static bool TryDownload(SegmentTier tier, long segment)
+    /// <param name="tier">What is where.</param>
+    /// <param name="segment">Which.</param>
+    /// <param name="orEmpty">A missing object becomes an empty file, which the scrub reports as damaged.</param>
+    public static bool TryDownload(SegmentTier tier, long segment, bool orEmpty = false)
     {
         TierManifest manifest = tier.Manifest;
         long length = manifest.Segments.GetValueOrDefault(segment).Length;
@@ -61,20 +64,15 @@ internal static class SegmentTransfer
             }
         });
         ArrayPool<byte>.Shared.Return(piece);
-        if (count is not null)
+        if (count is not null || orEmpty)
         {
-            Install(tier, segment);
+            tier.Restore(segment);
+            tier.Disk.FlushDirectory();
+            tier.Disk.DeleteIfPresent(PinnedRecords.NameOf(segment));
         }
 
+        tier.Disk.DeleteIfPresent(TierFiles.Temporary);
         return count is not null;
-    }
-
-    /// <summary>Makes the temporary file the segment, durably, and then deletes its pinned records.</summary>
-    public static void Install(SegmentTier tier, long segment)
-    {
-        tier.Restore(segment);
-        tier.Disk.FlushDirectory();
-        tier.Disk.DeleteIfPresent(PinnedRecords.NameOf(segment));
     }
 
     private static async Task<byte[]> HashAsync(Func<long, Memory<byte>, Task<int?>> read, long length)

@@ -40,7 +40,12 @@ internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore
         }
 
         List<Scrubbed> damaged = Examine(suspects);
-        RefreshPinned();
+        TierPlan plan = tier.Plan;
+        foreach (long segment in PinnedRecords.Segments(tier.Disk).Union(plan.Pinned.Keys).ToArray())
+        {
+            PinnedRecords.Refresh(tier, plan, segment);
+        }
+
         return damaged;
     }
 
@@ -98,24 +103,5 @@ internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore
         }
 
         return damaged;
-    }
-
-    /// <summary>Drops the pinned records that are no longer tips, and fetches the ones that were lost.</summary>
-    private void RefreshPinned()
-    {
-        TierPlan plan = tier.Plan;
-        foreach (long segment in PinnedRecords.Segments(tier.Disk).Where(segment => !plan.Pinned.ContainsKey(segment)).ToArray())
-        {
-            tier.Disk.DeleteIfPresent(PinnedRecords.NameOf(segment));
-        }
-
-        foreach ((long segment, List<JournalPosition> records) in plan.Pinned)
-        {
-            if (tier.Evicted.Contains(segment) && !tier.IsMissing(segment) && !PinnedRecords.Fits(tier.Disk, segment, records))
-            {
-                PinnedRecords.Write(tier.Disk, segment, records, (record, bytes) => tier.Read(record, bytes));
-                tier.Disk.FlushDirectory();
-            }
-        }
     }
 }

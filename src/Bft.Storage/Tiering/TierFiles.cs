@@ -12,9 +12,17 @@ internal static class TierFiles
     public static void WriteTemporary(this IDisk disk, Action<IDiskFile> write)
     {
         disk.DeleteIfPresent(Temporary);
-        using IDiskFile file = disk.Create(Temporary);
-        write(file);
-        file.Flush();
+        try
+        {
+            using IDiskFile file = disk.Create(Temporary);
+            write(file);
+            file.Flush();
+        }
+        catch (Exception failure) when (failure is ObjectStoreException or DiskException)
+        {
+            disk.DeleteIfPresent(Temporary);
+            throw;
+        }
     }
 
     public static void DeleteIfPresent(this IDisk disk, string name)

@@ -9,6 +9,8 @@ internal sealed record TierPlan(
 {
     public static TierPlan None { get; } = new(new HashSet<long>(), new Dictionary<long, List<JournalPosition>>(), []);
 
+    public long PinnedBytes(long segment) => Pinned.GetValueOrDefault(segment)?.Sum(record => (long)record.Length) ?? 0;
+
     /// <summary>Call it on the thread that owns the journal.</summary>
     public static TierPlan Of(Journal journal, BatchStore store, IReadOnlyCollection<long> wanted)
     {
@@ -34,7 +36,7 @@ internal sealed record TierPlan(
             }
         }
 
-        return new TierPlan(archive, pinned, wanted);
+        return new TierPlan(archive, pinned, [.. wanted.Where(archive.Contains)]);
 
         void Pin(JournalPosition record)
         {

@@ -136,12 +136,13 @@ internal sealed class Compaction(BatchStore store, Journal journal)
 
             if (journal.IsEvicted(segment))
             {
-                if (!journal.Tier!.IsMissing(segment) && evicted++ < EvictedMax)
+                if (IsWorthFetching(segment, bytes) && evicted++ < EvictedMax)
                 {
                     Wanted.Add(segment);
-                    unused -= segmentBytes - bytes;
                 }
 
+                // The choice of the next segments must not depend on where this one is, or it would change back and forth.
+                unused -= segmentBytes - bytes;
                 continue;
             }
 
@@ -166,6 +167,12 @@ internal sealed class Compaction(BatchStore store, Journal journal)
         moved.ForEach(apply => apply());
         return room < 0 && moved.Count > 0;
     }
+
+    /// <summary>
+    /// A segment that is merely small is not. Compaction itself writes such segments, and would fetch them for ever.
+    /// </summary>
+    private bool IsWorthFetching(long segment, long liveBytes) => !journal.Tier!.IsMissing(segment)
+        && journal.Tier.Manifest.Segments.GetValueOrDefault(segment).Length - liveBytes > Math.Max(liveBytes, 2 * BlockHeader.Alignment);
 
     /// <summary>Bytes of pages by the segment of their first copy.</summary>
     private SortedDictionary<long, long> Pages()

@@ -81,7 +81,7 @@ public sealed class PlanSizingTests : IDisposable
 
     [Theory]
     [InlineData("--local-bytes 1GB", "Add --retention")]
-    [InlineData("--local-bytes 100", "--local-bytes: '100' is not a valid size. Write a size from 8MiB")]
+    [InlineData("--local-bytes 100", "--local-bytes: '100' is not a valid size. Write a size from 64MiB")]
     [InlineData("--local-bytes -1GB", "'-1GB' is not a valid size")]
     [InlineData("--local-bytes 1GB --read-back NaN", "--read-back: 'NaN' is not a valid size")]
     [InlineData("--local-bytes 1GB --read-back 1000001TB", "to 1000000TB")]

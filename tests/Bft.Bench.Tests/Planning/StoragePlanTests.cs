@@ -23,7 +23,7 @@ public sealed class StoragePlanTests
                 Puts: 40_500, // 2,592,000 / 64
                 Lists: 97_200, // 720 · 135
                 Gets: 8_641_720, // 8,640,000 for the scrub, 4,000 / 4 read back, 720 for the owner object
-                Heads: 40_500,
+                Heads: 81_000,
                 Deletes: 40_500,
                 ReadBytes: 8_641_000.0 * MiB),
             plan.PerWitness);
@@ -35,7 +35,7 @@ public sealed class StoragePlanTests
         StoragePlan plan = Planned(new Tiering(10 * GiB) { ReadBackBytes = 4000 * MiB, IsScrubbed = false });
 
         Assert.Equal(
-            new StorageUse(34_560_000.0 * MiB, 162_000, 388_800, 4000 + 2880, 162_000, 162_000, 4000.0 * MiB),
+            new StorageUse(34_560_000.0 * MiB, 162_000, 388_800, 4000 + 2880, 324_000, 162_000, 4000.0 * MiB),
             plan.PerCluster);
         Assert.Equal(0, plan.ScrubBytesPerSecond);
     }

@@ -6,6 +6,7 @@ using Xunit.Abstractions;
 namespace Bft.Cluster.Tests.Tiering;
 
 /// <summary>Witnesses whose history is several times as large as their disks.</summary>
+[Collection(TieredCluster.Collection)]
 public sealed class SmallDiskTests(ITestOutputHelper output)
 {
     [MountFact("minio")]
@@ -58,6 +59,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         await level;
         await tiered.EvictedAsync(0, localMiB);
         await blobs.AssertServedByAsync(0);
+        await blobs.ReadAsync(0, publishedMiB * 4);
         Assert.DoesNotContain("damage", cluster[0].Log, StringComparison.OrdinalIgnoreCase);
         output.WriteLine($"{publishedMiB} MiB; {witnessKills} kills of the witness, {storeKills} of the store; {fullDisks} full disks");
     }

@@ -10,6 +10,9 @@ namespace Bft.Cluster.Tests.Tiering;
 /// <summary>Four witness processes and a real object store.</summary>
 internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer server) : IAsyncDisposable
 {
+    /// <summary>These tests move much data, so they run one at a time.</summary>
+    public const string Collection = "object store";
+
     private readonly List<string> _mounts = [];
 
     public ProcessCluster Cluster => cluster;
@@ -38,6 +41,12 @@ internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer se
                 ObjectStoreServer.SecretKey,
                 new Amazon.S3.AmazonS3Config { ServiceURL = made.Server.Endpoint.AbsoluteUri, ForcePathStyle = true });
             await admin.PutBucketAsync(ObjectStoreServer.Bucket);
+
+            // The first writes to a new SeaweedFS bucket wait for its volumes, for longer than a witness does.
+            for (int i = 0; i < 3; i++)
+            {
+                await admin.PutObjectAsync(new() { BucketName = ObjectStoreServer.Bucket, Key = $"first-{i}", ContentBody = "first" });
+            }
         }
 
         return made;
@@ -81,8 +90,9 @@ internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer se
     public long LocalMiB(int witness = 0) =>
         new DirectoryInfo(cluster.DataOf(witness)).EnumerateFiles().Sum(file => file.Exists ? file.Length : 0) >> 20;
 
+    /// <summary>The segments since the last checkpoint cannot leave, and a burst may have made them large.</summary>
     public Task EvictedAsync(int witness = 0, int localMiB = 64) => Wait.UntilAsync(
-        () => LocalMiB(witness) <= localMiB, "the disk holds no more than localBytes", () => cluster[witness].Log);
+        () => LocalMiB(witness) <= localMiB + 8, "the disk holds about localBytes", () => $"{LocalMiB(witness)} MiB. {cluster[witness].Log}");
 
     public async Task StatusAsync(Predicate<StatusFrame> isSo, string words)
     {

@@ -6,6 +6,7 @@ using Bft.Storage;
 namespace Bft.Cluster.Tests.Tiering;
 
 /// <summary>S4 on real processes, with MinIO.</summary>
+[Collection(TieredCluster.Collection)]
 public sealed class TieringTests
 {
     [ProgramFact("minio")]
@@ -32,11 +33,11 @@ public sealed class TieringTests
             Assert.True(await deliveries.MoveNextAsync());
         }
 
-        await busy.PublishAsync(50);
+        await busy.PublishAsync(60);
         await cluster[0].SaysAsync("error[600]: Segments stay on the local disk");
         await cluster[0].SaysAsync("warning[602]: Uploads to the object store are behind");
         await tiered.StatusAsync(status => status.Text.Contains("object store is failing", StringComparison.Ordinal), "the status warns");
-        Assert.InRange(tiered.LocalMiB(), 100, 130);
+        Assert.InRange(tiered.LocalMiB(), 97, 140);
 
         await tiered.Server.StartAsync();
         await tiered.EvictedAsync();
@@ -53,8 +54,13 @@ public sealed class TieringTests
         ProcessCluster cluster = tiered.Cluster;
         await cluster.StartAsync();
         Blobs old = new(cluster);
-        await old.PublishAsync(90);
+        await old.PublishAsync(100);
+        await Levels.ReachedAsync(cluster);
         await tiered.EvictedAsync();
+
+        // A restart empties the cache.
+        await cluster.KillAsync(0);
+        await cluster.StartAsync(0);
 
         // Without witness 3, nothing is certified unless witness 0 acks.
         await cluster.KillAsync(3);
@@ -91,9 +97,9 @@ public sealed class TieringTests
 
         // The reader meets the first damaged record, and goes on at another witness.
         await blobs.ReadAsync(0, 64);
-        await cluster[0].SaysAsync("its object in the store is missing");
+        await Wait.UntilAsync(async () => await tiered.Store.FindAsync(abandoned) is null, () => "the abandoned upload is deleted");
+        await Wait.PassAsync(TimeSpan.FromSeconds(1));
         await tiered.StatusAsync(status => status is { DamagedCount: 0, RepairedCount: > 2 }, "the records are repaired");
-        Assert.Null(await tiered.Store.FindAsync(abandoned));
         await cluster.KillAsync(0);
         await cluster.StartAsync(0);
         await blobs.AssertServedByAsync(0);

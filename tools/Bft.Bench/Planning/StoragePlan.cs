@@ -9,8 +9,8 @@ namespace Bft.Bench.Planning;
 public sealed record StoragePlan(
     Tiering Tiering, int Witnesses, double BytesPerSecond, double BatchesPerSecond, double KeptBytes)
 {
-    /// <summary>The smallest local size that is planned. Its segments fill one ranged GET.</summary>
-    public const long LocalBytesMin = LocalSegmentsMin * RangeBytes;
+    /// <summary>The smallest local size that a witness accepts.</summary>
+    public const long LocalBytesMin = 64L << 20;
 
     private const long SegmentBytesMax = 64L << 20;
     private const int LocalSegmentsMin = 8;
@@ -62,7 +62,7 @@ public sealed record StoragePlan(
                 Puts: segments,
                 Lists: listings * Math.Ceiling(Objects / ObjectsPerList),
                 Gets: ranges + listings, // Each listing also reads the owner object.
-                Heads: segments,
+                Heads: 2 * segments, // One after the upload, and one before the local copy is deleted.
                 Deletes: segments,
                 ReadBytes: ScrubBytes + readBack);
         }
