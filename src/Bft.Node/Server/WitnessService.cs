@@ -152,10 +152,12 @@ internal sealed class WitnessService(
         {
             await new Subscription(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval, writer).RunAsync(cancellationToken);
         }
-        catch (StoreDamageException)
+        catch (StoreDamageException failure)
         {
-            await writer.WriteAsync(new EndFrame(EndReason.Faulted,
-                "a stored record is damaged on this witness; resume at another witness"));
+            string what = failure.Reading.Status == JournalReadStatus.Unavailable
+                ? "this witness cannot read its object store right now"
+                : "a stored record is damaged on this witness";
+            await writer.WriteAsync(new EndFrame(EndReason.Faulted, $"{what}; resume at another witness"));
             throw;
         }
         finally
