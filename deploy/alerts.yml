@@ -34,7 +34,7 @@ groups:
           summary: This witness cannot reach one of its peers.
 
       - alert: BftNotAcknowledging
-        expr: bft_state{state="serving"} == 0
+        expr: bft_state{state="serving"} == 0 unless ignoring (state) bft_state{state="following"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -1,4 +1,5 @@
 using System.Text;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Wire;
 using Bft.Wire.Frames;
@@ -12,8 +13,6 @@ public sealed partial class BftClient
 {
     /// <summary>The largest page of <see cref="GetTopicsAsync"/>.</summary>
     public const int TopicsPerPageMax = 1000;
-
-    private ListingCalls Listings => new(_connections, _session, Committee.Size);
 
     /// <summary>Returns a page of the topics that have messages and that this key may read.</summary>
     /// <param name="prefix">Lists only names that start with this text.</param>
@@ -29,8 +28,7 @@ public sealed partial class BftClient
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Encoding.UTF8.GetByteCount(prefix), Topic.LengthMax, nameof(prefix));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Encoding.UTF8.GetByteCount(after ?? ""), Topic.LengthMax, nameof(after));
         QueryFrame query = new() { Prefix = prefix, After = after ?? "", Limit = limit };
-        IReadOnlyList<ListingFrame> answers = await Listings.AskAsync(query, cancellationToken).ConfigureAwait(false);
-        return ListingMerge.Topics(Committee.Size, answers, query, DateTimeOffset.UtcNow);
+        return await ListAsync(query, (size, answers) => ListingMerge.Topics(size, answers, query, DateTimeOffset.UtcNow), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Returns each stream of a topic, with the messages that lie ahead of a reader. That is the reader's lag.</summary>
@@ -58,8 +56,8 @@ public sealed partial class BftClient
         return [.. streams.Values.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
     }
 
-    internal async Task<StreamFigures[]> ListStreamsAsync(QueryFrame query, CancellationToken cancellationToken) =>
-        ListingMerge.Streams(Committee.Size, await Listings.AskAsync(query, cancellationToken).ConfigureAwait(false));
+    internal Task<StreamFigures[]> ListStreamsAsync(QueryFrame query, CancellationToken cancellationToken) =>
+        ListAsync(query, ListingMerge.Streams, cancellationToken);
 
     /// <summary>Returns the positions that options name as the start, or null for the beginning.</summary>
     internal async Task<Cursor?> FindStartAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
@@ -70,6 +68,11 @@ public sealed partial class BftClient
             ? await GetHeadAsync(topic, cancellationToken).ConfigureAwait(false)
             : (await ResolveAsync(topic, options with { UntilEnd = false }, isResumed: false, cancellationToken).ConfigureAwait(false)).StartAt;
     }
+
+    private Task<T> ListAsync<T>(QueryFrame query, Func<CommitteeSize, IReadOnlyList<ListingFrame>, T> merge, CancellationToken cancellationToken) =>
+        _committees.AskAsync(async view => merge(
+            view.Committee.Size,
+            await new ListingCalls(view.Connections, view.Session, view.Committee.Size).AskAsync(query, cancellationToken).ConfigureAwait(false)));
 
     private static StreamInfo InfoOf(StreamFigures stream, CursorPosition reader)
     {

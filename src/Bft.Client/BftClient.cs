@@ -17,8 +17,7 @@ public sealed partial class BftClient : IBftClient
 {
     private readonly BftClientOptions _options;
     private readonly Ed25519Signer? _ownKey;
-    private readonly Session _session;
-    private readonly WitnessConnection[] _connections;
+    private readonly CommitteeTracker _committees;
     private readonly Lock _gate = new();
     private readonly HashSet<IAsyncDisposable> _open = []; // what this client's owner opened and did not dispose
 #pragma warning disable CA2213 // It has no timer, and a second disposal cancels it again.
@@ -30,16 +29,14 @@ public sealed partial class BftClient : IBftClient
     {
         _options = options;
         _ownKey = options.LoadKey();
-        ISigner identity = options.Identity ?? _ownKey!;
-        _session = new Session(options.Cluster.Committee.Cluster, identity);
-        _connections = [.. options.Cluster.Witnesses.Select(witness => new WitnessConnection(witness, options.Cluster.Limits, options.ConnectTimeout, Notify, options.Proxy))];
+        _committees = new CommitteeTracker(options, options.Identity ?? _ownKey!);
     }
 
     /// <inheritdoc/>
-    public PublicKey Identity => _session.Client;
+    public PublicKey Identity => _committees.Current.Session.Client;
 
     /// <inheritdoc/>
-    public ClusterFile Cluster => _options.Cluster;
+    public ClusterFile Cluster => _committees.Current.Cluster;
 
     /// <summary>The options that the client was created with.</summary>
     public BftClientOptions Options => _options;
@@ -51,12 +48,14 @@ public sealed partial class BftClient : IBftClient
     /// The bytes sent to and received from the witnesses so far. It shows progress on a slow line, where one batch takes
     /// long. Publishing connections are shared, so their bytes count for every client of the process.
     /// </summary>
-    public long BytesTransferred => _connections.Sum(connection => connection.BytesTransferred);
+    public long BytesTransferred => _committees.BytesTransferred;
 
     /// <summary>Lists, resets and deletes this client's durable cursors.</summary>
     public SavedCursors Cursors => new(this);
 
-    private Committee Committee => _options.Cluster.Committee;
+    internal CommitteeTracker Committees => _committees;
+
+    private Committee Committee => Cluster.Committee;
 
     /// <summary>Creates a client. It dials no witness until the first call.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
@@ -104,7 +103,7 @@ public sealed partial class BftClient : IBftClient
         try
         {
             chosen = await ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
-            opened = await SubscriptionFactory.SubscribeAsync(_connections, _session, Committee, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
+            opened = await SubscriptionFactory.SubscribeAsync(_committees, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
@@ -129,15 +128,15 @@ public sealed partial class BftClient : IBftClient
 
     /// <inheritdoc/>
     public Task<WitnessHealth[]> GetStatusAsync(CancellationToken cancellationToken = default) =>
-        Task.WhenAll(_connections.Select(connection => WitnessHealth.AskAsync(connection, _session, cancellationToken)));
+        AskAllAsync((view, connection) => WitnessHealth.AskAsync(connection, view.Session, cancellationToken));
 
     /// <summary>Asks all witnesses for their status without the list of streams, which is cheap enough to repeat often.</summary>
     public Task<WitnessHealth[]> GetBriefStatusAsync(CancellationToken cancellationToken = default) =>
-        Task.WhenAll(_connections.Select(connection => WitnessHealth.AskAsync(connection, _session, cancellationToken, isBrief: true)));
+        AskAllAsync((view, connection) => WitnessHealth.AskAsync(connection, view.Session, cancellationToken, isBrief: true));
 
     /// <inheritdoc/>
     public Task<WitnessEvidence[]> GetEvidenceAsync(CancellationToken cancellationToken = default) =>
-        Task.WhenAll(_connections.Select(connection => WitnessEvidence.AskAsync(connection, _session, Cluster, cancellationToken)));
+        AskAllAsync((view, connection) => WitnessEvidence.AskAsync(connection, view.Session, view.Cluster, cancellationToken));
 
     async Task<IPublisher> IBftClient.OpenPublisherAsync(Topic topic, PublisherOptions? options, CancellationToken cancellationToken) =>
         await OpenPublisherAsync(topic, options, cancellationToken).ConfigureAwait(false);
@@ -161,11 +160,7 @@ public sealed partial class BftClient : IBftClient
         await _disposed.CancelAsync().ConfigureAwait(false);
 
         await Task.WhenAll(open.Select(one => one.DisposeAsync().AsTask())).ConfigureAwait(false);
-        foreach (WitnessConnection connection in _connections)
-        {
-            connection.Dispose();
-        }
-
+        _committees.Dispose();
         _ownKey?.Dispose();
     }
 
@@ -176,6 +171,9 @@ public sealed partial class BftClient : IBftClient
             throw new ArgumentException(reason, name);
         }
     }
+
+    private Task<T[]> AskAllAsync<T>(Func<CommitteeView, WitnessConnection, Task<T>> ask) =>
+        _committees.AskAsync(view => Task.WhenAll(view.Connections.Select(connection => ask(view, connection))));
 
     private void ThrowIfUnreadable(Topic topic, params Cursor?[] positions)
     {
@@ -197,11 +195,18 @@ public sealed partial class BftClient : IBftClient
         MemoryShare memory = JoinMemory();
         (ClusterLimits limits, options) = WithinRates(options);
         BatchFiller filler = new(limits, options, memory);
-        PublisherLoop loop = new(Committee, _session.Signer, topic, filler, kept?.Journal, Notify);
+        CommitteeView first = _committees.Current;
+        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify);
         memory.OnTurn = loop.Wake;
-        loop.StallCheck = new StallCheck(Committee, topic, () => GetStatusAsync(_disposed.Token), Notify);
-        loop.Links = [.. _connections.Select(connection => new PublisherLink(connection, _session, loop, new SendQueue(options.SendQueueBytesMax, memory), Notify, witness => Notify(new ClockAhead(witness, topic))))];
-        return KeepAsync(new Publisher(topic, options, filler, loop, kept, Forget));
+        Link(first);
+        return KeepAsync(new Publisher(topic, options, filler, loop, kept, Forget, ending => loop.RunLinksAsync(_committees, first, Link, ending)));
+
+        void Link(CommitteeView view)
+        {
+            loop.StallCheck = new StallCheck(view.Committee, topic, () => GetStatusAsync(_disposed.Token), Notify);
+            loop.Links = [.. view.Connections.Select(connection => new PublisherLink(
+                connection, view.Session, loop, new SendQueue(options.SendQueueBytesMax, memory), Notify, witness => Notify(new ClockAhead(witness, topic))))];
+        }
     }
 
     /// <summary>

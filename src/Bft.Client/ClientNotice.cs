@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -77,3 +78,7 @@ public sealed record EvidenceSeen(VerifiedEvidence Evidence) : ClientNotice;
 
 /// <summary>A publisher's journal could not be closed, or could not be read and was moved aside.</summary>
 public sealed record JournalTrouble(Topic Topic, string What) : ClientNotice;
+
+/// <summary>The client has verified a change of committee, and talks to the new members from now on.</summary>
+/// <param name="Cluster">The client's settings, with the new committee.</param>
+public sealed record CommitteeChanged(ClusterFile Cluster) : ClientNotice;

@@ -17,7 +17,7 @@ public sealed class Publisher : IPublisher
     private readonly Task _running;
     private readonly Lazy<Task> _end;
 
-    internal Publisher(Topic topic, PublisherOptions options, BatchFiller filler, PublisherLoop loop, PublisherFolder? folder, Action<Publisher> onDisposed)
+    internal Publisher(Topic topic, PublisherOptions options, BatchFiller filler, PublisherLoop loop, PublisherFolder? folder, Action<Publisher> onDisposed, Func<CancellationToken, Task> runLinks)
     {
         Topic = topic;
         _options = options;
@@ -26,7 +26,7 @@ public sealed class Publisher : IPublisher
         _folder = folder;
         _onDisposed = onDisposed;
         _end = new Lazy<Task>(EndAsync);
-        _running = Task.WhenAll([Task.Run(() => loop.RunAsync(_ending.Token)), .. loop.Links.Select(link => Task.Run(() => link.RunAsync(_ending.Token)))]);
+        _running = Task.WhenAll([Task.Run(() => loop.RunAsync(_ending.Token)), Task.Run(() => runLinks(_ending.Token))]);
     }
 
     /// <inheritdoc/>

@@ -29,7 +29,7 @@ public sealed record WitnessEvidence(WitnessIndex Witness, IReadOnlyList<Verifie
         WitnessConnection connection, Session session, ClusterFile cluster, List<VerifiedEvidence> held, CancellationToken cancellationToken)
     {
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
-        int offendersMax = cluster.Committee.Size.Count + cluster.Clients.Count;
+        int offendersMax = cluster.Committee.Size.Count + ((int)cluster.Committee.Epoch.Value * CommitteeSize.Max) + cluster.Clients.Count;
         Route route = connection.Receiving;
         using AsyncDuplexStreamingCall<IEvidenceRequest, IEvidenceReply> call = route.Client.Evidence(new CallOptions(cancellationToken: cancellationToken));
         await session.OpenAsync(call, route, cancellationToken).ConfigureAwait(false);

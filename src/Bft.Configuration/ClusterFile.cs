@@ -12,7 +12,7 @@ namespace Bft.Configuration;
 /// The name, nonce, witness keys and limits determine the cluster id, so they must be the same in every copy.
 /// Addresses, pins, clients and topics are not part of the id; each witness enforces its own copy.
 /// </remarks>
-public sealed class ClusterFile
+public sealed partial class ClusterFile
 {
     /// <summary>The maximum size of the file, in bytes.</summary>
     public const int LengthMax = 1024 * 1024;
@@ -24,7 +24,7 @@ public sealed class ClusterFile
         Genesis = genesis;
         Nonce = nonce;
         Committee = genesis.Committee;
-        Witnesses = witnesses;
+        Witnesses = FirstWitnesses = witnesses;
         Clients = clients;
         Topics = topics;
         _clients = clients.ToDictionary(client => client.Key);
@@ -33,14 +33,14 @@ public sealed class ClusterFile
     /// <summary>The settings that determine the cluster id.</summary>
     public Genesis Genesis { get; }
 
-    /// <summary>The witnesses' public keys and the quorum size, as needed to verify receipts and evidence.</summary>
-    public Committee Committee { get; }
+    /// <summary>The newest known committee: its public keys and quorum size, as needed to verify receipts and evidence.</summary>
+    public Committee Committee { get; private set; }
 
     /// <summary>The size limits for messages and batches.</summary>
     public ClusterLimits Limits => Genesis.Limits;
 
-    /// <summary>The witnesses, in index order.</summary>
-    public IReadOnlyList<WitnessEntry> Witnesses { get; }
+    /// <summary>The members of that committee, in index order. After a change, use <see cref="EntryOf"/> to find one by index.</summary>
+    public IReadOnlyList<WitnessEntry> Witnesses { get; private set; }
 
     /// <summary>The clients that may connect.</summary>
     public IReadOnlyList<ClientEntry> Clients { get; }
@@ -64,12 +64,14 @@ public sealed class ClusterFile
     /// <summary>64 hexadecimal digits.</summary>
     internal string Nonce { get; }
 
-    /// <summary>Reads and validates a cluster.yaml file.</summary>
+    /// <summary>Reads and validates a cluster.yaml file, and the <see cref="ChainFileName"/> beside it if there is one.</summary>
     /// <exception cref="ClusterFileException">The file is missing, unreadable, too large or invalid.</exception>
     public static ClusterFile Load(string path)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
-        return Parse(SettingsFile.Read(path, "Check the path, or create a cluster with `bft init --out DIR`."), path);
+        ClusterFile file = Parse(SettingsFile.Read(path, "Check the path, or create a cluster with `bft init --out DIR`."), path);
+        string chain = Path.Combine(Path.GetDirectoryName(path) ?? "", ChainFileName);
+        return File.Exists(chain) ? file.With(CommitteeFiles.LoadChain(chain, file.Committee)) : file;
     }
 
     /// <summary>Parses and validates the text of a cluster.yaml file.</summary>

@@ -7,7 +7,7 @@ namespace Bft.Configuration;
 /// <summary>Reads the sections of cluster.yaml, and checks that they agree with each other.</summary>
 internal sealed class ClusterFileReader(string file)
 {
-    private static readonly string[] RootKeys = ["cluster", "nonce", "limits", "witnesses", "clients", "topics", "sharing", "edge"];
+    private static readonly string[] RootKeys = ["cluster", "nonce", "limits", "witnesses", "followers", "clients", "topics", "sharing", "edge"];
     private static readonly string[] LimitKeys = ["batchBytesMax", "messageBytesMax", "messageCountMax", "tableBytesMax", "windowSlots", "windowBytes"];
 
     private readonly StrictYaml _yaml = new(file);
@@ -39,6 +39,7 @@ internal sealed class ClusterFileReader(string file)
         byte[] nonce = _yaml.Hex(fields.Required("nonce"), Genesis.NonceLength, "nonce");
         ClusterLimits limits = fields["limits"] is { } limitsNode ? Limits(limitsNode) : ClusterLimits.Default;
         WitnessEntry[] witnesses = Witnesses(fields.Required("witnesses"));
+        WitnessEntry[] followers = fields["followers"] is { } followersNode ? Followers(followersNode, witnesses) : [];
         ClientEntry[] clients = fields["clients"] is { } clientsNode ? Clients(clientsNode) : [];
         SharingPolicy sharing = fields["sharing"] is { } sharingNode ? Sharing(sharingNode) : new();
         EdgePolicy edge = fields["edge"] is { } edgeNode ? Edge(edgeNode) : new();
@@ -47,13 +48,15 @@ internal sealed class ClusterFileReader(string file)
         try
         {
             Genesis genesis = new(name, nonce, witnesses.Select(witness => witness.Key), limits);
-            return new ClusterFile(genesis, Convert.ToHexStringLower(nonce), witnesses, clients, topics)
+            ClusterFile read = new(genesis, Convert.ToHexStringLower(nonce), witnesses, clients, topics)
             {
+                Followers = followers,
                 Sharing = sharing,
                 Edge = edge,
                 Warnings = topicsReader.Warnings,
                 SuspectPatterns = topicsReader.SuspectPatterns,
             };
+            return followers.Length == 0 ? read : read.With(read.Committee);
         }
         catch (ArgumentException error)
         {
@@ -68,6 +71,15 @@ internal sealed class ClusterFileReader(string file)
         RequireDistinct(witnesses.Select(witness => witness.Address.Authority), node, "witness address");
         RequireDistinct(witnesses.Select(witness => witness.Socket).OfType<string>(), node, "Unix socket");
         return witnesses;
+    }
+
+    private WitnessEntry[] Followers(YamlNode node, WitnessEntry[] witnesses)
+    {
+        WitnessEntry[] followers = [.. _yaml.Sequence(node, "followers").Select(new EntryReader(_yaml).Follower)];
+        RequireDistinct(followers.Select(follower => follower.Index.ToString()), node, "follower index");
+        RequireDistinct(witnesses.Concat(followers).Select(witness => witness.Key.ToString()), node, "witness key");
+        RequireDistinct(followers.Select(follower => follower.Address.Authority), node, "follower address");
+        return followers;
     }
 
     private ClientEntry[] Clients(YamlNode node)

@@ -32,16 +32,15 @@ internal static class ClusterFileWriter
             witnesses:
 
             """);
-        foreach (WitnessEntry witness in file.Witnesses)
+        foreach (WitnessEntry witness in file.FirstWitnesses)
         {
-            text.Append(CultureInfo.InvariantCulture, $"""
-                  - address: {witness.Address.GetLeftPart(UriPartial.Authority)}
-                    key: "{witness.Key}"
-                    pin: "{witness.Pin}"
+            text.Append("  - ").Append(Fields(witness));
+        }
 
-                """);
-            text.Append(Line("unix", witness.Socket is { } socket ? Quoted(socket) : null));
-            text.Append(Line("nextPin", witness.NextPin is { } next ? $"\"{next}\"" : null));
+        if (file.Followers.Count > 0)
+        {
+            text.Append("\n# Witnesses that copy the data before they join the committee.\nfollowers:\n");
+            text.AppendJoin("", file.Followers.Select(FollowerText));
         }
 
         text.Append("""
@@ -96,6 +95,14 @@ internal static class ClusterFileWriter
 
         return text.ToString();
     }
+
+    /// <summary>Returns an item of the list under <c>followers</c>.</summary>
+    public static string FollowerText(WitnessEntry follower) => $"  - index: {follower.Index}\n    {Fields(follower)}";
+
+    private static string Fields(WitnessEntry witness) =>
+        $"address: {witness.Address.GetLeftPart(UriPartial.Authority)}\n    key: \"{witness.Key}\"\n    pin: \"{witness.Pin}\"\n"
+        + Line("unix", witness.Socket is { } socket ? Quoted(socket) : null)
+        + Line("nextPin", witness.NextPin is { } next ? $"\"{next}\"" : null);
 
     private static string Line(string key, string? value, string indent = "    ") => value is null ? "" : $"{indent}{key}: {value}\n";
 

@@ -19,12 +19,14 @@ internal sealed class EntryReader(StrictYaml yaml)
             throw yaml.Fault(node, $"a cluster can have at most {CommitteeSize.Max} witnesses.");
         }
 
-        return new WitnessEntry(
-            new WitnessIndex(index), Address(fields.Required("address")), Key(fields.Required("key")), Pin(fields.Required("pin")))
-        {
-            Socket = fields["unix"] is { } socket ? SocketPath(socket) : null,
-            NextPin = fields["nextPin"] is { } next ? Pin(next) : null,
-        };
+        return Witness(fields, index);
+    }
+
+    public WitnessEntry Follower(YamlNode node)
+    {
+        YamlFields fields = yaml.Fields(node, ["index", "address", "unix", "key", "pin", "nextPin"], "a follower");
+        _ = fields.Required("index");
+        return Witness(fields, (int)fields.Count("index", min: 0, max: CommitteeSize.Max - 1)!.Value);
     }
 
     public ClientEntry Client(YamlNode node)
@@ -49,6 +51,13 @@ internal sealed class EntryReader(StrictYaml yaml)
             BytesPerSecond = fields.Bytes("bytesPerSecond"),
         };
     }
+
+    private WitnessEntry Witness(YamlFields fields, int index) =>
+        new(new WitnessIndex(index), Address(fields.Required("address")), Key(fields.Required("key")), Pin(fields.Required("pin")))
+        {
+            Socket = fields["unix"] is { } socket ? SocketPath(socket) : null,
+            NextPin = fields["nextPin"] is { } next ? Pin(next) : null,
+        };
 
     private Uri Address(YamlNode node) => WitnessAddress.Parse(yaml.Text(node))
         ?? throw yaml.Fault(

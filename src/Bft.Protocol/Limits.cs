@@ -131,4 +131,7 @@ public sealed record NodeLimits
 
     /// <summary>A fetch that brought nothing for this long is given to the next peer. Unit: ticks of the host. <value>Default 50 (of 20 ms).</value></summary>
     public int FetchTimeoutTicks { get; init; } = 50;
+
+    /// <summary>E5: the most entries in each list of an inventory's page. The simulator makes it small.</summary>
+    internal int InventoryEntriesMax { get; init; } = Membership.InventoryPage.EntriesMax;
 }

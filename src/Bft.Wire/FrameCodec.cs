@@ -55,7 +55,7 @@ public static class FrameCodec
         FieldReader reader = new(message);
         while (reader.Next())
         {
-            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Listing)
+            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Committee)
             {
                 continue;
             }
@@ -97,6 +97,7 @@ public static class FrameCodec
         FrameKind.Info => InfoFrame.Read(content),
         FrameKind.Query => QueryFrame.Read(content),
         FrameKind.Listing => ListingFrame.Read(content),
+        FrameKind.Committee => CommitteeFrame.Read(content),
         FrameKind.None or _ => EmptyFrame.Instance,
     };
 

@@ -5,9 +5,11 @@ namespace Bft.Style.Tests;
 /// <summary>Each rule has one id in three places: docs/protocol.md, a comment in the code, a test's name.</summary>
 public sealed partial class RuleTests
 {
-    /// <summary>The rules that are built so far; docs/protocol.md marks the others as planned.</summary>
     private static readonly string[] Built =
-        ["P1", "P2", "P3", "P4", "P5", "P6", "P7", "W1", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10", "W11", "C1", "C2", "C3", "R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9", "S1", "S2", "S3"];
+    [
+        "P1", "P2", "P3", "P4", "P5", "P6", "P7", "W1", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10", "W11", "C1", "C2", "C3",
+        "R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9", "S1", "S2", "S3", .. Enumerable.Range(1, 12).Select(number => $"E{number}"),
+    ];
 
     [Fact]
     public void Each_rule_is_in_the_page_the_code_and_the_tests()
@@ -33,6 +35,6 @@ public sealed partial class RuleTests
         Assert.DoesNotContain(named, id => !page.Contains($"**{id}**", StringComparison.Ordinal));
     }
 
-    [GeneratedRegex(@"//.*?\b(?<id>[PWCRS]\d{1,2})\b")]
+    [GeneratedRegex(@"//.*?\b(?<id>[PWCRSE]\d{1,2})\b")]
     private static partial Regex RuleId();
 }

@@ -36,7 +36,7 @@ internal sealed class ColludingWitness(SimulatedCluster cluster, int id, string 
     private AckRootStatement Root => _root ?? new AckRootStatement(Cluster.Committee.Cluster, Cluster.Committee.Epoch, Index, new Protocol.Model.Run(1), new Mark(1), 1, default);
 
     /// <summary>Acks of its own, for anything.</summary>
-    public AckBundle Claim(params AckStatement[] claims) => Forge.Sign(Root, claims);
+    public AckBundle Claim(params AckStatement[] claims) => Forge.Sign(Root with { Epoch = Known.Epoch }, claims);
 
     /// <summary>An ack of its own that belongs elsewhere.</summary>
     public AckBundle ClaimIn(AckStatement claim, ClusterId elsewhere, Epoch epoch) => Forge.Sign(Root with { Cluster = elsewhere, Epoch = epoch }, claim);

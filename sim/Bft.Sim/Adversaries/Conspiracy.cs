@@ -11,7 +11,8 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
 {
     private const int CertificatesMax = 256;
 
-    private readonly Dictionary<BatchRef, SortedDictionary<int, CertificateEntry>> _acks = [];
+    private readonly Dictionary<(BatchRef Batch, Epoch Epoch), SortedDictionary<int, CertificateEntry>> _acks = [];
+    private readonly Dictionary<BatchRef, List<Epoch>> _epochs = []; // in which a batch was acked, in the order of showing
     private readonly List<BatchRef> _acked = [];
     private readonly List<QuorumCertificate> _certificates = [];
     private readonly List<SignedBatch> _batches = [];
@@ -32,14 +33,15 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
     /// <summary>An ack as its witness signed it; null when they were not shown it.</summary>
     public AckBundle? AckOf(int witness, BatchRef batch)
     {
-        if (!_acks.TryGetValue(batch, out SortedDictionary<int, CertificateEntry>? acks) || !acks.TryGetValue(witness, out CertificateEntry? entry))
+        Epoch epoch = EpochsOf(batch)[0];
+        if (!_acks.TryGetValue((batch, epoch), out SortedDictionary<int, CertificateEntry>? acks) || !acks.TryGetValue(witness, out CertificateEntry? entry))
         {
             return null;
         }
 
         AckLeaf leaf = entry.ToLeaf(batch);
-        return Merkle.TryRootFromPath(leaf.Statement.LeafHash(cluster.Cluster, cluster.Committee.Epoch), (uint)leaf.LeafIndex, (uint)entry.LeafCount, [.. leaf.Path], out Digest root)
-            ? new AckBundle(new AckRootStatement(cluster.Cluster, cluster.Committee.Epoch, entry.Witness, entry.Run, entry.Mark, entry.LeafCount, root), entry.Signature, [leaf])
+        return Merkle.TryRootFromPath(leaf.Statement.LeafHash(cluster.Cluster, epoch), (uint)leaf.LeafIndex, (uint)entry.LeafCount, [.. leaf.Path], out Digest root)
+            ? new AckBundle(new AckRootStatement(cluster.Cluster, epoch, entry.Witness, entry.Run, entry.Mark, entry.LeafCount, root), entry.Signature, [leaf])
             : null;
     }
 
@@ -50,7 +52,7 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
             .FirstOrDefault(known => known.Reference == batch)?.Statement.Statement.Bytes;
 
     /// <summary>Who acked a batch, as far as they know.</summary>
-    public IEnumerable<int> AckersOf(BatchRef batch) => _acks.TryGetValue(batch, out SortedDictionary<int, CertificateEntry>? acks) ? acks.Keys : [];
+    public IEnumerable<int> AckersOf(BatchRef batch) => _acks.TryGetValue((batch, EpochsOf(batch)[0]), out SortedDictionary<int, CertificateEntry>? acks) ? acks.Keys : [];
 
     /// <summary>Colluding witnesses keep this batch to themselves: its acks, its certificates, its body.</summary>
     public void KeepSecret(BatchRef batch) => _secrets.Add(batch.Digest);
@@ -67,7 +69,7 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
             case AcksFrame acks when AckBundle.TryParse(cluster.Committee.Cluster, acks.Bundle.Span, out AckBundle? bundle):
                 foreach (AckLeaf leaf in bundle.Leaves)
                 {
-                    Learn(leaf.Statement.Batch, AckForge.EntryOf(bundle, leaf));
+                    Learn(leaf.Statement.Batch, bundle.Root.Epoch, AckForge.EntryOf(bundle, leaf));
                 }
 
                 break;
@@ -92,15 +94,19 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
     /// <param name="isPadded">The first ack stands there so many times more.</param>
     public QuorumCertificate? Certify(BatchRef batch, ref Lot lot, int missing = 0, bool isPadded = false)
     {
-        int wanted = cluster.Plan.Quorum - missing;
+        // The acks of a closed epoch make a certificate that was hidden until now.
+        List<Epoch> epochs = EpochsOf(batch);
+        Epoch epoch = epochs.Count > 1 ? lot.Of(epochs) : epochs[0];
+        Membership members = cluster.MembersOf(epoch.Value)!;
+        int wanted = members.Quorum - missing;
         SortedDictionary<int, CertificateEntry> entries = [];
-        foreach (ColludingWitness witness in Witnesses)
+        foreach (ColludingWitness witness in Witnesses.Where(witness => members.Contains(witness.Id)))
         {
-            AckBundle own = witness.Claim(new AckStatement(batch, BaseFor(batch.Sequence, ref lot)));
+            AckBundle own = witness.ClaimIn(new AckStatement(batch, BaseFor(batch.Sequence, ref lot)), cluster.Cluster, epoch);
             entries[witness.Index.Value] = AckForge.EntryOf(own, own.Leaves[0]);
         }
 
-        foreach ((int witness, CertificateEntry entry) in _acks.GetValueOrDefault(batch) ?? [])
+        foreach ((int witness, CertificateEntry entry) in _acks.GetValueOrDefault((batch, epoch)) ?? [])
         {
             if (entries.Count < wanted)
             {
@@ -108,16 +114,16 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
             }
         }
 
-        return entries.Count >= wanted && wanted > 0 ? new QuorumCertificate(batch, cluster.Committee.Epoch, [.. Enumerable.Repeat(entries.Values.FirstOrDefault()!, isPadded ? missing : 0), .. entries.Values.Take(wanted)]) : null;
+        return entries.Count >= wanted && wanted > 0 ? new QuorumCertificate(batch, epoch, [.. Enumerable.Repeat(entries.Values.FirstOrDefault()!, isPadded ? missing : 0), .. entries.Values.Take(wanted)]) : null;
     }
 
     /// <summary>Each colluding witness acks a batch, whatever it acked before, to these parties.</summary>
     public void Ack(BatchRef batch, IReadOnlyList<int> witnesses, ref Lot lot)
     {
-        foreach (ColludingWitness witness in Witnesses)
+        foreach (ColludingWitness witness in Witnesses.Where(witness => witness.Known.Set.Contains(witness.Index)))
         {
             AckBundle bundle = witness.Claim(new AckStatement(batch, BaseFor(batch.Sequence, ref lot)));
-            Learn(batch, AckForge.EntryOf(bundle, bundle.Leaves[0]));
+            Learn(batch, bundle.Root.Epoch, AckForge.EntryOf(bundle, bundle.Leaves[0]));
             AcksFrame frame = new(bundle.Encode());
             foreach (int to in witnesses)
             {
@@ -144,7 +150,7 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
         {
             foreach (CertificateEntry entry in certificate.Entries)
             {
-                Learn(certificate.Batch, entry);
+                Learn(certificate.Batch, certificate.Epoch, entry);
             }
 
             if (_certificates.Count < CertificatesMax)
@@ -154,15 +160,27 @@ internal sealed class Conspiracy(SimulatedCluster cluster)
         }
     }
 
-    private void Learn(in BatchRef batch, CertificateEntry entry)
+    private List<Epoch> EpochsOf(BatchRef batch) => _epochs.GetValueOrDefault(batch) ?? [cluster.Operators.Newest.Epoch];
+
+    private void Learn(in BatchRef batch, Epoch epoch, CertificateEntry entry)
     {
-        if (!_acks.TryGetValue(batch, out SortedDictionary<int, CertificateEntry>? acks))
+        // What the thief forges is not mixed with genuine acks.
+        if (cluster.Plan.Changes > 0 && (cluster.MembersOf(epoch.Value) is null || entry.Run.Value == KeyThief.Run))
         {
-            acks = [];
-            _acks.Add(batch, acks);
+            return;
+        }
+
+        epoch = cluster.Plan.Changes > 0 ? epoch : Epoch.Zero;
+        if (_epochs.TryAdd(batch, []))
+        {
             _acked.Add(batch);
         }
 
-        acks[entry.Witness.Value] = entry;
+        if (_acks.TryAdd((batch, epoch), []))
+        {
+            _epochs[batch].Add(epoch);
+        }
+
+        _acks[(batch, epoch)][entry.Witness.Value] = entry;
     }
 }

@@ -49,7 +49,7 @@ internal sealed class FloodingClient(SimulatedCluster cluster, int id, string na
         }
 
         int at = lot.Below(_early.Count);
-        int witness = lot.Below(2) == 0 ? Target.Id : lot.Below(Cluster.Plan.Witnesses);
+        int witness = lot.Below(2) == 0 ? Target.Id : lot.Below(Cluster.Plan.AllWitnesses);
         Note("floods with an early batch", lot, witness);
         Send(witness, Extend(_early[at], 1 + lot.Below(EarlyBytes)));
         if (_early[at].Batches.Count > Cluster.Plan.WindowSlots)

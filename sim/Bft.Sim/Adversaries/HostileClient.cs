@@ -9,8 +9,8 @@ internal abstract class HostileClient(SimulatedCluster cluster, int id, string n
 {
     private const long CallNanoseconds = 1_000_000_000;
 
-    private readonly Connection?[] _calls = new Connection?[cluster.Plan.Witnesses];
-    private readonly long[] _redialAt = new long[cluster.Plan.Witnesses];
+    private readonly Connection?[] _calls = new Connection?[cluster.Plan.AllWitnesses];
+    private readonly long[] _redialAt = new long[cluster.Plan.AllWitnesses];
 
     public override void OnOpened(Connection connection)
     {

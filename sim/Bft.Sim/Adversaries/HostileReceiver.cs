@@ -45,7 +45,7 @@ internal sealed class HostileReceiver(SimulatedCluster cluster, int id, string n
             return;
         }
 
-        int witness = lot.Below(Cluster.Plan.Witnesses);
+        int witness = lot.Below(Cluster.Plan.AllWitnesses);
         Topic topic = lot.Of(Cluster.Topics);
         IReadOnlyList<Protocol.Verification.QuorumCertificate> certificates = Cluster.Conspiracy.Certificates;
         (ChannelKind kind, IReadOnlyList<IFrame> frames, string what) = lot.Below(6) switch

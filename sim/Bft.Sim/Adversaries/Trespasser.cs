@@ -12,7 +12,7 @@ internal sealed class Trespasser(SimulatedCluster cluster, int id, string name) 
         base.OnTick();
         if (Cluster.Simulation.Choices.Fault(ChoiceStream.Adversary, Id, Cluster.Plan.TrespassPpm, out Lot lot))
         {
-            int witness = lot.Below(Cluster.Plan.Witnesses);
+            int witness = lot.Below(Cluster.Plan.AllWitnesses);
             Note(Move(witness, ref lot), lot, witness);
         }
     }

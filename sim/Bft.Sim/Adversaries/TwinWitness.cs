@@ -26,7 +26,7 @@ internal sealed class TwinWitness(SimulatedCluster cluster, int id, string name,
     /// <summary>Nobody who sees half of the cluster would get the answers that W9 waits for.</summary>
     protected override void OnStarted(Protocol.Model.Run run)
     {
-        foreach (WitnessIndex peer in Cluster.Committee.Members.Where(peer => peer != Index))
+        foreach (WitnessIndex peer in Enumerable.Range(0, Cluster.Plan.AllWitnesses).Where(peer => peer != Index.Value).Select(peer => new WitnessIndex(peer)))
         {
             Apply(new RecallInput(peer, [], null, run));
         }

@@ -29,12 +29,12 @@ internal sealed class AccessControl : Checker
 
     public override void OnRecord(int witness, WitnessRecord record)
     {
-        if (record is not BatchRecord { Batch: var batch, AckBase: var ackBase })
+        if ((RecordLog.AckedBy(record) ?? (record as BatchRecord)?.Batch.Statement) is not { } batch)
         {
             return;
         }
 
-        StreamHeader header = batch.Statement.Statement.Header;
+        StreamHeader header = batch.Statement.Header;
         _streams.TryAdd(header.Id, header);
         int publisher = Facts.PartyOf(header.Publisher);
 #if PLANTED
@@ -42,7 +42,7 @@ internal sealed class AccessControl : Checker
 #endif
 
         // W5: a certificate overrules the policy, but only for storing.
-        if (ackBase is not null && !Facts.Access.MayPublish(witness, publisher, header.Topic))
+        if (RecordLog.AckedBy(record) is not null && !Facts.Access.MayPublish(witness, publisher, header.Topic))
         {
             Fail($"{NameOf(witness)} acked {batch.Reference}, although {NameOf(publisher)} may not publish to "
                 + $"'{header.Topic}'.", witness);

@@ -16,7 +16,7 @@ internal sealed class Accountability : Checker
     private readonly Dictionary<Slot, Digest> _certified = [];
     private readonly Dictionary<StreamId, PublicKey> _publishers = [];
     private readonly SortedSet<int> _named = [];
-    private readonly Dictionary<(object Collector, int Witness, Slot Slot), Digest> _counted = [];
+    private readonly Dictionary<(object Collector, int Witness, Slot Slot, Epoch Epoch), Digest> _counted = [];
     private readonly HashSet<(int Party, int Witness)> _known = [];
     private string? _conflict;
 
@@ -47,8 +47,8 @@ internal sealed class Accountability : Checker
         foreach ((VerifiedAck ack, object collector) in acks)
         {
             int other = ack.Witness.Value;
-            if (!_counted.TryAdd((collector, other, ack.Batch.Slot), ack.Batch.Digest)
-                && _counted[(collector, other, ack.Batch.Slot)] != ack.Batch.Digest && other != witness && !_known.Contains((witness, other)))
+            if (!_counted.TryAdd((collector, other, ack.Batch.Slot, ack.Epoch), ack.Batch.Digest)
+                && _counted[(collector, other, ack.Batch.Slot, ack.Epoch)] != ack.Batch.Digest && other != witness && !_known.Contains((witness, other)))
             {
                 Fail($"{NameOf(witness)} was shown two acks of {NameOf(other)} in slot {ack.Batch.Slot}, and holds no evidence (C2).", witness, other);
             }
@@ -154,6 +154,10 @@ internal sealed class Accountability : Checker
         if (evidence is null || evidence.First.Slot != evidence.Second.Slot || evidence.First.Digest == evidence.Second.Digest)
         {
             Fail($"{NameOf(party)} {verb} evidence that shows no fault.", party);
+        }
+        else if (evidence.IsStolen)
+        {
+            Excuse("evidence against a stolen key");
         }
         else if (evidence.Witness >= 0)
         {

@@ -133,7 +133,7 @@ internal sealed class CertificateValidity : Checker
 #if PLANTED
         distinct = Crypto.Planted.Is("canary-certificate-validity") ? 1 : distinct;
 #endif
-        int witnesses = Facts.Plan.Witnesses;
+        int witnesses = Facts.MembersOf(certificate.Epoch)?.Count ?? Facts.Plan.Witnesses;
         int faulty = (witnesses - 1) / 3;
 
         // Two sets of this size share more than `faulty` witnesses, and one of one fewer need not.
@@ -147,11 +147,11 @@ internal sealed class CertificateValidity : Checker
     private string? WhyUnsound(int party, in SeenAck ack, uint epoch)
     {
         ulong sequence = ack.Batch.Sequence.Value;
-        return ack.Witness >= Facts.Plan.Witnesses ? $"of witness {ack.Witness}, which there is not"
-            : epoch != 0 ? $"of epoch {epoch}"
+        return Facts.MembersOf(epoch) is not { } members ? $"of epoch {epoch}"
+            : !members.Contains(ack.Witness) ? $"of witness {ack.Witness}, which there is not"
             : ack.Base > sequence || sequence - ack.Base >= (ulong)Facts.Plan.WindowSlots ? $"whose base {ack.Base} does not fit its slot (C1)"
             : !ack.IsPathSound ? $"of {NameOf(ack.Witness)} whose path leads nowhere"
-            : Facts.IsCorrect(ack.Witness) && ack.Witness != party && !Facts.Sightings.IsShown(ack.Root) ? $"that {NameOf(ack.Witness)} never showed"
+            : Facts.IsCorrect(ack.Witness) && ack.Witness != party && !Facts.Sightings.IsShown(ack.Root) && !Facts.IsStolen(ack.Root.Run) ? $"that {NameOf(ack.Witness)} never showed"
             : !Facts.Sightings.IsSigned(ack.Root, ack.Signature) ? $"that {NameOf(ack.Witness)} did not sign so"
             : null;
     }

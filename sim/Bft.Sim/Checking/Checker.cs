@@ -1,4 +1,5 @@
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Roles;
@@ -241,6 +242,16 @@ internal abstract class Checker
     {
     }
 
+    /// <summary>A party that follows the protocol has moved to a later committee.</summary>
+    public virtual void OnAdopted(int party, Committee committee)
+    {
+    }
+
+    /// <summary>The operators switch off a witness that left the committee in this epoch.</summary>
+    public virtual void OnSwitchedOff(int witness, uint epoch)
+    {
+    }
+
     /// <summary>All that this checker waits for after the chaos has happened.</summary>
     public virtual bool IsSettled => true;
 
@@ -285,6 +296,31 @@ internal abstract class RunFacts
 
     /// <summary>By index.</summary>
     public abstract IReadOnlyList<Crypto.PublicKey> WitnessKeys { get; }
+
+    /// <summary>Whether the operators have made every change of committee in the plan.</summary>
+    public virtual bool AreChangesDone => true;
+
+    /// <summary>The members of an epoch, or null if the run has no such epoch.</summary>
+    public virtual Membership? MembersOf(uint epoch) => epoch == 0 ? new Membership([.. Enumerable.Range(0, Plan.Witnesses)]) : null;
+
+    /// <summary>The members of the newest epoch that a party knows.</summary>
+    public Membership MembersFor(int party) => MembersOf(EpochOf(party))!;
+
+    public virtual uint EpochOf(int party) => 0;
+
+    public virtual Crypto.PublicKey KeyOf(int witness, uint epoch) => WitnessKeys[witness];
+
+    /// <summary>E12: tells whether a witness signs in the epoch <paramref name="now"/> with the key of an earlier root.</summary>
+    public bool HasSameKey(int witness, uint then, uint now) => MembersOf(now)!.Contains(witness) && KeyOf(witness, then) == KeyOf(witness, now);
+
+    /// <summary>Tells whether a root of this run was signed with a stolen key.</summary>
+    public bool IsStolen(ulong run) => Plan.TheftPpm > 0 && run == KeyThief.Run;
+
+    /// <summary>E6: tells whether a witness of the core acks no more in a stream, because an inventory called it retired.</summary>
+    public virtual bool IsBarred(StreamId stream) => false;
+
+    /// <summary>It is correct, and is not left out when the core heals. It need not be in the last committee.</summary>
+    public virtual bool IsReliable(int party) => IsInCore(party);
 
     /// <summary>The simulator's own record of who signed what.</summary>
     public abstract Crypto.ISignatureScheme Signatures { get; }

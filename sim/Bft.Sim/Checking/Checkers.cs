@@ -28,6 +28,8 @@ internal static class Checkers
         new StoredData(),
         new Thresholds(),
         new AccessControl(),
+        new OneChain(),
+        new TakeOvers(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

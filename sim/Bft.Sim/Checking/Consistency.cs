@@ -12,9 +12,9 @@ namespace Bft.Sim;
 internal sealed class Consistency : Checker
 {
     private readonly Dictionary<Slot, (Digest Digest, int Receiver)> _delivered = [];
-    private readonly Dictionary<BatchRef, Tally> _tallies = [];
+    private readonly Dictionary<(uint Epoch, BatchRef Batch), Tally> _tallies = [];
     private readonly Dictionary<Slot, (Digest Digest, BatchRef By)> _covered = [];
-    private readonly HashSet<(int Witness, BatchRef Batch, ulong Base)> _counted = [];
+    private readonly HashSet<(uint Epoch, int Witness, BatchRef Batch, ulong Base)> _counted = [];
     private readonly HashSet<int> _countedWhole = []; // certificates
     private ClaimWalk<BatchRef>? _walk;
 
@@ -61,24 +61,24 @@ internal sealed class Consistency : Checker
         bool all = true;
         foreach (SeenAck ack in acks)
         {
-            if (ack.Witness >= Facts.Plan.Witnesses || !Facts.Sightings.IsGenuine(ack))
+            if (Facts.MembersOf(ack.Root.Epoch) is not { } members || !members.Contains(ack.Witness) || !Facts.Sightings.IsGenuine(ack))
             {
                 all = false;
                 continue;
             }
 
-            if (!_counted.Add((ack.Witness, ack.Batch, ack.Base)))
+            if (!_counted.Add((ack.Root.Epoch, ack.Witness, ack.Batch, ack.Base)))
             {
                 continue;
             }
 
-            if (!_tallies.TryGetValue(ack.Batch, out Tally? tally))
+            if (!_tallies.TryGetValue((ack.Root.Epoch, ack.Batch), out Tally? tally))
             {
-                tally = new Tally(Facts.Plan.Witnesses);
-                _tallies.Add(ack.Batch, tally);
+                tally = new Tally(members.Count);
+                _tallies.Add((ack.Root.Epoch, ack.Batch), tally);
             }
 
-            if (tally.TryReach(ack.Witness, ack.Base) is { } from)
+            if (tally.TryReach(members.Members.Count(member => member < ack.Witness), ack.Base) is { } from)
             {
                 Walk.Add(ack.Batch, ack.Batch, from);
             }

@@ -21,6 +21,7 @@ internal sealed class Durability : Checker
     private readonly HashSet<(int From, int Certificate)> _certificates = [];
     private readonly HashSet<BatchRef> _journaled = [];
     private readonly Dictionary<int, List<BatchRef>> _made = [];
+    private readonly HashSet<int> _crashed = [];
 
     private static readonly Comparer<BatchRef> BySlot = Comparer<BatchRef>.Create((left, right) => (left.Stream.ToString(), left.Sequence).CompareTo((right.Stream.ToString(), right.Sequence)));
 
@@ -80,6 +81,8 @@ internal sealed class Durability : Checker
         {
             LogOf(party).Crash();
         }
+
+        _crashed.Add(party);
 
         // What was not durable may have been kept: after the restart the journal is what it is.
         _journaled.UnionWith(_made.GetValueOrDefault(party) ?? []);
@@ -188,7 +191,7 @@ internal sealed class Durability : Checker
         {
             for (int party = 0; party < Facts.Parties.Count; party++)
             {
-                if (Facts.IsWitness(party) && Facts.IsInCore(party) && _promised.Any(promised => Highest(promised.Value) is { } last && LacksTip(party, promised.Key, last.Slot)))
+                if (Facts.IsWitness(party) && Facts.IsInCore(party) && _promised.Any(promised => Highest(promised.Key, promised.Value) is { } last && LacksTip(party, promised.Key, last.Slot)))
                 {
                     return false;
                 }
@@ -231,7 +234,7 @@ internal sealed class Durability : Checker
     {
         foreach (SeenAck ack in certificate.Acks)
         {
-            if (ack.Witness == witness)
+            if (ack.Witness == witness && !Facts.IsStolen(ack.Root.Run))
             {
                 CheckAck(witness, ack);
             }
@@ -245,7 +248,7 @@ internal sealed class Durability : Checker
 
     private void CheckKept(int witness, StreamId stream, SortedDictionary<ulong, Promised> promised)
     {
-        if (Highest(promised) is not { } highest)
+        if (Highest(stream, promised) is not { } highest)
         {
             return;
         }
@@ -289,11 +292,14 @@ internal sealed class Durability : Checker
     }
 
     /// <summary>The highest slot that somebody in the core holds for certified. What only a witness knows whom the core never hears again is not lost: that witness has it.</summary>
-    private (ulong Slot, int By)? Highest(SortedDictionary<ulong, Promised> promised)
+    private (ulong Slot, int By)? Highest(StreamId stream, SortedDictionary<ulong, Promised> promised)
     {
+        // A limit of E6: a crash may have cost a publisher the only certificate of a batch that nobody acks again.
+        bool Counts(int party) => Facts.IsInCore(party) && !(Facts.IsPublisher(party) && _crashed.Contains(party) && Facts.IsBarred(stream));
+
         foreach ((ulong slot, Promised by) in promised.Reverse())
         {
-            if (by.By.Find(Facts.IsInCore) is var party && by.By.Exists(Facts.IsInCore))
+            if (by.By.Find(Counts) is var party && by.By.Exists(Counts))
             {
                 return (slot, party);
             }

@@ -6,7 +6,7 @@ using Bft.Storage;
 namespace Bft.Sim;
 
 /// <summary>The records that one witness has made durable, to compare with what a replay restores.</summary>
-internal sealed class DurableRecords
+internal sealed class DurableRecords(RunFacts facts)
 {
     private readonly List<WitnessRecord> _open = [];
     private readonly Queue<(ulong Mark, WitnessRecord Record)> _sealed = new();
@@ -14,7 +14,7 @@ internal sealed class DurableRecords
     private readonly HashSet<StreamId> _forgotten = [];
     private readonly HashSet<StreamId> _skipped = [];
     private readonly SortedDictionary<StreamId, Sequence> _shownFloors = [];
-    private readonly Dictionary<int, (ulong Run, ulong Mark)> _lastRoots = [];
+    private readonly Dictionary<(int Peer, uint Epoch), (ulong Run, ulong Mark)> _lastRoots = [];
 
     public void Append(WitnessRecord record)
     {
@@ -38,11 +38,12 @@ internal sealed class DurableRecords
         while (_sealed.TryPeek(out (ulong Mark, WitnessRecord Record) next) && next.Mark <= mark)
         {
             _durable.Add(_sealed.Dequeue());
-            foreach (CertificateEntry ack in (next.Record as CertificateRecord)?.Certificate.Certificate.Entries ?? [])
+            if (next.Record is CertificateRecord { Certificate.Certificate: var certificate })
             {
-                if ((ack.Run.Value, ack.Mark.Value).CompareTo(LastRootOf(ack.Witness.Value)) > 0)
+                foreach (CertificateEntry ack in certificate.Entries.Where(ack => !facts.IsStolen(ack.Run.Value)))
                 {
-                    _lastRoots[ack.Witness.Value] = (ack.Run.Value, ack.Mark.Value);
+                    (int, uint) signer = (ack.Witness.Value, certificate.Epoch.Value);
+                    _lastRoots[signer] = new[] { _lastRoots.GetValueOrDefault(signer), (ack.Run.Value, ack.Mark.Value) }.Max();
                 }
             }
         }
@@ -70,7 +71,8 @@ internal sealed class DurableRecords
     }
 
     /// <summary>W9: the highest root of a peer in the durable certificates, or zeros.</summary>
-    public (ulong Run, ulong Mark) LastRootOf(int peer) => _lastRoots.GetValueOrDefault(peer);
+    public (ulong Run, ulong Mark) LastRootOf(int peer, uint epoch) => Enumerable.Range(0, (int)epoch + 1)
+        .Max(then => facts.HasSameKey(peer, (uint)then, epoch) ? _lastRoots.GetValueOrDefault((peer, (uint)then)) : default);
 
     /// <summary>Names the first durable thing that a replay did not restore, or returns null.</summary>
     public string? FindMissing(WitnessContents contents)
@@ -106,12 +108,18 @@ internal sealed class DurableRecords
             $"the evidence {evidence}",
         RunRecord { Run: var run } when remembered.OfType<RunRecord>().All(kept => kept.Run != run) => $"its run {run}",
         PeerRootRecord { Bundle.Root: var root }
-            when !remembered.OfType<PeerRootRecord>().Any(kept => Reaches(kept, root)) =>
+            when facts.HasSameKey(root.Witness.Value, root.Epoch.Value, contents.Role.Committee.Epoch.Value)
+            && !remembered.OfType<PeerRootRecord>().Any(kept => Reaches(kept, root)) =>
             $"the last root of witness {root.Witness} (W9)",
         LostMemoryRecord lost when !remembered.OfType<LostMemoryRecord>().Any(kept => kept.Until >= lost.Until) =>
             "the record of its data loss (W9)",
         RetiredRecord { Header: var header } when !contents.Role.IsRetired(header) =>
             $"the retirement of {header.Id} (W11)",
+        AckRecord { Statement.Reference: var batch } ack when !HasAck(contents, batch, ack.Base) => $"its ack of {batch} from base {ack.Base} (E7)",
+        ChainRecord { Committee.Epoch.Value: var epoch } when contents.Role.Committee.Epoch.Value < epoch => $"the change to epoch {epoch} (E5)",
+        TakenOverRecord { Epoch.Value: var epoch } when contents.Role.Memory.TakenOver.Value < epoch => $"its take-over for epoch {epoch} (E6)",
+        KeptRecord { Batch: var batch } when !contents.Store.IsStored(batch.Slot) && contents.Role.Find(batch.Stream)?.IsKept(batch) != true => $"the kept batch {batch} (E6)",
+        BarredRecord { Header: var header } when !contents.Role.IsBarred(header) => $"the bar on {header.Id} (E6)",
         _ => null,
     };
 

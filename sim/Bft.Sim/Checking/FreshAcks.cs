@@ -19,6 +19,7 @@ internal sealed class FreshAcks : Checker
     private const long PauseMilliseconds = 5_000;     // what came meanwhile is taken at the time of the last tick
 
     private readonly SortedDictionary<int, WitnessMemory> _memories = [];
+    private readonly HashSet<(int Witness, BatchRef Batch)> _acked = [];
     private (int Witness, BatchRef Batch) _overruled;
 
     public override string Name => "fresh-acks";
@@ -57,7 +58,12 @@ internal sealed class FreshAcks : Checker
                 memory.StreamOf(tip.Stream).End = Math.Max(memory.StreamOf(tip.Stream).End, tip.Sequence.Value + 1);
                 break;
             case BatchRecord { Batch: var batch, AckBase: not null }:
-                OnAcked(witness, memory, batch);
+                _acked.Add((witness, batch.Reference));
+                OnAcked(witness, memory, batch.Statement);
+                break;
+            case AckRecord { Statement: var kept } when _acked.Add((witness, kept.Reference)):
+                // E7: an ack that is only renewed is not fresh.
+                OnAcked(witness, memory, kept);
                 break;
             default:
                 break;
@@ -96,7 +102,7 @@ internal sealed class FreshAcks : Checker
 
         // What liars show may not hold.
         if (Facts.IsCorrect(from) && Facts.Sightings.Bundle(frame.Bundle.Span) is { } shown && shown.Root.Witness == witness
-            && shown.Root.Run != memory.Run && shown.Root.Mark > memory.Replayed)
+            && Facts.HasSameKey(witness, shown.Root.Epoch, Facts.EpochOf(witness)) && shown.Root.Run != memory.Run && shown.Root.Mark > memory.Replayed)
         {
             memory.ShownBy ??= from;
         }
@@ -119,7 +125,7 @@ internal sealed class FreshAcks : Checker
         {
             Fail($"{NameOf(from)} shows its ack of {bundle.Acks[0].Batch}, though {NameOf(peer)} showed it a root of its own that its disk does not hold (W9).", from, peer);
         }
-        else if (WhyTooSoon(memory) is { } reason)
+        else if (WhyTooSoon(memory, Facts.MembersOf(bundle.Root.Epoch)!) is { } reason)
         {
             Fail($"{NameOf(from)} shows its ack of {bundle.Acks[0].Batch} {reason} (W9).", from);
         }
@@ -160,10 +166,10 @@ internal sealed class FreshAcks : Checker
         }
     }
 
-    private string? WhyTooSoon(WitnessMemory memory)
+    private static string? WhyTooSoon(WitnessMemory memory, Membership members)
     {
-        int witnesses = Facts.Plan.Witnesses;
-        int answers = memory.Answered.Count;
+        int witnesses = members.Count;
+        int answers = members.CountOf(memory.Answered);
 #if PLANTED
         answers = Crypto.Planted.Is("canary-fresh-acks") ? 0 : answers;
 #endif
@@ -191,10 +197,10 @@ internal sealed class FreshAcks : Checker
         }
     }
 
-    private void OnAcked(int witness, WitnessMemory memory, VerifiedBatch batch)
+    private void OnAcked(int witness, WitnessMemory memory, VerifiedStatement batch)
     {
         BatchRef reference = batch.Reference;
-        StreamHeader header = batch.Statement.Statement.Header;
+        StreamHeader header = batch.Statement.Header;
         if (Facts.IsCorrect(witness) && memory.Has(new Fact(FactKind.PublisherProven, reference.Stream)))
         {
             Fail($"{NameOf(witness)} acks {reference} of a publisher that it has proven faulty there (W10).", witness);
@@ -221,7 +227,7 @@ internal sealed class FreshAcks : Checker
 
         StreamMemory stream = memory.StreamOf(reference.Stream);
         stream.LastAck = (reference.Sequence.Value, Facts.Now);
-        if (batch.Statement.Statement.Ancestor is { Kind: AncestorKind.Link } link)
+        if (batch.Statement.Ancestor is { Kind: AncestorKind.Link } link)
         {
             memory.Linked.Add((reference, new StreamHeader(header.Cluster, header.Publisher, header.Topic, link.Incarnation).Id, link));
         }

@@ -57,6 +57,9 @@ internal sealed class HonestEquivocation : Checker
                 _acked.Add((witness, batch.Reference));
                 OnAckRecord(witness, batch.Reference);
                 break;
+            case AckRecord { Statement.Reference: var kept } when _acked.Add((witness, kept)):
+                OnAckRecord(witness, kept);
+                break;
             case CertificateRecord { Certificate.Batch: var tip }:
                 Climb climb = ClimbOf(witness, tip.Stream);
                 climb.TipEnd = Math.Max(climb.TipEnd, tip.Sequence.Value + 1);
@@ -100,7 +103,7 @@ internal sealed class HonestEquivocation : Checker
     {
         foreach (SeenAck ack in acks)
         {
-            if (ack.Witness == witness && _seen.Add((witness, ack.Batch, ack.Base)))
+            if (ack.Witness == witness && !Facts.IsStolen(ack.Root.Run) && _seen.Add((witness, ack.Batch, ack.Base)))
             {
                 Walk.Add((witness, ack.Batch), ack.Batch, ack.Base);
 #if PLANTED

@@ -46,7 +46,7 @@ internal sealed class NoDuplication : Checker
 
     public override void OnSent(int from, int to, IFrame frame, int bytes)
     {
-        if (frame is RefusalFrame { Reason: RefusalReason.Full or RefusalReason.Retired } refusal && Facts.IsPublisher(to))
+        if (frame is RefusalFrame { Reason: RefusalReason.Full or RefusalReason.Retired or RefusalReason.BelowFloor } refusal && Facts.IsPublisher(to))
         {
             _calls.TryAdd(refusal.Slot.Stream, new Calls());
             Calls calls = _calls[refusal.Slot.Stream];
@@ -119,7 +119,7 @@ internal sealed class NoDuplication : Checker
         {
             int callers = _calls.TryGetValue(left, out Calls? calls) ? calls.From.Count : 0;
             long waited = calls?.Since is { } since ? Facts.Now - since : 0;
-            if (callers <= (Facts.Plan.Witnesses - 1) / 3 && waited < PublisherParty.PatienceNanoseconds(Facts.Plan))
+            if (callers <= Facts.MembersFor(publisher).FaultyMax && waited < PublisherParty.PatienceNanoseconds(Facts.Plan))
             {
                 Fail($"{NameOf(publisher)} left its incarnation though {callers} witnesses called for that (P6).", publisher);
             }

@@ -15,6 +15,7 @@ internal sealed class Order : Checker
     private readonly Dictionary<(int Receiver, StreamId Stream), Reader> _readers = [];
     private readonly SortedDictionary<int, SortedDictionary<UInt128, Run>> _stored = [];
     private readonly Dictionary<int, List<(UInt128 Incarnation, int Witness, Sequence Tip)>> _known = [];
+    private readonly Dictionary<int, uint> _startEpochs = [];
 
     public override string Name => "order";
 
@@ -82,6 +83,7 @@ internal sealed class Order : Checker
     {
         if (Facts.IsPublisher(party))
         {
+            _startEpochs[party] = Facts.EpochOf(party);
             _known[party] = [.. _stored.GetValueOrDefault(party)?.SelectMany(run => run.Value.Tips.Select(tip => (run.Key, tip.Key, tip.Value))) ?? []];
         }
 
@@ -111,10 +113,17 @@ internal sealed class Order : Checker
     /// <summary>The highest slot that f + 1 correct witnesses stored when the publisher's run began.</summary>
     private (UInt128 Incarnation, Sequence Slot)? Known(int publisher)
     {
-        int faulty = (Facts.Plan.Witnesses - 1) / 3;
+        // The publisher may have had its answers from any committee since.
+        int first = (int)_startEpochs.GetValueOrDefault(publisher);
+        return Enumerable.Range(first, (int)Facts.EpochOf(publisher) - first + 1).Select(epoch => Known(publisher, Facts.MembersOf((uint)epoch)!)).Order().First();
+    }
+
+    private (UInt128 Incarnation, Sequence Slot)? Known(int publisher, Membership members)
+    {
+        int faulty = members.FaultyMax;
         foreach (IGrouping<UInt128, (UInt128 Incarnation, int Witness, Sequence Tip)> run in (_known.GetValueOrDefault(publisher) ?? []).GroupBy(known => known.Incarnation).OrderByDescending(run => run.Key))
         {
-            Sequence[] tips = [.. run.Where(known => Facts.IsCorrect(known.Witness)).Select(known => known.Tip).OrderDescending()];
+            Sequence[] tips = [.. run.Where(known => Facts.IsCorrect(known.Witness) && members.Contains(known.Witness)).Select(known => known.Tip).OrderDescending()];
             if (tips.Length > faulty)
             {
                 return (run.Key, tips[faulty]);

@@ -55,9 +55,10 @@ internal sealed class OwnVerifier(RunFacts facts)
         }
 
         int signers = certificate.Acks.DistinctBy(ack => ack.Witness).Count();
+        int quorum = facts.MembersOf(certificate.Epoch)?.Quorum ?? facts.Plan.Quorum;
         string? why = certificate.Acks.Select(Ack).FirstOrDefault(why => why is not null)
             ?? (signers < certificate.Acks.Length ? "one witness twice"
-                : signers < facts.Plan.Quorum ? $"{signers} acks where {facts.Plan.Quorum} are needed"
+                : signers < quorum ? $"{signers} acks where {quorum} are needed"
                 : null);
         if (why is null)
         {
@@ -75,7 +76,7 @@ internal sealed class OwnVerifier(RunFacts facts)
             return "evidence that shows no fault";
         }
 
-        ByteReader reader = new(bytes[1..]);
+        ByteReader reader = new(Sightings.WithoutChain(bytes)[1..]);
         string? why = seen.Publisher is null
             ? WitnessSide(ref reader) ?? WitnessSide(ref reader)
             : PublisherSide(ref reader) ?? PublisherSide(ref reader);
@@ -96,8 +97,8 @@ internal sealed class OwnVerifier(RunFacts facts)
     }
 
     private string? Ack(SeenAck ack) =>
-        ack.Witness >= facts.Plan.Witnesses ? $"an ack of witness {ack.Witness}, which is not a member"
-        : ack.Root.Epoch != 0 ? $"an ack of epoch {ack.Root.Epoch}"
+        facts.MembersOf(ack.Root.Epoch) is not { } members ? $"an ack of epoch {ack.Root.Epoch}"
+        : !members.Contains(ack.Witness) ? $"an ack of witness {ack.Witness}, which is not a member"
         : ack.Base > ack.Batch.Sequence.Value || ack.Batch.Sequence.Value - ack.Base >= (ulong)facts.Plan.WindowSlots
             ? $"an ack of {ack.Batch} with the illegal base {ack.Base}"
         : !ack.IsPathSound ? $"an ack of {ack.Batch} whose path does not lead to its root"

@@ -1,4 +1,5 @@
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 
 namespace Bft.Sim;
@@ -13,18 +14,23 @@ internal sealed class RecordLog
     private readonly HashSet<BatchRef> _certified = [];
     private readonly HashSet<ulong> _runs = [];
     private readonly HashSet<(bool IsCertificate, BatchRef Batch)> _doubtful = [];
+    private readonly HashSet<BatchRef> _doubtfulAcks = []; // of batches that were recorded before (E7)
 
     /// <summary>The record of an ack is on the disk, or was kept by a crash.</summary>
     public bool HasAck(BatchRef batch) => _acked.Contains(batch);
 
     /// <summary>Acks whose record is on the disk for sure.</summary>
-    public IEnumerable<BatchRef> SureAcks => _acked.Where(batch => !_doubtful.Contains((false, batch)));
+    public IEnumerable<BatchRef> SureAcks => _acked.Where(batch => !_doubtful.Contains((false, batch)) && !_doubtfulAcks.Contains(batch));
 
     public bool HasBatch(BatchRef batch) => _stored.Contains(batch);
 
     public bool HasCertificate(BatchRef batch) => _certified.Contains(batch);
 
     public bool HasRun(ulong run) => _runs.Contains(run);
+
+    /// <summary>Returns the statement that a record acks, or null.</summary>
+    public static VerifiedStatement? AckedBy(WitnessRecord record) =>
+        record is BatchRecord { AckBase: not null } batch ? batch.Batch.Statement : (record as AckRecord)?.Statement;
 
     public void Append(WitnessRecord record)
     {
@@ -71,6 +77,11 @@ internal sealed class RecordLog
     {
         foreach (WitnessRecord record in _sealed.SelectMany(commit => commit.Records).Concat(_open))
         {
+            if (record is AckRecord { Statement.Reference: var acked } && !_acked.Contains(acked))
+            {
+                _doubtfulAcks.Add(acked);
+            }
+
             // A repair writes again what was durable (W9): no crash makes that doubtful.
             if (NameOf(record) is { } name && !IsKept(record))
             {
@@ -114,6 +125,9 @@ internal sealed class RecordLog
                     break;
                 case CertificateRecord certificate:
                     _certified.Add(certificate.Certificate.Batch);
+                    break;
+                case AckRecord ack:
+                    _acked.Add(ack.Statement.Reference);
                     break;
                 case RunRecord run:
                     _runs.Add(run.Run.Value);

@@ -64,7 +64,14 @@ internal sealed record SeenCertificate(int Id, BatchRef Batch, uint Epoch, SeenA
 /// <param name="Witness">The witness named; −1 when it is a publisher.</param>
 /// <param name="First">One claim in a slot.</param>
 /// <param name="Second">The other.</param>
-internal sealed record SeenEvidence(PublicKey? Publisher, int Witness, BatchRef First, BatchRef Second);
+internal sealed record SeenEvidence(PublicKey? Publisher, int Witness, BatchRef First, BatchRef Second)
+{
+    /// <summary>The later epoch of the two acks, when a witness is named.</summary>
+    public uint Epoch { get; init; }
+
+    /// <summary>One of the acks was signed with a stolen key.</summary>
+    public bool IsStolen { get; init; }
+}
 
 /// <summary>What one message says.</summary>
 internal sealed class SeenFrame

@@ -58,19 +58,19 @@ internal sealed class Sightings(RunFacts facts)
     }
 
     /// <summary>Whether an ack counts as its witness's own: shown by a correct one, or claimed in the name of one that may claim anything.</summary>
-    public bool IsGenuine(in SeenAck ack) => !facts.IsCorrect(ack.Witness) || (ack.IsPathSound && IsShown(ack.Root));
+    public bool IsGenuine(in SeenAck ack) => !facts.IsCorrect(ack.Witness) || (ack.IsPathSound && IsShown(ack.Root) && !facts.IsStolen(ack.Root.Run));
 
     /// <summary>Whether the witness signed a root.</summary>
     public bool IsSigned(in SeenRoot root, Signature signature)
     {
-        if (root.Witness >= facts.WitnessKeys.Count)
+        if (facts.MembersOf(root.Epoch)?.Contains(root.Witness) != true)
         {
             return false;
         }
 
         Span<byte> bytes = stackalloc byte[105];
         StatementBytes.WriteRoot(bytes, facts.Cluster, root);
-        return facts.Signatures.Verify(facts.WitnessKeys[root.Witness], bytes, signature);
+        return facts.Signatures.Verify(facts.KeyOf(root.Witness, root.Epoch), bytes, signature);
     }
 
     public SeenStatement? Statement(ReadOnlySpan<byte> bytes)
@@ -113,15 +113,29 @@ internal sealed class Sightings(RunFacts facts)
         return seen;
     }
 
+    /// <summary>Evidence of a later epoch begins with a 3 and the chain of committees.</summary>
+    public static ReadOnlySpan<byte> ChainOf(ReadOnlySpan<byte> evidence)
+    {
+        ByteReader reader = new(evidence);
+        return reader.U8() == 3 && reader.Take(reader.U32()).Length is var length && !reader.IsBroken ? evidence.Slice(1 + 4, length) : [];
+    }
+
+    public static ReadOnlySpan<byte> WithoutChain(ReadOnlySpan<byte> evidence) =>
+        ChainOf(evidence).Length is var length and > 0 ? evidence[(1 + 4 + length)..] : evidence;
+
     public SeenEvidence? Evidence(ReadOnlySpan<byte> bytes)
     {
-        ByteReader reader = new(bytes);
+        ByteReader reader = new(WithoutChain(bytes));
         return reader.U8() switch
         {
             1 when PublisherSide(ref reader) is { } first && PublisherSide(ref reader) is { } second && reader.IsWhole
                 => new SeenEvidence(first.Publisher, -1, first.Batch, second.Batch),
             2 when WitnessSide(ref reader) is { } first && WitnessSide(ref reader) is { } second && reader.IsWhole
-                => new SeenEvidence(null, first.Witness == second.Witness ? first.Witness : -1, first.Claim, second.Claim),
+                => new SeenEvidence(null, first.Root.Witness == second.Root.Witness ? first.Root.Witness : -1, first.Claim, second.Claim)
+                {
+                    Epoch = Math.Max(first.Root.Epoch, second.Root.Epoch),
+                    IsStolen = facts.IsStolen(first.Root.Run) || facts.IsStolen(second.Root.Run),
+                },
             _ => null,
         };
     }
@@ -133,7 +147,7 @@ internal sealed class Sightings(RunFacts facts)
         return statement;
     }
 
-    private (int Witness, BatchRef Claim)? WitnessSide(ref ByteReader reader)
+    private (SeenRoot Root, BatchRef Claim)? WitnessSide(ref ByteReader reader)
     {
         SeenBundle? bundle = Bundle(reader.Take(reader.U32()));
         BatchRef? claim = bundle?.Acks[0].Batch;
@@ -143,7 +157,7 @@ internal sealed class Sightings(RunFacts facts)
             claim = link is not null && link.Batch == claim ? link.Previous : null;
         }
 
-        return bundle is not null && claim is { } reached && reached.Sequence.Value >= bundle.Acks[0].Base ? (bundle.Root.Witness, reached) : null;
+        return bundle is not null && claim is { } reached && reached.Sequence.Value >= bundle.Acks[0].Base ? (bundle.Root, reached) : null;
     }
 
     private SeenFrame Read(IFrame frame)

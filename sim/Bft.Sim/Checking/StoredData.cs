@@ -43,7 +43,7 @@ internal sealed class StoredData : Checker
         else if (frame is RecallFrame recall && Facts.IsCorrect(from))
         {
             SeenRoot? shown = Facts.Sightings.Bundle(recall.Bundle.Span)?.Root;
-            if ((shown?.Run ?? 0, shown?.Mark ?? 0).CompareTo(RecordsOf(from).LastRootOf(to)) < 0)
+            if ((shown?.Run ?? 0, shown?.Mark ?? 0).CompareTo(RecordsOf(from).LastRootOf(to, Facts.EpochOf(from))) < 0)
             {
                 Fail($"{NameOf(from)} shows {NameOf(to)} an older root of it than one that it stores (W9).", from, to);
             }
@@ -124,7 +124,7 @@ internal sealed class StoredData : Checker
     {
         if (!_records.TryGetValue(witness, out DurableRecords? records))
         {
-            _records.Add(witness, records = new DurableRecords());
+            _records.Add(witness, records = new DurableRecords(Facts));
         }
 
         return records;

@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -27,6 +28,15 @@ internal sealed class Thresholds : Checker
 
     public override void OnCrashed(int party) => _heard.Remove(party);
 
+    public override void OnAdopted(int party, Committee committee)
+    {
+        // A receiver begins again with the new committee.
+        if (Facts.IsReceiver(party))
+        {
+            _heard.Remove(party);
+        }
+    }
+
     public override void OnClock(int witness, long milliseconds) =>
         _latestClock = Math.Max(_latestClock, (ulong)milliseconds);
 
@@ -35,9 +45,9 @@ internal sealed class Thresholds : Checker
 #if PLANTED
         witnesses = Crypto.Planted.Is("canary-thresholds") ? 1 : witnesses;
 #endif
-        if (HeardBy(receiver).Ticks++ == 0 && witnesses < Plan.Responsive)
+        if (HeardBy(receiver).Ticks++ == 0 && witnesses < Facts.MembersFor(receiver).Responsive)
         {
-            Fail($"{NameOf(receiver)} watches {witnesses} witnesses, and needs {Plan.Responsive} (R4).", receiver);
+            Fail($"{NameOf(receiver)} watches {witnesses} witnesses, and needs {Facts.MembersFor(receiver).Responsive} (R4).", receiver);
         }
     }
 
@@ -47,7 +57,7 @@ internal sealed class Thresholds : Checker
         switch (frame)
         {
             case StandingFrame:
-                heard.Standings.Add(witness);
+                heard.Standings.Add((Facts.EpochOf(party), witness));
                 break;
             case FetchedFrame fetched:
                 heard.Of(fetched.Stream, witness);
@@ -72,11 +82,11 @@ internal sealed class Thresholds : Checker
 
     public override void OnBroadcast(int publisher, VerifiedBatch batch)
     {
-        int answers = HeardBy(publisher).Standings.Count;
-        if (Facts.IsCorrect(publisher) && answers < Plan.Responsive)
+        HashSet<(uint Epoch, int Witness)> standings = HeardBy(publisher).Standings;
+        if (Facts.IsCorrect(publisher) && !standings.CountBy(standing => standing.Epoch).Any(count => count.Value >= Facts.MembersOf(count.Key)!.Responsive))
         {
-            Fail($"{NameOf(publisher)} signed {batch.Reference} after {answers} standings, and needs "
-                + $"{Plan.Responsive} (P7).", publisher);
+            Fail($"{NameOf(publisher)} signed {batch.Reference} after {standings.Count} standings, and needs "
+                + $"{Facts.MembersFor(publisher).Responsive} (P7).", publisher);
         }
 
         CheckWindow(publisher, batch.Reference, windows: 1, "signed", "P4");
@@ -89,7 +99,7 @@ internal sealed class Thresholds : Checker
     {
         BatchRef batch = delivery.Batch.Reference;
         int holders = HeardBy(receiver).About(batch.Stream).Values.Count(told => told.End > batch.Sequence.Value);
-        if (holders <= Plan.FaultyMax)
+        if (holders <= Facts.MembersFor(receiver).FaultyMax)
         {
             Fail($"{NameOf(receiver)} delivered {batch} when it knew of {holders} witnesses that hold it (R5).", receiver);
         }
@@ -103,7 +113,7 @@ internal sealed class Thresholds : Checker
         int floors = about.Values.Count(told => told.Floor > skipped.First.Value);
         int lacking =
             heard.Witnesses.Count(witness => !about.TryGetValue(witness, out Told? told) || !Holds(witness, told));
-        if (floors <= Plan.FaultyMax || lacking < Plan.Responsive)
+        if (floors <= Facts.MembersFor(receiver).FaultyMax || lacking < Facts.MembersFor(receiver).Responsive)
         {
             Fail($"{NameOf(receiver)} skipped slots {skipped.First} to {skipped.Floor} of {skipped.Stream} when {floors} "
                 + $"witnesses had named a floor and at most {lacking} lacked them (R4).", receiver);
@@ -129,10 +139,10 @@ internal sealed class Thresholds : Checker
             case FloorRecord floor:
                 CheckFloor(witness, floor.Header.Id, floor.Floor);
                 break;
-            case BatchRecord { Batch: var batch, AckBase: not null }:
+            case BatchRecord or AckRecord when RecordLog.AckedBy(record) is { } batch:
                 CheckWindow(witness, batch.Reference, windows: 2, "acked", "W4");
                 if (!Facts.IsBeyondModel
-                    && batch.Statement.Statement.Header.Incarnation.Counter > _latestClock + DayMilliseconds)
+                    && batch.Statement.Header.Incarnation.Counter > _latestClock + DayMilliseconds)
                 {
                     Fail($"{NameOf(witness)} acked {batch.Reference} more than a day ahead of all clocks (C3).", witness);
                 }
@@ -148,8 +158,11 @@ internal sealed class Thresholds : Checker
     {
         SortedDictionary<int, Told> about = HeardBy(witness).About(stream);
         int floors = about.Values.Count(told => told.Floor > 0);
-        if (floors <= Plan.FaultyMax || about.Count + 1 < Plan.Responsive
-            || about.Values.All(told => told.Floor < floor.Value))
+
+        // The record may be written some epochs after the floor was accepted.
+        bool hasGrounds = Enumerable.Range(0, (int)Facts.EpochOf(witness) + 1).Select(epoch => Facts.MembersOf((uint)epoch)).Any(members =>
+            members!.CountOf(about.Keys.Where(peer => about[peer].Floor > 0)) > members.FaultyMax && members.CountOf(about.Keys.Append(witness)) >= members.Responsive);
+        if (!hasGrounds || about.Values.All(told => told.Floor < floor.Value))
         {
             Fail($"{NameOf(witness)} accepted the floor {floor} of {stream} when {about.Count} peers had answered and "
                 + $"{floors} had named a floor (S3).", witness);
@@ -200,7 +213,7 @@ internal sealed class Thresholds : Checker
 
         public HashSet<int> Witnesses { get; } = [];
 
-        public HashSet<int> Standings { get; } = [];
+        public HashSet<(uint Epoch, int Witness)> Standings { get; } = [];
 
         public SortedDictionary<int, Told> About(StreamId stream) =>
             _streams.TryGetValue(stream, out SortedDictionary<int, Told>? about) ? about : _streams[stream] = [];

@@ -35,7 +35,7 @@ internal sealed class Totality : Checker
 #endif
         _done.Add((receiver, slot));
         int holders = _shown.CountOf(receiver, slot);
-        if (holders < OneCorrect)
+        if (holders < OneCorrect(receiver))
         {
             Fail($"{NameOf(receiver)} delivered slot {slot}, which {holders} witnesses had shown it that they hold (R5).", receiver);
         }
@@ -61,7 +61,7 @@ internal sealed class Totality : Checker
     public override void OnSkipped(int receiver, Skipped skipped)
     {
         int named = _floors.CountOf(receiver, new Slot(skipped.Stream, skipped.Floor));
-        if (named < OneCorrect && (named == 0 || !IsWithinOneRise(receiver, skipped)))
+        if (named < OneCorrect(receiver) && (named == 0 || !IsWithinOneRise(receiver, skipped)))
         {
             Fail($"{NameOf(receiver)} skipped slots {skipped.First} to {skipped.Floor} of {skipped.Stream}, though {named} witnesses named so high a floor (R4).", receiver);
         }
@@ -84,8 +84,8 @@ internal sealed class Totality : Checker
         }
     }
 
-    /// <summary>f + 1.</summary>
-    private int OneCorrect => ((Facts.Plan.Witnesses - 1) / 3) + 1;
+    /// <summary>f + 1 of the committee that a receiver knows.</summary>
+    private int OneCorrect(int receiver) => Facts.MembersFor(receiver).FaultyMax + 1;
 
     /// <summary>
     /// R4: a receiver that has skipped within the last minute, and now finds the floors of n − f witnesses above it again, may take one
@@ -94,9 +94,9 @@ internal sealed class Totality : Checker
     private bool IsWithinOneRise(int receiver, Skipped skipped)
     {
         ulong[] above = [.. _floors.Of(receiver, skipped.Stream).Where(floor => floor > skipped.First).Select(floor => floor.Value).OrderDescending()];
-        return above.Length > Facts.Plan.Witnesses - OneCorrect && _skips.Exists(earlier =>
+        return above.Length >= Facts.MembersFor(receiver).Responsive && _skips.Exists(earlier =>
             earlier.Receiver == receiver && earlier.Skipped.Stream == skipped.Stream && Facts.Now - earlier.At <= MinuteNanoseconds
-            && skipped.Floor.Value + earlier.Skipped.Floor.Value <= 2 * above[OneCorrect - 1]);
+            && skipped.Floor.Value + earlier.Skipped.Floor.Value <= 2 * above[OneCorrect(receiver) - 1]);
     }
 
     /// <summary>A receiver in the core that has neither delivered nor skipped the slot; −1 when there is none.</summary>

@@ -53,6 +53,8 @@ internal static class ExitCodes
         ["stored-data"] = "what a witness stores does not verify when it is read back, or something durable is missing",
         ["thresholds"] = "a party acted before enough witnesses had answered, or went beyond its window",
         ["access-control"] = "a witness acked or served against its topic policy, or an excluded client was not told",
+        ["one-chain"] = "two changes of committee were possible for one epoch, a member broke a rule of the vote, or no change came about",
+        ["take-over"] = "a witness acked in a closed epoch, a new committee lacks what the old one may have certified, or a retired key had an effect",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>

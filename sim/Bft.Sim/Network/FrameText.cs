@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
@@ -24,6 +25,7 @@ internal sealed class FrameText(ClusterId cluster)
         StandingFrame => "standing",
         StartFrame start => start.WithBodies ? "subscribe" : "subscribe tips",
         EndFrame end => $"end {end.Reason}",
+        CommitteeFrame committee => CommitteeMessage.TryParse(cluster, committee.Message.Span, out CommitteeMessage? message) ? Of(message) : "committee ?",
         HeartbeatFrame => "heartbeat",
         _ => frame.GetType().Name.Replace("Frame", "", StringComparison.Ordinal).ToLowerInvariant(),
     };
@@ -32,6 +34,15 @@ internal sealed class FrameText(ClusterId cluster)
     public static string Short(StreamId stream) => stream.ToString()[..4];
 
     public static string Of(BatchRef batch) => $"{Short(batch.Stream)}/{batch.Sequence}={batch.Digest.ToString()[..4]}";
+
+    private static string Of(CommitteeMessage message) => message switch
+    {
+        VotesMessage all => $"votes {string.Join(", ", all.Votes.Select(votes => $"{votes.Kind} {votes.Attempt}={votes.Change.Digest.ToString()[..4]} ×{votes.Signatures.Count}"))}",
+        InventoryPage page => $"inventory (taken over {page.TakenOver.Value}, {page.Retired.Count} retired) {string.Join(' ', page.Tips.Select(Of))} open {string.Join(' ', page.Open.Select(Of))}",
+        BatchQuestion question => $"question {string.Join(' ', question.Batches.Select(Of))}",
+        BatchAnswer answer => $"answer {string.Join(' ', answer.Batches.Select(Of))}",
+        _ => "inventory wanted",
+    };
 
     private static string BatchOf(ReadOnlyMemory<byte> certificate) =>
         QuorumCertificate.TryParse(certificate.Span, out QuorumCertificate? parsed) ? Of(parsed.Batch) : "?";

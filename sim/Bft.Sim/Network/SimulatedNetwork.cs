@@ -29,6 +29,9 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
     /// <summary>Who stands behind an identity for this caller: twins share one.</summary>
     public Func<Party, int, Party> Route { get; set; } = null!;
 
+    /// <summary>Tells whether the start of a session lets a call open.</summary>
+    public Predicate<Connection> Admits { get; set; } = _ => true;
+
     /// <summary>From now on delays are short, and only the lasting loss goes on. Cuts stay for those who are named.</summary>
     public void Calm() => _isCalm = true;
 
@@ -52,7 +55,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         int clientLife = client.Life;
         simulation.After(Delay(client.Id, connection.Server.Id, out bool isLost), () =>
         {
-            if (isLost || !connection.Server.IsUp || client.Life != clientLife || IsCut(connection.Server.Id, client.Id))
+            if (isLost || !connection.Server.IsUp || client.Life != clientLife || IsCut(connection.Server.Id, client.Id) || !Admits(connection))
             {
                 simulation.After(isLost ? 500 * Millisecond : Millisecond, () => client.Act(clientLife, () => client.OnClosed(connection)));
                 return;

@@ -9,7 +9,7 @@ internal sealed class FetchTask
 {
     private readonly IFetchValidator _validator;
 
-    public FetchTask(FetchOrder order, CatchUpValidator validator) => (Order, _validator, Ended) = (order, validator, new FetchEndedInput(order));
+    public FetchTask(FetchOrder order, CatchUpValidator validator) => (Order, _validator, Ended) = (order, validator, new FetchEndedInput(order) { Fetch = order });
 
     public FetchTask(RepairOrder order, RepairValidator validator) => (Order, _validator, Ended) = (order, validator, new RepairEndedInput(order));
 

@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Storage;
 using Bft.Wire.Frames;
 
@@ -47,9 +48,19 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
     /// <summary>What no jump of the clock moves: hosts time their calls by it. Unit: milliseconds.</summary>
     public long SteadyMs => Cluster.Simulation.Now / Millisecond;
 
+    /// <summary>The newest committee that it knows. It is null for a hostile client, which calls in any epoch.</summary>
+    public virtual Committee? Known => null;
+
+    protected virtual bool MayStart => true;
+
+    /// <summary>E1: it has verified a later committee.</summary>
+    public virtual void Adopt(Committee newest)
+    {
+    }
+
     public void Start()
     {
-        if (IsUp || IsGone)
+        if (IsUp || IsGone || !MayStart)
         {
             return;
         }

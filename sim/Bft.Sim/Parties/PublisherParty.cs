@@ -14,12 +14,13 @@ namespace Bft.Sim;
 /// <summary>A correct publisher's process: the client's own driver and journal, and an application that broadcasts.</summary>
 internal sealed class PublisherParty(SimulatedCluster cluster, int id, string name, Topic topic, int share) : Party(cluster, id, name), IPublisherOutputs
 {
-    private readonly Connection?[] _calls = new Connection?[cluster.Plan.Witnesses];
-    private readonly long[] _redialAt = new long[cluster.Plan.Witnesses];
+    private readonly Connection?[] _calls = new Connection?[cluster.Plan.AllWitnesses];
+    private readonly long[] _redialAt = new long[cluster.Plan.AllWitnesses];
     private readonly List<BatchRef> _appended = [];
     private readonly BodyBuilder _body =
         new(cluster.Committee.Limits, cluster.Plan.IsCompressed ? BodyEncoding.Lz4 : BodyEncoding.Identity);
     private PublisherDriver _driver = null!;
+    private Committee _known = cluster.Committee;
     private bool _isFlushing;
     private bool _hasOldJournal;
     private long _nextAt;
@@ -38,6 +39,18 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
     /// <summary>P6: after one "retired" or "full" it waits so long for something to be covered, at least. Unit: nanoseconds.</summary>
     public static long PatienceNanoseconds(RunPlan plan) => (plan.RetiredTicks - 1L) * plan.TickMilliseconds * 1_000_000;
 
+    public override Committee Known => _known;
+
+    public override void Adopt(Committee newest)
+    {
+        _known = newest;
+        Array.Clear(_calls);
+        Array.Clear(_redialAt);
+        Cluster.Network.CloseAllOf(this);
+        Cluster.OnAdopted(this, newest);
+        _driver.OnCommittee(newest);
+    }
+
     protected override void OnStart()
     {
         PublisherJournal journal;
@@ -54,7 +67,7 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
 
         IsEnded = false;
         _driver = new PublisherDriver(
-            Cluster.Committee, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
+            _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
         {
             Decided = OnDecided,
@@ -80,7 +93,7 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
         _driver.OnTick(ClockMs);
         for (int witness = 0; witness < _calls.Length; witness++)
         {
-            if (_calls[witness] is null && Cluster.Simulation.Now >= _redialAt[witness])
+            if (_known.TryMember(witness, out _) && _calls[witness] is null && Cluster.Simulation.Now >= _redialAt[witness])
             {
                 _calls[witness] = Cluster.Network.Open(this, witness, ChannelKind.Publish, new WitnessIndex(witness));
             }
@@ -97,6 +110,13 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
 
     public override void OnOpened(Connection connection)
     {
+        if (Array.IndexOf(_calls, connection) < 0)
+        {
+            // It was dialled before a change of committee.
+            Cluster.Network.Close(connection);
+            return;
+        }
+
         _driver.OnConnected((WitnessIndex)connection.ClientState!);
         SealSoon();
     }

@@ -12,7 +12,10 @@ internal sealed class ReceiptTrials(SimulatedCluster cluster, Party receiver)
     public void OnDelivered(ReceivedBatch delivery)
     {
         Choices choices = cluster.Simulation.Choices;
-        if (!choices.Fault(ChoiceStream.Forgery, receiver.Id, cluster.Plan.ForgeryPpm, out Lot lot))
+        bool mayForge = choices.Fault(ChoiceStream.Forgery, receiver.Id, cluster.Plan.ForgeryPpm, out Lot lot);
+
+        // The verifier knows only the first committee, so each receipt of a later epoch is tried.
+        if (!mayForge && delivery.Range.Certificate.Epoch == default)
         {
             return;
         }
@@ -20,7 +23,7 @@ internal sealed class ReceiptTrials(SimulatedCluster cluster, Party receiver)
         int position = lot.Below(delivery.Batch.Statement.Statement.Body.MessageCount);
         Receipt receipt = Receipt.Create(delivery.Batch, delivery.Range, cluster.Committee.Limits, position);
         Try(receipt, forgery: null);
-        if (Forge(receipt, ref lot) is var (forged, what))
+        if (mayForge && Forge(receipt, ref lot) is var (forged, what))
         {
             Try(forged, what);
         }

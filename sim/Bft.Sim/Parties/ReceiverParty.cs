@@ -21,6 +21,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private readonly Queue<(Connection Connection, byte[]? Bytes)> _unread = new(); // null: there it ends
     private readonly SortedDictionary<int, Connection> _handOvers = [];
     private ReceiverDriver _driver = null!;
+    private Committee _known = cluster.Committee;
     private ReceiverValidator _validator = null!;
     private CursorStore _cursor = null!;
     private ReceiptTrials? _receipts;
@@ -30,14 +31,26 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
     public Topic Topic { get; } = topic;
 
+    public override Committee Known => _known;
+
+    public override void Adopt(Committee newest)
+    {
+        _known = newest;
+        Cluster.OnAdopted(this, newest);
+        _driver = _driver.MoveTo(newest, Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits());
+        _validator = _driver.NewValidator();
+        _handOvers.Clear();
+        Cluster.Network.CloseAllOf(this);
+    }
+
     protected override void OnStart()
     {
         _cursor = CursorStore.Open(Disk, Cluster.JournalIdOf(this), Topic, Cluster.Plan.SegmentBytes);
         _driver = new ReceiverDriver(
-            Cluster.Committee, Cluster.ClientScheme, Topic, _cursor, Cluster.SubscriptionOptions,
+            _known, Cluster.ClientScheme, Topic, _cursor, Cluster.SubscriptionOptions,
             Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), this);
         _validator = _driver.NewValidator();
-        _receipts = Cluster.Plan.ForgeryPpm > 0 ? new ReceiptTrials(Cluster, this) : null;
+        _receipts = Cluster.Plan.ForgeryPpm > 0 || Cluster.Plan.Changes > 0 ? new ReceiptTrials(Cluster, this) : null;
     }
 
     protected override void OnCrash()

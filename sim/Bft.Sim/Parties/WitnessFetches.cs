@@ -56,7 +56,8 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
             apply(new FetchBytesInput(order, bytes));
         }
 
-        witness.ReportTaken(call, reply);
+        // The end of a fetch is about the stream that was asked for, whichever it names.
+        witness.ReportTaken(call, reply is FetchedFrame end ? end with { Stream = fetch.Request.Stream } : reply);
         ValidatedFrame validated = fetch.Take(reply);
         witness.ReportValidated(call, validated.Input, validated.Fault);
         if (validated.Input is { } input)
@@ -98,7 +99,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
         (int running, int oldest) = (0, 0);
         foreach (Connection call in _calls)
         {
-            if (call.ClientState is FetchTask { Order: FetchOrder, IsAbandoned: false } fetch)
+            if (call.ClientState is FetchTask { Order: FetchOrder { IsToKeep: false }, IsAbandoned: false } fetch)
             {
                 (running, oldest) = (running + 1, Math.Max(oldest, fetch.Ticks++));
             }

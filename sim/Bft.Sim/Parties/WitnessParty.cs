@@ -1,5 +1,4 @@
 using System.Buffers;
-using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
 using Bft.Protocol.Membership;
@@ -14,7 +13,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>A witness process: the node's own driver, validators and answers, on a simulated disk and network.</summary>
-internal class WitnessParty : Party, IWitnessOutputs
+internal partial class WitnessParty : Party, IWitnessOutputs
 {
     private const int HeartbeatMs = 1000;
 
@@ -42,8 +41,8 @@ internal class WitnessParty : Party, IWitnessOutputs
         _testimony = new WitnessTestimony(cluster, this);
         _readers = new WitnessReaders(cluster, this, Send);
         _fetches = new WitnessFetches(cluster, this, Apply);
-        _peers = new Connection?[cluster.Plan.Witnesses];
-        _redialAt = new long[cluster.Plan.Witnesses];
+        _peers = new Connection?[cluster.Plan.AllWitnesses];
+        _redialAt = new long[cluster.Plan.AllWitnesses];
     }
 
     public WitnessIndex Index { get; }
@@ -80,9 +79,6 @@ internal class WitnessParty : Party, IWitnessOutputs
     /// <summary>S2: it makes a checkpoint as soon as it may.</summary>
     public void WantCheckpoint() => _driver.IsCheckpointWanted = true;
 
-    /// <summary>Its own cluster.yaml.</summary>
-    public ClusterFile File => Cluster.Files[Index.Value];
-
     public BatchStore NewStore() => new(pageRows: Cluster.Plan.SegmentBytes / 1024);
 
     /// <summary>Opens the journal on a disk, and restores it into an empty role and store.</summary>
@@ -104,9 +100,10 @@ internal class WitnessParty : Party, IWitnessOutputs
         ISignatureScheme scheme = Cluster.Scheme;
         _store = NewStore();
         _batches = new BatchVerifier(Cluster.Committee.Cluster, Cluster.Committee.Limits, scheme);
-        _role = new WitnessRole(Cluster.Committee, Index, Signer, Cluster.NodeLimits);
+        _role = NewRole();
         WitnessJournal journal = Replay(Disk, new WitnessContents(_role, _store));
         _journal = journal.Journal;
+        Use(_role.Committee);
         Tiering = _journal.Tier is { } tier ? new WitnessTiering(Cluster, this, tier, _store) : null;
         _scrub = Cluster.Plan.StoreRotPpm > 0 ? new StoreScrub(Disk, journal.Journal, _store) : null;
         Cluster.OnReplayed(this, journal);
@@ -122,7 +119,7 @@ internal class WitnessParty : Party, IWitnessOutputs
 
         (Damages, IsDiskLost) = (0, false);
 
-        _driver = new WitnessDriver(_role, journal, _store, this, Index, Cluster.Plan.Witnesses)
+        _driver = new WitnessDriver(_role, journal, _store, this)
         {
             Decided = _testimony.OnDecided,
             Mended = _testimony.OnMended,
@@ -133,7 +130,7 @@ internal class WitnessParty : Party, IWitnessOutputs
             },
         };
         Protocol.Model.Run run = NextRun(_role.Memory);
-        _driver.Start(run);
+        _driver.Start(run, newest: _exported);
         _testimony.OnClock();
         _driver.Tick(ClockMs);
         OnStarted(run);
@@ -167,7 +164,7 @@ internal class WitnessParty : Party, IWitnessOutputs
         _testimony.OnTick();
         for (int peer = 0; peer < _peers.Length; peer++)
         {
-            if (peer != Index.Value && _peers[peer] is null && Dials(peer) && Cluster.Simulation.Now >= _redialAt[peer])
+            if (IsPeer(peer) && _peers[peer] is null && Dials(peer) && Cluster.Simulation.Now >= _redialAt[peer])
             {
                 _peers[peer] = Cluster.Network.Open(this, peer, ChannelKind.Exchange, new PeerCall());
             }
@@ -179,6 +176,7 @@ internal class WitnessParty : Party, IWitnessOutputs
 
         _readers.OnTick();
         _fetches.OnTick();
+        Liar?.OnTick(OpenCalls);
         SealSoon();
     }
 
@@ -193,10 +191,7 @@ internal class WitnessParty : Party, IWitnessOutputs
                 _publishers.Add(connection);
                 break;
             case ChannelKind.Exchange:
-                connection.ServerState = new ExchangeValidator(Cluster.Committee, Index, IndexOf(connection.Client), _store, new CountedSignatures(Cluster.Scheme))
-                {
-                    IsClient = key => File.ClientOf(key) is not null,
-                };
+                connection.ServerState = NewValidator(IndexOf(connection.Client));
                 break;
             case ChannelKind.Bodies or ChannelKind.Tips:
                 _readers.OnAccepted(connection);
@@ -248,6 +243,11 @@ internal class WitnessParty : Party, IWitnessOutputs
                     _testimony.OnHello(hello);
                 }
 
+                if (Liar?.FalseAnswer(request) is { } lie)
+                {
+                    Cluster.Network.Send(connection, this, lie);
+                }
+
                 Take(connection, ((PublishValidator)connection.ServerState!).Take(request));
                 break;
             case ChannelKind.Exchange:
@@ -259,6 +259,11 @@ internal class WitnessParty : Party, IWitnessOutputs
                     {
                         check.OnRecalled(Id, connection.Client.Identity, recall);
                     }
+                }
+
+                if (Liar?.FalseAnswer(told) is { } claim && CallTo(connection.Client.Identity) is { } back)
+                {
+                    Cluster.Network.Send(back, this, claim);
                 }
 
                 Take(connection, ((ExchangeValidator)connection.ServerState!).Take(told));
@@ -285,7 +290,7 @@ internal class WitnessParty : Party, IWitnessOutputs
     {
         for (int other = 0; other < _peers.Length; other++)
         {
-            if ((peer is null || peer.Value.Value == other) && _peers[other] is { IsOpen: true } call)
+            if ((peer is null || peer.Value.Value == other) && _peers[other] is { IsOpen: true } call && IsWanted(other, frame))
             {
                 ((PeerCall)call.ClientState!).LastSent = SteadyMs;
                 Send(call, frame);
@@ -378,7 +383,11 @@ internal class WitnessParty : Party, IWitnessOutputs
             Cluster.ChecksOf(this).ForEach(check => check.OnServed(Id, connection.Client.Identity, connection.Kind, frame));
         }
 
-        Cluster.Network.Send(connection, this, frame);
+        if ((frame is CommitteeFrame message && Liar is { } liar ? liar.Bend(message) : frame) is { } leaving)
+        {
+            Cluster.Network.Send(connection, this, leaving);
+        }
+
         (frame as BodyFrame)?.BodyOwner?.Dispose();
     }
 

@@ -47,6 +47,15 @@ internal sealed class WitnessProbes(SimulatedCluster cluster, int party)
                 case FloorRecord or SkippedRecord:
                     Reach("floor adopted by a laggard (S3)");
                     break;
+                case KeptRecord:
+                    Reach("open batch kept (E6)");
+                    break;
+                case BarredRecord:
+                    Reach("retired incarnation taken over (E6)");
+                    break;
+                case AckRecord:
+                    Reach("open batch acked in a new epoch (E7)");
+                    break;
                 case RetiredRecord:
                     Reach("incarnation retired (W11)");
                     break;

@@ -9,6 +9,7 @@ namespace Bft.Sim;
 internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witness, Action<Connection, IFrame> send)
 {
     private const int HeartbeatMs = 1000;
+    private const long TakeOverPollNanoseconds = 50_000_000;
 
     private readonly List<Connection> _readers = []; // in the order in which they came
 
@@ -26,7 +27,7 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
     public void Begin(Connection connection, ISubscribeRequest request)
     {
         Reader state = (Reader)connection.ServerState!;
-        if (request is not StartFrame start || state.Feed is not null)
+        if (request is not StartFrame start || state.Feed is not null || !connection.IsOpen)
         {
             return;
         }
@@ -35,6 +36,13 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
         {
             send(connection, end);
             cluster.Network.Finish(connection);
+            return;
+        }
+
+        if (!witness.IsServingReaders)
+        {
+            // E10: the call waits for the take-over.
+            witness.After(TakeOverPollNanoseconds, () => Begin(connection, request));
             return;
         }
 

@@ -94,9 +94,10 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
     public void OnTold(IExchangeRequest told)
     {
         if (told is EvidenceFrame { Proof: var proof } && cluster.Verify.Evidence(proof.Span) is null
-            && cluster.Sightings.Evidence(proof.Span) is { } seen)
+            && cluster.Sightings.Evidence(proof.Span) is { } seen && seen.Epoch <= witness.Known.Epoch.Value
+            && witness.Known.Chain.Span.StartsWith(Sightings.ChainOf(proof.Span)))
         {
-            Checks.ForEach(check => check.OnProofShown(witness.Id, seen.Publisher ?? cluster.WitnessKeys[seen.Witness]));
+            Checks.ForEach(check => check.OnProofShown(witness.Id, seen.Publisher ?? cluster.KeyOf(seen.Witness, seen.Epoch)));
         }
     }
 
@@ -134,6 +135,7 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
     public CountedAck[] CountedOf(CoreInput input) => input is not AcksInput acks ? [] :
     [
         .. acks.Acks
+            .Where(ack => ack.Epoch == witness.Known.Epoch)
             .Select(ack => new CountedAck(ack, witness.Role.Find(ack.Batch.Stream)!))
             .Where(counted => counted.Collector is StreamWitness { StoredEnd: var end }
                 && counted.Ack.Batch.Sequence >= end && counted.Ack.Batch.Sequence.Value < end.Value + (2 * (ulong)cluster.Plan.WindowSlots)),
@@ -161,7 +163,7 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
             check.OnAmount(witness.Id, "held bytes", role.HeldBodyBytes, RunPlan.HeldBytesMax);
             check.OnAmount(witness.Id, "slots with acks of a stream", ackedSlots, AckWindows * cluster.Plan.WindowSlots);
             check.OnAmount(
-                witness.Id, "acks of unknown streams", unknownAcks, RunPlan.UnknownAcksMax * cluster.Plan.Witnesses);
+                witness.Id, "acks of unknown streams", unknownAcks, RunPlan.UnknownAcksMax * witness.Known.Size.Count);
             check.OnAmount(witness.Id, "slots of a stream", slots, SlotWindows * cluster.Plan.WindowSlots);
         }
     }

@@ -64,6 +64,14 @@ internal static class Extras
         Witnesses = Math.Min(plan.Witnesses, 7),
     };
 
+    public static RunPlan Changes(PlanLot lot, RunPlan plan) => plan with
+    {
+        Changes = lot.Of(Knob.Changes, 1, 1, 2, 2, 3),
+        Joiners = lot.Of(Knob.Joiners, 1, 3, 4, 8),
+        SplitVotePpm = lot.Of(Knob.SplitVote, 0, 500_000, 1_000_000),
+        TheftPpm = plan.Byzantine.Count > 0 ? lot.Of(Knob.Theft, 0, 100_000, 500_000) : 0,
+    };
+
     /// <summary>Faults that go on after the core has healed.</summary>
     public static RunPlan Lasting(PlanLot lot, RunPlan plan)
     {

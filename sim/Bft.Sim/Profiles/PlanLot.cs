@@ -110,6 +110,10 @@ internal enum Knob
     SmallLimits,
     LocalBytes,
     ObjectFault,
+    Changes,
+    Joiners,
+    SplitVote,
+    Theft,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

@@ -22,6 +22,8 @@ internal static class Profiles
         ("tiering", "old segments move to object stores that fail, while witnesses crash and retention deletes"),
         ("byzantine", "f Byzantine witnesses and Byzantine publishers"),
         ("liveness", "faults that never heal around a core that does"),
+        ("committee", "a swarm in which the committee changes, with f Byzantine members in each committee"),
+        ("committee-storage", "the committee changes while witnesses crash, lose their disks or never come back"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, delays and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
@@ -40,6 +42,8 @@ internal static class Profiles
             "swarm" => Extras.All(lot, plan),
             "storage" => Extras.Storage(lot, plan),
             "tiering" => Extras.Tiering(lot, Extras.Storage(lot, plan)),
+            "committee" => Extras.Changes(lot, Extras.All(lot, plan)),
+            "committee-storage" => Extras.Changes(lot, Extras.Storage(lot, plan)),
             "byzantine" => Extras.Attacks(lot, plan),
             "liveness" => Extras.Lasting(lot, plan),
             _ => plan,
@@ -51,10 +55,13 @@ internal static class Profiles
     {
         PlanLot lot = new(seed);
         RunPlan cluster = Cluster(lot);
+        RunPlan small = cluster with { Witnesses = lot.Of(Knob.Witnesses, 4, 4, 4, 4, 5, 6, 7) };
         return name switch
         {
             "quick" => Quick(lot),
             "swarm" => Adversarial(lot, Disks(lot, Crashes(lot, Network(lot, Odds(lot, cluster), half: true), half: true), half: true), half: true),
+            "committee" => Infiltrated(lot, Disks(lot, Crashes(lot, Network(lot, Odds(lot, small), half: true), half: true), half: true)),
+            "committee-storage" => Disks(lot, Crashes(lot, Odds(lot, Network(lot, small, half: true)), half: false), half: false),
             "network" => Network(lot, cluster, half: false) with { CrashPpm = lot.Ppm(Knob.Crash, 0, 1_000) },
             "storage" or "tiering" => RetentionPolicies(lot, Disks(lot, Crashes(lot, Odds(lot, Network(lot, cluster, half: true)), half: false), half: false)),
             "byzantine" => Adversarial(lot, Network(lot, cluster, half: true) with { CrashPpm = lot.Sometimes(Knob.CrashIsOn, 1, 3) ? 2_000 : 0 }, half: false),
@@ -188,6 +195,8 @@ internal static class Profiles
             ByzantineReceivers = isOn && lot.Sometimes(Knob.ByzantineReceiverIsOn, 1, 4) ? 1 : 0,
         };
     }
+
+    private static RunPlan Infiltrated(PlanLot lot, RunPlan plan) => Adversarial(lot, plan, half: false) with { Byzantine = Kinds(lot, plan.FaultyMax) };
 
     private static RunPlan Liveness(PlanLot lot, RunPlan plan) => Crashes(lot, plan, half: true) with
     {

@@ -23,7 +23,8 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
     /// <summary>Seeds until a search gives up; each is tried in all profiles of the rotation.</summary>
     public const int Budget = 200;
 
-    private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering"];
+    private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
+        "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys"];
 
     /// <summary>One search from a first seed on; a bug is found when a run fails that passes without it.</summary>
     public BugProof Run(ulong first)

@@ -29,5 +29,11 @@ internal static class ProbeNames
         "stalled fetch abandoned (W8)",
         "segment evicted (S4)",
         "segment brought back (S4)",
+        "vote repeated in a higher attempt (E3)",
+        "open batch kept (E6)",
+        "retired incarnation taken over (E6)",
+        "open batch acked in a new epoch (E7)",
+        "certificate forged with retired keys (E8)",
+        "leaver switched off (E11)",
     ];
 }

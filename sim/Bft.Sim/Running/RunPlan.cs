@@ -230,6 +230,23 @@ public sealed record RunPlan
     /// <summary>Requests to an object store that go wrong.</summary>
     public int ObjectFaultPpm { get; init; }
 
+    /// <summary>Changes of committee. Each later committee has as many Byzantine members as the first, or f of its own.</summary>
+    public int Changes { get; init; }
+
+    /// <summary>Further witnesses, which the changes may add.</summary>
+    public int Joiners { get; init; }
+
+    /// <summary>Each change replaces so many members. With 0 the seed decides what a change does.</summary>
+    public int ReplacedPerChange { get; init; }
+
+    /// <summary>Changes in which the operators first approve rival proposals.</summary>
+    public int SplitVotePpm { get; init; }
+
+    /// <summary>Per tick of a Byzantine witness: it forges with retired keys.</summary>
+    public int TheftPpm { get; init; }
+
+    public int AllWitnesses => Witnesses + Joiners;
+
     /// <summary>f: what the protocol tolerates of n. The simulator's own arithmetic, on purpose.</summary>
     public int FaultyMax => (Witnesses - 1) / 3;
 

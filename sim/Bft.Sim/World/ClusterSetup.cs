@@ -16,7 +16,7 @@ internal static class ClusterSetup
     /// <returns>Each witness's own cluster.yaml.</returns>
     public static ClusterFile[] FilesOf(RunPlan plan, IReadOnlyList<PublicKey> keys, AccessRules access)
     {
-        (int Party, PublicKey Key)[] clients = [.. keys.Index().Skip(plan.Witnesses)];
+        (int Party, PublicKey Key)[] clients = [.. keys.Index().Skip(plan.AllWitnesses)];
         ClusterFile common = NewCluster.Create(
             "simulated",
             new byte[32],
@@ -24,11 +24,19 @@ internal static class ClusterSetup
                 .Select(i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}:1"), keys[i], default))],
             [.. clients.Select(client => new ClientEntry($"c{client.Party}", client.Key))],
             LimitsOf(plan));
-        return [.. Enumerable.Range(0, plan.Witnesses).Select(witness => plan.TrespassPpm == 0
+        return [.. Enumerable.Range(0, plan.AllWitnesses).Select(witness => plan.TrespassPpm == 0
             ? common
             : new ClusterFile(
                 common.Genesis, common.Nonce, common.Witnesses, common.Clients, access.PoliciesOf(witness, clients)))];
     }
+
+    /// <summary>Returns a cluster.yaml in a later epoch, which lists the next joiners as followers.</summary>
+    public static ClusterFile FileIn(ClusterFile first, Committee committee, CommitteeSchedule schedule) =>
+        new ClusterFile(first.Genesis, first.Nonce, first.Witnesses, first.Clients, first.Topics)
+        {
+            Followers = [.. schedule.JoinersAfter(committee.Epoch.Value).Select(joiner =>
+                new WitnessEntry(new WitnessIndex(joiner), new Uri($"https://w{joiner}:1"), schedule.SignerOf(joiner, 0).PublicKey, default))],
+        }.With(committee);
 
     public static NodeLimits NodeLimitsOf(RunPlan plan) => NodeLimits.Default with
     {
@@ -38,6 +46,7 @@ internal static class ClusterSetup
         StreamsPerPublisherMax = plan.StreamsPerPublisherMax,
         UncertifiedSlotsMax = plan.UncertifiedSlotsMax,
         RetiredIncarnationsMax = plan.HasSmallLimits ? 1 : NodeLimits.Default.RetiredIncarnationsMax,
+        InventoryEntriesMax = plan.HasSmallLimits ? 3 : InventoryPage.EntriesMax,
         FetchAfterTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchAfterTicks : 2,
         FetchTimeoutTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchTimeoutTicks : plan.FetchTimeoutTicks,
     };

@@ -323,7 +323,7 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
     /// <summary>From now on a witness counts against f for what its disk did; false when the budget is spent.</summary>
     public bool TrySpend(Party party, string why)
     {
-        if (cluster.IsCorrect(party.Id) && cluster.FaultyCount >= Plan.FaultyMax)
+        if (cluster.IsCorrect(party.Id) && !cluster.MayFail(party))
         {
             return false;
         }

@@ -5,13 +5,12 @@ using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
-using Bft.Protocol.Roles;
 using Bft.Storage;
 
 namespace Bft.Sim;
 
 /// <summary>A cluster with its publishers, receivers, network and faults, on one clock.</summary>
-internal sealed class SimulatedCluster : RunFacts
+internal sealed partial class SimulatedCluster : RunFacts
 {
     private const long Millisecond = 1_000_000;
     private const int SeatsEntity = 61;
@@ -40,7 +39,7 @@ internal sealed class SimulatedCluster : RunFacts
 
         // Real clients share one memory of verified signatures. It costs a hash each time, and matters for forgeries only.
         ClientScheme = plan.ForgeryPpm > 0 ? new RememberedSignatures(Scheme, capacity: 64) : Scheme;
-        int conspirator = plan.Witnesses + plan.Publishers + plan.Receivers;
+        int conspirator = plan.AllWitnesses + plan.Publishers + plan.Receivers;
         int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
         int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 1 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0);
         for (int i = 0; i < usual + extras; i++)
@@ -82,10 +81,13 @@ internal sealed class SimulatedCluster : RunFacts
         Conspiracy = new Conspiracy(this);
         Sides = new Sides(this);
         int firstSeat = simulation.Choices.Next(ChoiceStream.Plan, SeatsEntity).Below(plan.Witnesses);
-        for (int i = 0; i < plan.Witnesses; i++)
+        IEnumerable<int> seats = Enumerable.Range(firstSeat, plan.Byzantine.Count).Select(seat => seat % plan.Witnesses);
+        Schedule = new CommitteeSchedule(plan, simulation.Choices, [.. _signers.Take(plan.AllWitnesses)], seats, NewKeyOf);
+        Operators = new Operators(this);
+        for (int i = 0; i < plan.AllWitnesses; i++)
         {
-            int seat = (i - firstSeat + plan.Witnesses) % plan.Witnesses;
-            Add(seat < plan.Byzantine.Count ? NewAdversary(plan.Byzantine[seat], i) : new WitnessParty(this, i, $"W{i}", new WitnessIndex(i)), isByzantine: seat < plan.Byzantine.Count);
+            int seat = Schedule.Byzantine.ToList().IndexOf(i);
+            Add(seat >= 0 ? NewAdversary(plan.Byzantine[seat % plan.Byzantine.Count], i) : new WitnessParty(this, i, $"W{i}", new WitnessIndex(i)), isByzantine: seat >= 0);
         }
 
         for (int i = 0; i < plan.Publishers; i++)
@@ -144,9 +146,9 @@ internal sealed class SimulatedCluster : RunFacts
     /// <summary>Filled only in runs that have a party which uses it.</summary>
     public Overheard Overheard { get; }
 
-    public ForgersKeys ForgersKeys => field ??= new ForgersKeys(
-        Committee,
-        Plan.Quorum,
+    public ForgersKeys ForgersKeys => field?.Committee == Operators.Newest ? field : field = new ForgersKeys(
+        Operators.Newest,
+        MembersOf(Operators.Newest.Epoch.Value)!.Quorum,
         [.. _signers.Where((_, party) => _parties[party].IsByzantine)],
         NewSigner(OutsiderNumber),
         [.. _signers.Select(signer => signer.PublicKey)]);
@@ -196,9 +198,6 @@ internal sealed class SimulatedCluster : RunFacts
 
     public override bool IsBeyondModel => Plan.Byzantine.Count > Plan.FaultyMax;
 
-    /// <summary>Faulty witnesses so far: Byzantine, without memory, gone for ever.</summary>
-    public int FaultyCount => Witnesses.Where(witness => witness.Half == 0).Count(witness => _faulty.Contains(witness.Id) || _outside.Contains(witness.Id));
-
     public override bool IsWitness(int party) => _parties[party] is WitnessParty;
 
     public override bool IsPublisher(int party) => _parties[party] is PublisherParty;
@@ -207,7 +206,8 @@ internal sealed class SimulatedCluster : RunFacts
 
     public override bool IsCorrect(int party) => !_faulty.Contains(party);
 
-    public override bool IsInCore(int party) => !_faulty.Contains(party) && !_outside.Contains(party) && !_parties[party].IsGone;
+    public override bool IsInCore(int party) => IsReliable(party) && !_parties[party].IsGone
+        && (!IsWitness(party) || Schedule.Committees[^1].Contains(party));
 
     public override int PartyOf(PublicKey key) => _byKey.GetValueOrDefault(key, -1);
 
@@ -243,7 +243,7 @@ internal sealed class SimulatedCluster : RunFacts
         WitnessParty party = (WitnessParty)_parties[witness];
         SimulatedDisk disk = party.Disk.Clone();
         disk.Crash(UnflushedFate.Lost);
-        WitnessContents contents = new(new WitnessRole(Committee, party.Index, party.Signer, NodeLimits), party.NewStore());
+        WitnessContents contents = new(party.NewRole(), party.NewStore());
         party.Replay(disk, contents);
         return contents;
     }
@@ -299,6 +299,12 @@ internal sealed class SimulatedCluster : RunFacts
             Lot lot = Simulation.Choices.Next(ChoiceStream.Plan, party.Id);
             party.ClockOffset = lot.Between(-Plan.ClockSkewMilliseconds, Plan.ClockSkewMilliseconds);
             Simulation.After(party.StartDelay + lot.Between(1, 5 * Millisecond), party.Start);
+        }
+
+        if (Plan.Changes > 0)
+        {
+            Network.Admits = new Handshakes(this).Admits;
+            Operators.Begin();
         }
 
         Simulation.RunUntil(Plan.ChaosMilliseconds * Millisecond, () => Violation is not null);
@@ -426,10 +432,10 @@ internal sealed class SimulatedCluster : RunFacts
     private void Heal()
     {
         Lot lot = Simulation.Choices.Next(ChoiceStream.Plan, 60);
-        List<WitnessParty> correct = [.. Witnesses.Where(witness => IsInCore(witness.Id))];
-        while (FaultyCount < Plan.FaultyMax && correct.Count > 0)
+        List<WitnessParty> correct = [.. Witnesses.Where(witness => IsReliable(witness.Id) && !witness.IsGone)];
+        while (correct.FindAll(MayFail) is { Count: > 0 } candidates)
         {
-            WitnessParty unlucky = correct[lot.Below(correct.Count)];
+            WitnessParty unlucky = lot.Of(candidates);
             correct.Remove(unlucky);
             _outside.Add(unlucky.Id);
         }

@@ -13,6 +13,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
     public const string IdentityVariable = "BFT_IDENTITY";
     public const string WitnessFileName = "witness.yaml";
     public const string WitnessKeyName = "witness.key";
+    public const string NextKeySuffix = Node.NodeOptions.NextKeySuffix;
     public const string TlsCertificateName = "tls.pem";
     public const string TlsKeyName = "tls.key";
     public const string DataName = "data";

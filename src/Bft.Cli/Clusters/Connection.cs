@@ -18,16 +18,17 @@ internal sealed class Connection : IAsyncDisposable
     // Only a silent witness uses all of it: a stopped witness refuses the connection at once.
     private static readonly TimeSpan AnswerTimeDefault = TimeSpan.FromSeconds(10);
 
-    private Connection(ClusterFile cluster, BftClient client, WitnessWatch watch, EvidenceFolder evidence)
+    private Connection(BftClient client, WitnessWatch watch, EvidenceFolder evidence)
     {
-        Cluster = cluster;
         Client = client;
         Watch = watch;
         watch.BytesTransferred = () => client.BytesTransferred;
+        watch.Cluster = client.Cluster;
         Evidence = evidence;
     }
 
-    public ClusterFile Cluster { get; }
+    /// <summary>The settings, with the newest committee that the client knows.</summary>
+    public ClusterFile Cluster => Client.Cluster;
 
     public BftClient Client { get; }
 
@@ -54,18 +55,17 @@ internal sealed class Connection : IAsyncDisposable
             Proxy = HostOptions.ProxyOf(session),
             OnNotice = watch.On,
         };
-        return new Connection(cluster, BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
+        return new Connection(BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
         {
             Telemetry = exportsTelemetry && HostOptions.CollectorOf(session) is { } collector ? TelemetryExport.Start("bft", null, null, isScraped: false, collector) : null,
         };
     }
 
     /// <summary>The same, for a command with <see cref="AnswerTime"/>.</summary>
-    public static Connection OpenToAsk(Session session)
-    {
-        TimeSpan limit = session.Get(AnswerTime) ?? AnswerTimeDefault;
-        return Open(session, TimeSpan.FromMilliseconds(Math.Clamp(limit.TotalMilliseconds, 100, 60_000)));
-    }
+    public static Connection OpenToAsk(Session session) => Open(session, AnswerTimeOf(session));
+
+    public static TimeSpan AnswerTimeOf(Session session) =>
+        TimeSpan.FromMilliseconds(Math.Clamp((session.Get(AnswerTime) ?? AnswerTimeDefault).TotalMilliseconds, 100, 60_000));
 
     /// <summary>A topic that some policy covers.</summary>
     /// <exception cref="CommandException">It is no topic's name, or no policy covers it.</exception>

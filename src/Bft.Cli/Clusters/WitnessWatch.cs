@@ -15,13 +15,16 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private int _everReached;
 
+    /// <summary>The settings, with the newest committee.</summary>
+    public ClusterFile Cluster { get; set; } = cluster;
+
     /// <summary>Witnesses with an open session.</summary>
-    public int Answering => _answering.Count;
+    public int Answering => Cluster.Witnesses.Count(witness => _answering.ContainsKey(witness.Index.Value));
 
     /// <summary>Some witness answered at some time.</summary>
     public bool WasReached => Volatile.Read(ref _everReached) != 0;
 
-    public int Quorum => cluster.Committee.Size.Quorum;
+    public int Quorum => Cluster.Committee.Size.Quorum;
 
     /// <summary>Returns the bytes that the client has sent and received so far.</summary>
     public Func<long> BytesTransferred { get; set; } = static () => 0;
@@ -46,6 +49,12 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                     session.Note($"Connected to witness {reached.Witness.Value} again.");
                 }
 
+                break;
+            case CommitteeChanged changed:
+                Cluster = changed.Cluster;
+                _answering.Clear();
+                _problems.Clear();
+                session.Note($"The committee has changed. Epoch {Cluster.Committee.Epoch.Value} has the witnesses {string.Join(", ", Cluster.Committee.Members)}.");
                 break;
             case WitnessLost { IsReached: true }:
                 break;
@@ -115,13 +124,14 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             0 => new CommandException(
                 ExitCode.Unreachable,
                 $"no witness could be reached within {time}. {Missing()} "
-                + "Start the witnesses (see `bft node --help`), or correct their addresses in cluster.yaml."),
+                + "Start the witnesses (see `bft node --help`), or correct their addresses in cluster.yaml. "
+                + "If they were all replaced, you need the file that `bft committee export` writes."),
             int answering when answering < Quorum => new CommandException(
                 ExitCode.UnderQuorum,
-                $"only {answering} of {cluster.Witnesses.Count} witnesses answered, and a quorum is {Quorum}. {Missing()} "
+                $"only {answering} of {Cluster.Witnesses.Count} witnesses answered, and a quorum is {Quorum}. {Missing()} "
                 + "Start the missing witnesses; `bft status` lists them."),
             _ when _notAcknowledging is { } stalled => new CommandException(ExitCode.UnderQuorum, $"{what}. {stalled.Reason}"),
-            _ when _holdingBack.Count >= cluster.Committee.Size.OneCorrect => new CommandException(
+            _ when _holdingBack.Count >= Cluster.Committee.Size.OneCorrect => new CommandException(
                 ExitCode.Timeout,
                 $"{what} for {time}: this publisher started with a clock more than a day ahead of the witnesses' clocks. "
                 + "Correct this machine's clock and publish again."),
@@ -129,7 +139,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         };
     }
 
-    private string Missing() => string.Join(' ', cluster.Witnesses
+    private string Missing() => string.Join(' ', Cluster.Witnesses
         .Where(witness => !_answering.ContainsKey(witness.Index.Value))
         .Select(witness => $"Witness {witness.Index.Value} ({witness.Address.Authority}): {Sentence(_problems.GetValueOrDefault(witness.Index.Value) ?? "no answer.")}"));
 

@@ -22,6 +22,7 @@ internal static class BftCommand
             IdentityCommand.Create(interruption),
             NodeCommand.Create(interruption),
             WitnessCommand.Create(interruption),
+            CommitteeCommand.Create(interruption),
             CheckCommand.Create(interruption),
             PublishCommand.Create(interruption),
             SubscribeCommand.Create(interruption),

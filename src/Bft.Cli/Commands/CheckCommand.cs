@@ -70,6 +70,9 @@ internal static class CheckCommand
         [
             $"Cluster '{cluster.Genesis.Name}' has {size.Count} witnesses. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.",
             .. cluster.Witnesses.Select(witness => $"  witness {witness.Index.Value}  {witness.Key}  {witness.Address.GetLeftPart(UriPartial.Authority)}"),
+            .. cluster.Followers.Where(follower => cluster.StandingOf(follower.Index) == WitnessStanding.Follower)
+                .Select(follower => $"  follower {follower.Index.Value} {follower.Key}  {follower.Address.GetLeftPart(UriPartial.Authority)}"),
+            .. cluster.Committee.Previous is null ? Array.Empty<string>() : [$"Epoch: {cluster.Committee.Epoch.Value}, from {ClusterFile.ChainFileName}"],
             $"Clients: {List(cluster.Clients.Select(client => client.Name))}",
             $"Topics: {List(cluster.Topics.Select(topic => topic.Pattern))}",
             $"Cluster id: {cluster.Genesis.Cluster}",
@@ -86,6 +89,7 @@ internal static class CheckCommand
         fields.WriteString("file", folder.ClusterFilePath);
         fields.WriteNumber("witnesses", cluster.Witnesses.Count);
         fields.WriteNumber("quorum", cluster.Committee.Size.Quorum);
+        fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
         WriteList("clients", cluster.Clients.Select(client => client.Name));
         WriteList("topics", cluster.Topics.Select(topic => topic.Pattern));
         WriteList("warnings", cluster.Warnings);

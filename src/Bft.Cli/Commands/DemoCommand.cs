@@ -25,7 +25,7 @@ internal static class DemoCommand
 
     public static Command Create(Interruption interruption)
     {
-        Command command = new("demo", "Run a local four-witness cluster through a crash, forgeries and a faulty publisher.")
+        Command command = new("demo", "Run a local four-witness cluster through a crash, forgeries, a faulty publisher and a new witness.")
         {
             Input, Keep, WithDashboard, DashboardCommand.Port,
         };

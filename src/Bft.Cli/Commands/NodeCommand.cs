@@ -5,6 +5,7 @@ using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
+using Bft.Protocol.Membership;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Cli.Commands;
@@ -228,18 +229,21 @@ internal static class NodeCommand
             throw new CommandException(ExitCode.NodeSettings, "no witness was given. Pass its folder with --key DIR, or --index I.");
         }
 
-        int count = CountOf(folder);
-        return number >= 0 && number < count
+        // After a change of committee, the folder of a witness may be all that knows its index.
+        ClusterFile cluster = Load(folder);
+        return number is >= 0 and < CommitteeSize.Max && (cluster.EntryOf(new WitnessIndex(number)) is not null || File.Exists(folder.WitnessKey(number)))
             ? folder.WitnessKey(number)
-            : throw new CommandException(ExitCode.NodeSettings, $"there is no witness {number}: {folder.ClusterFilePath} has witnesses 0 to {count - 1}.");
+            : throw new CommandException(ExitCode.NodeSettings, $"there is no witness {number}: {folder.ClusterFilePath} has witnesses {IndexesOf(cluster.Committee)}.");
+
+        static string IndexesOf(Committee committee) => committee.Previous is null ? $"0 to {committee.Size.Count - 1}" : string.Join(", ", committee.Members);
     }
 
     /// <summary>With --index the file is read here first: what is wrong has the exit codes of a witness, as with --key.</summary>
-    private static int CountOf(ClusterFolder folder)
+    private static ClusterFile Load(ClusterFolder folder)
     {
         try
         {
-            return ClusterFile.Load(folder.ClusterFilePath).Witnesses.Count;
+            return ClusterFile.Load(folder.ClusterFilePath);
         }
         catch (ClusterFileException slip)
         {

@@ -23,7 +23,8 @@ internal static class StatusCommand
             read, or has published, are listed.
 
             Columns:
-              State     serving, recovering (starting up), not acking (after data loss), or stalled (no progress)
+              State     serving, recovering (starting up), not acking (after data loss), stalled (no progress),
+                        or taking over (after a change of committee)
               Commits   the number of the witness's last journal commit
               Journal   the size of its journal
               Evidence  how many proofs of faults it has (see bft evidence)

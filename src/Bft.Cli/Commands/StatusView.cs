@@ -60,6 +60,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                     + $"but a quorum is {Quorum}. Nothing can be published until more are serving."
             : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving} can acknowledge batches; "
                 + $"a quorum is {Quorum}.");
+        console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  The committee is in epoch {cluster.Committee.Epoch.Value}."));
         foreach (WitnessHealth telling in answers.Where(answer => answer.Status is { Text.Length: > 0 }))
         {
             console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {PlainText.Escape(telling.Status!.Text).EscapeMarkup()}.[/]"));
@@ -91,10 +92,11 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             fields.WriteNumber("answering", _answering);
             fields.WriteNumber("serving", _serving);
             fields.WriteNumber("quorum", Quorum);
+            fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
         });
     }
 
-    private string AddressOf(WitnessHealth answer) => PlainText.Escape(cluster.Witnesses[answer.Witness.Value].Address.Authority);
+    private string AddressOf(WitnessHealth answer) => PlainText.Escape(cluster.EntryOf(answer.Witness)!.Address.Authority);
 
     private static string ProblemOf(WitnessHealth answer) => PlainText.Escape(WitnessWatch.Sentence(answer.Problem ?? "no answer"));
 
@@ -104,6 +106,9 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         WitnessState.Serving => "serving",
         WitnessState.NotAcking => "not acking",
         WitnessState.Stalled => "stalled",
+        WitnessState.Following => "following",
+        WitnessState.TakingOver => "taking over",
+        WitnessState.Left => "left",
         _ => "unknown",
     };
 
@@ -143,7 +148,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                 Text(status.StreamCount.ToString("N0", CultureInfo.InvariantCulture)),
                 Text(Amounts.Size(status.JournalBytes)),
                 status.EvidenceCount == 0 ? Text("0") : new Markup(string.Create(CultureInfo.InvariantCulture, $"[yellow]{status.EvidenceCount:N0}[/]")),
-                Text(string.Create(CultureInfo.InvariantCulture, $"{status.Peers.Count(peer => peer.IsConnected)}/{answers.Length - 1}")),
+                Text(string.Create(CultureInfo.InvariantCulture, $"{status.Peers.Count(peer => peer.IsConnected && cluster.Committee.Set.Contains(peer.Witness))}/{answers.Length - 1}")),
                 Text(Amounts.Age(ListedTime(status.StartedUnixMs))));
         }
 
@@ -195,6 +200,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         }
 
         fields.WriteString("state", StateOf(status));
+        fields.WriteNumber("epoch", status.Epoch.Value);
         fields.WriteString("text", PlainText.Escape(status.Text));
         fields.WriteBoolean("reloadFailed", status.HasReloadFailed);
         fields.WriteString("run", status.Run.Value.ToString("x16", CultureInfo.InvariantCulture));

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Committees;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Model;
@@ -41,7 +42,19 @@ internal static class WitnessCommand
         HelpWithExamples.Add(init, Examples);
         Session.Bind(init, interruption, session => Task.FromResult(Run(session)));
 
-        Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.") { init };
+        Command rotate = new("rotate", "Create a witness's next signing key, for `bft committee propose --rotate`.")
+        {
+            WitnessKeyOptions.Key, WitnessKeyOptions.Index, Options.Cluster, HostOptions.KeyPermissions,
+        };
+        HelpWithExamples.Add(rotate, """
+            Examples:
+              bft witness rotate --key my-witness
+
+            The key is written to witness.key.next. If that file exists, its public key is printed again.
+            """);
+        Session.Bind(rotate, interruption, session => Task.FromResult(Rotate(session)));
+
+        Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.") { init, rotate };
         HelpWithExamples.Add(command, Examples);
         return command;
     }
@@ -74,6 +87,31 @@ internal static class WitnessCommand
             When you have cluster.yaml, compare its cluster id with the other operators, and start the witness:
               {Screen.Program} check --cluster cluster.yaml
               {Screen.Program} node --cluster cluster.yaml --key {PlainText.Escape(Screen.Quoted(directory))}
+            """);
+        return ExitCode.Ok;
+    }
+
+    private static ExitCode Rotate(Session session)
+    {
+        string present = WitnessKeyOptions.RequiredFileOf(session);
+        string next = present + ClusterFolder.NextKeySuffix;
+        KeyPermissions permissions = HostOptions.KeyPermissionsOf(session);
+        _ = NewKeys.PublicKeyIn(present, permissions);
+        Crypto.PublicKey key = File.Exists(next)
+            ? NewKeys.PublicKeyIn(next, permissions)
+            : NewFiles.Create(Path.GetDirectoryName(Path.GetFullPath(next))!, files => NewKeys.AddKey(files, Path.GetFullPath(next)));
+        session.Event("nextKey", fields =>
+        {
+            fields.WriteString("key", key.ToString());
+            fields.WriteString("file", next);
+        });
+        session.Answer(session.IsQuiet ? key.ToString() : $"The next key is in {next}. Its public key is {key}");
+        session.Say($"""
+
+            Reload the witness with SIGHUP, so that it reads the key. Then propose the change, with the witness's index:
+              {Screen.Program} committee propose --rotate INDEX={key}
+            When the change is complete, destroy the old key:
+              mv {Screen.Quoted(next)} {Screen.Quoted(present)}
             """);
         return ExitCode.Ok;
     }

@@ -99,6 +99,7 @@ internal sealed class ProofViews(BftClient client)
         {
             Sentence = PlainText.Escape(char.ToUpperInvariant(report.Sentence[0]) + report.Sentence[1..]),
             report.Witness,
+            report.IsKeyRetired,
             Offender = report.Offender.ToString(),
             Rows = sides[0].Select(row => (string[])[row.Key, row.Value, sides[1][row.Key]]),
         };

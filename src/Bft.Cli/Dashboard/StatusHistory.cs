@@ -38,10 +38,11 @@ internal sealed class StatusHistory : IAsyncDisposable
             Id = _client.Cluster.Genesis.Cluster.ToString(),
             Identity = _client.Cluster.ClientOf(_client.Identity)?.Name ?? _client.Identity.ToString(),
             Size.Quorum,
+            Epoch = _client.Cluster.Committee.Epoch.Value,
             Witnesses = _answers.Select(answer => new
             {
                 Index = answer.Witness.Value,
-                Address = _client.Cluster.Witnesses[answer.Witness.Value].Address.Authority,
+                Address = _client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
                 State = answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
                 Text = answer.Status?.Text ?? answer.Problem,
                 Behind = answer.Status?.Load.BehindBatches,

@@ -18,7 +18,7 @@ internal sealed class DemoCluster : IAsyncDisposable
 
     private readonly bool _isKept;
     private readonly List<BftClient> _clients = [];
-    private readonly WitnessProcess?[] _witnesses = new WitnessProcess?[Count];
+    private readonly WitnessProcess?[] _witnesses = new WitnessProcess?[Count + 1]; // the last joins later
 
     public DemoCluster(bool isKept)
     {
@@ -50,7 +50,7 @@ internal sealed class DemoCluster : IAsyncDisposable
             _witnesses[index] = WitnessProcess.Start(Folder.ClusterFilePath, index);
         }
 
-        await Task.WhenAll(_witnesses.Select(witness => witness!.WhenReadyAsync(cancellationToken)));
+        await Task.WhenAll(_witnesses.Take(Count).Select(witness => witness!.WhenReadyAsync(cancellationToken)));
     }
 
     public async Task KillAsync(int index)

@@ -35,7 +35,7 @@ internal sealed class DemoDashboard(Session session, DemoCluster demo)
                 Four witnesses certify made-up rates and orders, and mallory has signed two batches for one slot. Try in another terminal:
                   export BFT_CLUSTER={Screen.Quoted(demo.Folder.ClusterFilePath)} BFT_IDENTITY={DemoCluster.FirstReceiver}
                   {Screen.Program} publish news hello
-                  kill {demo.Witnesses[^1]!.Id}    # stops witness {DemoCluster.Count - 1}
+                  kill {demo.Witnesses[DemoCluster.Count - 1]!.Id}    # stops witness {DemoCluster.Count - 1}
                 """);
             await DashboardCommand.AnnounceAndWaitAsync(session, server);
         }

@@ -53,6 +53,8 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         await _steps.DoAsync("Check that three forgeries are rejected", ForgeAsync);
         await _steps.DoAsync("Catch a publisher that signs two conflicting batches", EquivocateAsync);
         await _steps.DoAsync("Verify the evidence against that publisher offline", VerifyEvidenceAsync);
+        await using Publisher other = await demo.Connect(DemoCluster.Publisher).OpenPublisherAsync(Payments, cancellationToken: _token);
+        await _steps.DoAsync($"Replace witness {DemoReplacement.Leaver} with a new one while the cluster runs", () => new DemoReplacement(demo, _token).RunAsync(other));
         End(alice);
     }
 
@@ -91,7 +93,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         await demo.StartAsync(_token);
         return
         [
-            $"processes {string.Join(' ', demo.Witnesses.Select(witness => witness!.Id))}, ports {string.Join(' ', demo.File.Witnesses.Select(witness => witness.Address.Port))}",
+            $"processes {string.Join(' ', demo.Witnesses.OfType<WitnessProcess>().Select(witness => witness.Id))}, ports {string.Join(' ', demo.File.Witnesses.Select(witness => witness.Address.Port))}",
             "they use TLS 1.3 and flush each batch to disk before acknowledging it",
         ];
     }
@@ -218,13 +220,8 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private async Task<string[]> VerifyEvidenceAsync()
     {
-        using Process verify = Process.Start(BftProgram.Start("verify", _evidencePath, "--cluster", demo.Folder.ClusterFilePath))!;
-        string output = await verify.StandardOutput.ReadToEndAsync(_token);
-        string error = await verify.StandardError.ReadToEndAsync(_token);
-        await verify.WaitForExitAsync(_token);
-        return verify.ExitCode == 0
-            ? ["bft verify mallory.evidence --cluster cluster.yaml", .. output.Split('\n').Take(2)]
-            : throw new InvalidOperationException($"`bft verify` exited with {verify.ExitCode}: {error}");
+        string output = await BftProgram.RunAsync(["verify", _evidencePath, "--cluster", demo.Folder.ClusterFilePath], _token);
+        return ["bft verify mallory.evidence --cluster cluster.yaml", .. output.Split('\n').Take(2)];
     }
 
     private void End(DemoReceiver receiver)

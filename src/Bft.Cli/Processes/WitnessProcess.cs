@@ -1,10 +1,11 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.InteropServices;
 
 namespace Bft.Cli.Processes;
 
 /// <summary>A witness in a process of its own: this program, run as `bft node`.</summary>
-public sealed class WitnessProcess : IDisposable
+public sealed partial class WitnessProcess : IDisposable
 {
     private readonly Process _process;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -53,6 +54,9 @@ public sealed class WitnessProcess : IDisposable
     /// <summary>Completes when the process is over, however that came about.</summary>
     public Task Ended => _ended.Task;
 
+    /// <summary>Sends SIGHUP, on which it reads cluster.yaml again.</summary>
+    internal void Reload() => _ = Signal(Id, 1);
+
     /// <summary>SIGKILL: no farewell, no flush.</summary>
     public async Task KillAsync()
     {
@@ -90,6 +94,9 @@ public sealed class WitnessProcess : IDisposable
             }
         }
     }
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int Signal(int process, int signal);
 
     private void OnLine(string? line)
     {

@@ -17,7 +17,10 @@ namespace Bft.Cli.Proofs;
 /// <param name="Second">Digest of the second.</param>
 internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? Name, Slot Slot, string? Topic, Digest First, Digest Second)
 {
-    private string Who => Witness is { } index ? string.Create(CultureInfo.InvariantCulture, $"witness {index}") : $"publisher {Name ?? "(not in cluster.yaml)"}";
+    /// <summary>The key belonged to a witness in an earlier epoch, so it says nothing about the present committee.</summary>
+    public bool IsKeyRetired { get; private init; }
+
+    private string Who => Witness is { } index ? string.Create(CultureInfo.InvariantCulture, $"witness {index}{(IsKeyRetired ? ", with a key that is now retired," : "")}") : $"publisher {Name ?? "(not in cluster.yaml)"}";
 
     /// <summary>One sentence.</summary>
     public string Sentence => $"{Who} signed two different batches for one slot.";
@@ -30,7 +33,10 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
             WitnessEquivocation witness => (ClaimOf(witness.First, cluster), ClaimOf(witness.Second, cluster), null),
             _ => throw new InvalidOperationException($"Evidence of kind {verified.Evidence.Kind} has no report."),
         };
-        return new EvidenceReport(verified.Offender, verified.Witness?.Value, cluster.ClientOf(verified.Offender)?.Name, verified.Slot, topic, first, second);
+        return new EvidenceReport(verified.Offender, verified.Witness?.Value, cluster.ClientOf(verified.Offender)?.Name, verified.Slot, topic, first, second)
+        {
+            IsKeyRetired = cluster.Committee.IndexOf(verified.Offender) is null && cluster.Committee.IndexEverOf(verified.Offender) is not null,
+        };
     }
 
     /// <param name="session">Where it is shown.</param>
@@ -49,6 +55,7 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
                 if (Witness is { } index)
                 {
                     fields.WriteNumber("witness", index);
+                    fields.WriteBoolean("keyRetired", IsKeyRetired);
                 }
 
                 fields.WriteString("name", Name);

@@ -13,7 +13,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
 
     private long _messages;
     private long _batches;
-    private int _witnessesMin = int.MaxValue;
+    private readonly Certifiers _certifiers = new();
 
     /// <param name="file">The export.</param>
     /// <param name="length">Its length for the progress bar, or 0 if it is unknown.</param>
@@ -44,7 +44,8 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
 
     private void Take(DeliveredBatch batch, MessageWriter? shown, PayloadComparison? comparison)
     {
-        (_messages, _batches, _witnessesMin) = (_messages + batch.Count, _batches + 1, Math.Min(_witnessesMin, batch.Certificate.WitnessCount));
+        (_messages, _batches) = (_messages + batch.Count, _batches + 1);
+        _certifiers.Add(batch.Certificate);
         for (int position = 0; position < batch.Count && (shown is not null || comparison is not null); position++)
         {
             shown?.Write(ShownMessage.Of(batch[position]));
@@ -99,7 +100,12 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
 
         if (spans.Length > 0)
         {
-            say($"  Each stream is complete and in order between these batches, and certified by at least {_witnessesMin} of {cluster.Witnesses.Count} witnesses.");
+            say($"  Each stream is complete and in order between these batches, and certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses.");
+        }
+
+        if (_certifiers.Epochs is { } epochs)
+        {
+            say($"  {epochs}");
         }
 
         say($"  An export cannot prove that the topic has no other streams, or no earlier or later batches.");
@@ -111,6 +117,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         fields.WriteString("topic", topic.Name);
         fields.WriteNumber("messages", _messages);
         fields.WriteNumber("batches", _batches);
+        fields.WriteNumber("epoch", _certifiers.LastEpoch);
         fields.WriteStartArray("streams");
         foreach (ExportedSpan span in spans)
         {

@@ -19,7 +19,7 @@ internal sealed class ReceiptSummary
     private long _messages;
     private long _unreadable;
     private long _bytes;
-    private int _witnessesMin = int.MaxValue;
+    private readonly Certifiers _certifiers = new();
     private bool _isCompared;
     private bool _hasLarge;
 
@@ -51,7 +51,7 @@ internal sealed class ReceiptSummary
         }
 
         _streams.TryAdd(receipt.Header.Id, receipt.Header);
-        _witnessesMin = Math.Min(_witnessesMin, receipt.Certificate.WitnessCount);
+        _certifiers.Add(receipt.Certificate);
         foreach (ProvenMessage message in receipt.Messages)
         {
             proven.Length = Math.Max(proven.Length, message.Position + 1);
@@ -88,7 +88,7 @@ internal sealed class ReceiptSummary
     public void Show(Session session, ClusterFile cluster, Action<string> say)
     {
         string sha256 = Convert.ToHexStringLower(_digest.GetHashAndReset());
-        int quorum = cluster.Committee.Size.Quorum;
+        int quorum = _certifiers.Size.Quorum;
         if (session.IsJson)
         {
             session.Json.Write("verified", fields =>
@@ -99,8 +99,9 @@ internal sealed class ReceiptSummary
                 fields.WriteNumber("batches", _proven.Count);
                 fields.WriteNumber("bytes", _bytes);
                 fields.WriteString("sha256", sha256);
-                fields.WriteNumber("witnessesMin", _witnessesMin);
+                fields.WriteNumber("witnessesMin", _certifiers.WitnessesMin);
                 fields.WriteNumber("quorum", quorum);
+                fields.WriteNumber("epoch", _certifiers.LastEpoch);
                 fields.WriteBoolean("payloadMatches", _isCompared);
                 fields.WriteStartArray("streams");
                 foreach (StreamHeader stream in _streams.Values)
@@ -124,7 +125,12 @@ internal sealed class ReceiptSummary
             say($"  Topic {stream.Topic}, published by {cluster.ClientOf(stream.Publisher)?.Name ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
         }
 
-        say($"  Certified by at least {_witnessesMin} of {cluster.Committee.Size.Count} witnesses (a quorum is {quorum}).");
+        say($"  Certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses (a quorum is {quorum}).");
+        if (_certifiers.Epochs is { } epochs)
+        {
+            say($"  {epochs}");
+        }
+
         say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
         if (_hasLarge)
         {

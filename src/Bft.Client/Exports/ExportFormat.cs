@@ -17,6 +17,9 @@ internal static class ExportFormat
     /// <summary>The last record.</summary>
     public const byte End = 4;
 
+    /// <summary>The chain of committees, before the first certificate that needs it.</summary>
+    public const byte Chain = 5;
+
     /// <summary>The kind and the length that start each record.</summary>
     public const int RecordHeadLength = 1 + 4;
 

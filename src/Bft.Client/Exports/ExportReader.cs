@@ -20,11 +20,11 @@ public sealed class ExportReader
     private const int WaitingMax = 256 * 1024;
 
     private readonly Stream _input;
-    private readonly Committee _committee;
-    private readonly AckVerifier _acks;
     private readonly BatchVerifier _batches;
     private readonly ExportAudit _audit = new();
     private readonly Dictionary<StreamId, CertifiedRange> _ranges = []; // bound: WaitingMax
+    private Committee _committee;
+    private AckVerifier _acks;
     private byte[] _buffer = new byte[64 * 1024];
     private DeliveredBatch? _current;
     private long _waiting;
@@ -113,6 +113,9 @@ public sealed class ExportReader
                 Slot first = SlotIn(content.Span, out ulong last);
                 _audit.OnSpan(first.Stream, first.Sequence, Sequence.TryCreate(last, out Sequence at) ? at : throw Malformed(), _recordAt);
                 break;
+            case ExportFormat.Chain:
+                OnChain(content.Span);
+                break;
             case ExportFormat.End when length == 0:
                 _audit.OnEnd(_recordAt);
                 _isOver = _input.ReadByte() < 0 ? true : throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
@@ -120,6 +123,14 @@ public sealed class ExportReader
             default:
                 throw Malformed();
         }
+    }
+
+    private void OnChain(ReadOnlySpan<byte> chain)
+    {
+        _committee = _committee.TryFollow(chain, Ed25519.Instance, out Committee? newest, out RejectReason reason)
+            ? newest
+            : throw new InvalidDataException($"The chain of committees at byte {_recordAt} is invalid: {RejectSentence.Of(reason)}.");
+        _acks = new AckVerifier(_committee, Ed25519.Instance, NodeLimits.Default.RememberedRootsMax);
     }
 
     private void OnRange(ReadOnlyMemory<byte> content)

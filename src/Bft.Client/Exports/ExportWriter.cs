@@ -13,6 +13,7 @@ public sealed class ExportWriter
     private readonly Topic _topic;
     private readonly Dictionary<StreamId, (Sequence First, Sequence Last, Sequence Proven)> _streams = []; // bound: the topic's streams
     private ulong _batches;
+    private uint _epoch;
 
     /// <summary>Writes the file's header. The caller keeps the stream, and closes it.</summary>
     public ExportWriter(Stream output, ClusterId cluster, Topic topic)
@@ -60,6 +61,13 @@ public sealed class ExportWriter
 
     private void WriteRange(CertifiedRange range, Sequence from)
     {
+        if (range.Certificate.Committee is { } committee && committee.Epoch.Value > _epoch)
+        {
+            _epoch = committee.Epoch.Value;
+            WriteHead(ExportFormat.Chain, committee.Chain.Length);
+            _output.Write(committee.Chain.Span);
+        }
+
         ReadOnlyMemory<byte>[] parts =
         [
             range.Certificate.Certificate.Bytes,

@@ -21,6 +21,9 @@ internal abstract class CoreInput
     /// <summary>When it was posted to the core, as a timestamp of the stopwatch.</summary>
     public long PostedAt { get; set; }
 
+    /// <summary>The fetch that brought it, if it must keep its place among that fetch's other inputs.</summary>
+    public FetchOrder? Fetch { get; init; }
+
     public abstract void Apply(WitnessRole role, WitnessEffects effects);
 
     /// <summary>What answers it, made now and sent when all that is appended by now is durable; null for nothing.</summary>
@@ -32,11 +35,40 @@ internal abstract class CoreInput
     protected void Charge(long answerBytes) => (Grant as AdmissionQueue.Admission)?.OnAnswered(answerBytes);
 }
 
+/// <summary>What a witness may do with a batch.</summary>
+internal enum BatchUse
+{
+    /// <summary>The policy admits it, or a certificate of the present epoch covers it.</summary>
+    Any,
+
+    /// <summary>E8: it came with a certificate of an earlier epoch, which may be forged.</summary>
+    IfCovered,
+
+    /// <summary>E6: an inventory names it.</summary>
+    ToKeep,
+}
+
 internal sealed class BatchInput(VerifiedBatch batch) : CoreInput
 {
     public VerifiedBatch Batch { get; } = batch;
 
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnBatch(Batch, effects);
+    public BatchUse Use { get; init; }
+
+    public override void Apply(WitnessRole role, WitnessEffects effects)
+    {
+        switch (Use)
+        {
+            case BatchUse.IfCovered:
+                role.OnCoveredBatch(Batch, effects);
+                break;
+            case BatchUse.ToKeep:
+                role.OnBatchToKeep(Batch, effects);
+                break;
+            default:
+                role.OnBatch(Batch, effects);
+                break;
+        }
+    }
 }
 
 internal sealed class AcksInput(VerifiedAck[] acks) : CoreInput
@@ -48,7 +80,12 @@ internal sealed class AcksInput(VerifiedAck[] acks) : CoreInput
 
 internal sealed class CertificateInput(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements) : CoreInput
 {
+    public VerifiedCertificate Certificate => certificate;
+
     public Slot Slot => certificate.Batch.Slot;
+
+    /// <summary>A peer sent it on its exchange call.</summary>
+    public bool IsPeersTip { get; init; }
 
     public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnCertificate(certificate, statements, effects);
 }

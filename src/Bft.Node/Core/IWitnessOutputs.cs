@@ -43,4 +43,9 @@ internal interface IWitnessOutputs
 
     /// <summary>Answer a batch for a stored slot, as <see cref="StoredAnswers"/> says.</summary>
     void Answer(StoredSlotOffer offer);
+
+    /// <summary>E1: the witness has moved to a later committee. All calls must end before anything else is sent.</summary>
+    void OnCommittee(Committee committee)
+    {
+    }
 }

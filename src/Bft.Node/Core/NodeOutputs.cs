@@ -12,6 +12,10 @@ internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, To
 {
     public ILogger Log => log;
 
+    public required Action<Committee> CommitteeChanged { get; init; }
+
+    public void OnCommittee(Committee committee) => CommitteeChanged(committee);
+
     public void ToPeer(WitnessIndex? peer, IExchangeRequest frame, int bytes) => peers.Post(peer, frame, bytes);
 
     public void TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip) => peers.PostTip(peer, stream, tip);

@@ -59,6 +59,12 @@ internal static class Outgoing
             }
         }
 
+        foreach ((WitnessIndex? peer, CommitteeMessage message) in effects.CommitteeMessages)
+        {
+            CommitteeFrame frame = CommitteeFrame.From(message);
+            outputs.ToPeer(peer, frame, FrameBytes.Of(frame));
+        }
+
         foreach (StoredSlotOffer offer in effects.Offers)
         {
             outputs.Answer(offer);

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Storage;
 
@@ -48,9 +49,9 @@ internal sealed class WitnessCore
     /// <summary>Rises with each turn of the core, except while a commit is being flushed. Any thread reads it.</summary>
     public long Progress => Volatile.Read(ref _progress);
 
-    public void Start(Run run, bool isMemoryLost)
+    public void Start(Run run, bool isMemoryLost, Committee? newest = null)
     {
-        _driver.Start(run, isMemoryLost);
+        _driver.Start(run, isMemoryLost, newest);
         _journalThread.Start();
         _thread.Start();
     }

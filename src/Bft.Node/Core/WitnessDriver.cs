@@ -22,23 +22,24 @@ internal sealed class WitnessDriver
     private readonly WitnessEffects _effects = new();
     private readonly Repairs _repairs;
     private readonly HeldAcks _heldAcks;
+    private readonly UnconfirmedInputs _unconfirmed;
     private readonly PublisherTips _publisherTips = new();
     private CommitBodies _open = new();
     private CommitBodies _sealed = new();
     private JournalCommit? _outstanding;
     private JournalCommit? _checkpoint; // sealed, and not yet taken by the host
     private ulong _durableMark;
+    private volatile bool _isServingReaders;
     private volatile WitnessState _state = WitnessState.Recovering;
 
     /// <param name="role">Replayed, with the journal and the store, by <see cref="WitnessJournal.Open"/>.</param>
     /// <param name="journal">Open.</param>
     /// <param name="store">What it indexes.</param>
     /// <param name="outputs">Where everything leaves.</param>
-    /// <param name="self">Which witness.</param>
-    /// <param name="witnesses">How many there are.</param>
-    public WitnessDriver(WitnessRole role, WitnessJournal journal, BatchStore store, IWitnessOutputs outputs, WitnessIndex self, int witnesses)
+    public WitnessDriver(WitnessRole role, WitnessJournal journal, BatchStore store, IWitnessOutputs outputs)
     {
-        _repairs = new Repairs(journal, store, outputs, self, witnesses);
+        _repairs = new Repairs(journal, store, outputs, () => role.Sources);
+        _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         _heldAcks = new HeldAcks(store);
         _role = role;
         _journal = journal;
@@ -82,12 +83,17 @@ internal sealed class WitnessDriver
     /// <summary>Whether it acks. Any thread reads it.</summary>
     public WitnessState State => _state;
 
+    /// <summary>E10: whether it is a member that has taken over, so that clients may rely on what it lists. Any thread reads it.</summary>
+    public bool IsServingReaders => _isServingReaders;
+
     /// <summary>A run begins.</summary>
     /// <param name="run">Its name.</param>
     /// <param name="isMemoryLost">W9: there were others, of which nothing is left.</param>
-    public void Start(Run run, bool isMemoryLost = false)
+    /// <param name="newest">The newest committee that the witness's files know, which may be later than the journal's.</param>
+    public void Start(Run run, bool isMemoryLost = false, Committee? newest = null)
     {
         _role.Start(run, _effects);
+        _role.OnCommittee(newest ?? _role.Committee, _effects);
         if (isMemoryLost)
         {
             _role.LoseMemory(_effects);
@@ -99,6 +105,37 @@ internal sealed class WitnessDriver
     public bool IsStored(Slot slot) => _store.IsStored(slot);
 
     public void Apply(CoreInput input)
+    {
+        if (input is InquiryInput && !_isServingReaders)
+        {
+            // E10: its answer could hide what was certified. The publisher asks again.
+            input.Release();
+        }
+        else if (_role.Committee.Epoch != Epoch.Zero && _unconfirmed.TryHold(input))
+        {
+            Perform();
+        }
+        else
+        {
+            ApplyNow(input);
+        }
+
+        if (input is BatchAnswerInput)
+        {
+            ReleaseConfirmed();
+        }
+    }
+
+    private void ReleaseConfirmed()
+    {
+        if (!_unconfirmed.IsEmpty)
+        {
+            _unconfirmed.Release(ApplyNow);
+            Perform();
+        }
+    }
+
+    private void ApplyNow(CoreInput input)
     {
         int recorded = _open.Count;
         if (input is RepairInput repair && repair.Apply(_repairs) is { } mended)
@@ -147,6 +184,8 @@ internal sealed class WitnessDriver
         }
 
         Perform();
+        _unconfirmed.OnTick();
+        ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
         _journal.OnTick(nowMs);
         _repairs.OnTick();
@@ -263,9 +302,23 @@ internal sealed class WitnessDriver
     private void Perform(bool isAlone = false)
     {
         Decided?.Invoke(_effects);
-        if (_effects.LostMemory is not null)
+        _isServingReaders = _role.IsMember && _role.HasTakenOver;
+#if PLANTED
+        _isServingReaders |= Crypto.Planted.Is("serves-before-take-over");
+#endif
+        if (_effects.LostMemory is not null || _effects.NewCommittee is not null)
         {
             _heldAcks.Clear();
+        }
+
+        if (_effects.NewCommittee is { } committee)
+        {
+            _outputs.OnCommittee(committee);
+        }
+
+        foreach (FetchOrder order in _effects.Abandoned)
+        {
+            _unconfirmed.Drop(order);
         }
 
         if (isAlone)
@@ -289,7 +342,11 @@ internal sealed class WitnessDriver
             Recorded.OnStored(tip);
         }
 
-        Show(_role.IsSilenced ? WitnessState.NotAcking : _role.IsAsking ? WitnessState.Recovering : WitnessState.Serving);
+        Show(!_role.IsMember ? (_role.HasLeft ? WitnessState.Left : WitnessState.Following)
+            : _role.IsSilenced ? WitnessState.NotAcking
+            : !_role.HasTakenOver ? WitnessState.TakingOver
+            : _role.IsAsking ? WitnessState.Recovering
+            : WitnessState.Serving);
         Outgoing.Perform(_effects, _outputs, _publisherTips, WriteBacks, _store);
         TipFork[] forks = [.. _effects.TipForks];
         _effects.Clear();
@@ -316,6 +373,15 @@ internal sealed class WitnessDriver
                     break;
                 case (WitnessState.NotAcking, WitnessState.Serving):
                     _outputs.Log.DataLossOver();
+                    break;
+                case (_, WitnessState.Following):
+                    _outputs.Log.Following();
+                    break;
+                case (_, WitnessState.Left):
+                    _outputs.Log.Left(_role.Committee.Epoch.Value);
+                    break;
+                case (WitnessState.TakingOver, WitnessState.Serving):
+                    _outputs.Log.TakenOver(_role.Committee.Epoch.Value);
                     break;
                 case (_, WitnessState.Serving):
                     _outputs.Log.Acknowledging();

@@ -184,4 +184,23 @@ internal static partial class LogEvents
     [LoggerMessage(608, LogLevel.Information,
         "Tiering is off, and all segments are local. You can delete the objects under {Folder}/ in {Store}.")]
     public static partial void TieringTurnedOff(this ILogger log, string folder, string store);
+
+    [LoggerMessage(700, LogLevel.Information, "The committee has changed. Epoch {Epoch} has the witnesses {Members}.")]
+    public static partial void CommitteeChanged(this ILogger log, uint epoch, string members);
+
+    [LoggerMessage(701, LogLevel.Information, "This witness has taken over for epoch {Epoch}, and is acknowledging batches.")]
+    public static partial void TakenOver(this ILogger log, uint epoch);
+
+    [LoggerMessage(702, LogLevel.Information,
+        "This witness copies the cluster's data as a follower. It acknowledges nothing until a change of committee adds its key.")]
+    public static partial void Following(this ILogger log);
+
+    [LoggerMessage(703, LogLevel.Warning,
+        "This witness is not a member in epoch {Epoch}. Keep it running until `bft committee status` says that it may be "
+        + "switched off.")]
+    public static partial void Left(this ILogger log, uint epoch);
+
+    [LoggerMessage(704, LogLevel.Warning,
+        "The copy of the chain of committees could not be written to {Path}: {Reason} The journal still has the chain.")]
+    public static partial void ChainNotSaved(this ILogger log, string path, string reason);
 }

@@ -9,7 +9,7 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
 {
     private StatusFrame _status = report.Summary();
 
-    public void Register(CommitteeSize size, RecordCounts recorded, NodeLoad load, ConnectionLimiter limiter, LogQueue log)
+    public void Register(Func<Committee> committee, RecordCounts recorded, NodeLoad load, ConnectionLimiter limiter, LogQueue log)
     {
         // A meter reads its instruments in the order of their creation, so this one refreshes the status for the rest.
         meter.CreateObservableGauge("bft_state", States, description: "The state of the witness: 1 for the current state, 0 for the others.");
@@ -21,8 +21,9 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
             "bft_queue_length",
             () => Enum.GetValues<Stage>().Select(stage => new Measurement<int>(load.LengthOf(stage), NodeInstruments.Tag("stage", stage))),
             description: "Frames, inputs or batches that wait in a stage.");
-        Gauge("bft_witnesses", "The number of witnesses in the cluster.", () => size.Count);
-        Gauge("bft_quorum", "The number of witnesses that must acknowledge a batch.", () => size.Quorum);
+        Gauge("bft_witnesses", "The number of witnesses in the cluster.", () => committee().Size.Count);
+        Gauge("bft_quorum", "The number of witnesses that must acknowledge a batch.", () => committee().Size.Quorum);
+        Gauge("bft_epoch", "The newest epoch that the witness knows. Each change of committee adds 1.", () => committee().Epoch.Value);
         Gauge("bft_behind_batches", "Batches that are known to be certified and are not stored here yet.", () => _status.Load.BehindBatches);
         Gauge("bft_connections", "Open incoming connections from clients, peers and unauthenticated callers.", () => limiter.ConnectionCount);
         Gauge("bft_reload_failed", "1 from a failed reload of cluster.yaml until one succeeds, otherwise 0.", () => _status.HasReloadFailed ? 1 : 0);

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Storage;
@@ -16,7 +17,7 @@ internal sealed class StatusReport(
     internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
     private readonly long _startedUnixMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
-    public InfoFrame Info { get; } = new(
+    public InfoFrame Info => new(
         identity.Committee.Cluster,
         identity.Index,
         identity.Signer.PublicKey,
@@ -56,6 +57,7 @@ internal sealed class StatusReport(
         {
             HasReloadFailed = hasReloadFailed,
             Load = load.Now,
+            Epoch = identity.Committee.Epoch,
             Run = run,
             Mark = driver.DurableMark,
             StartedUnixMs = _startedUnixMs,
@@ -65,7 +67,7 @@ internal sealed class StatusReport(
             DamagedCount = store.Damages.Count,
             RepairedCount = store.Damages.Mended,
             Work = new WorkCounts(SignatureCounts.Made, SignatureCounts.Verified, FileDisk.Flushes.Count, (long)GC.GetTotalPauseDuration().TotalMicroseconds, GC.GetTotalAllocatedBytes()),
-            Peers = [.. peers.All.Select(link => new PeerStatus(link.Peer, link.IsConnected, link.LastHeardMs))],
+            Peers = [.. peers.All.Where(link => link.Standing != WitnessStanding.Leaver).Select(link => new PeerStatus(link.Peer, link.IsConnected, link.LastHeardMs))],
         };
     }
 
@@ -78,6 +80,9 @@ internal sealed class StatusReport(
                 + "start-up rollback check. If this lasts, check that the other witnesses are running and reachable",
             WitnessState.NotAcking =>
                 $"The witness has lost data and acknowledges no batches for two days. See {DataLossHelp}",
+            WitnessState.Following => "The witness copies the cluster's data, and is not a member of the committee",
+            WitnessState.TakingOver => "The witness is taking over from the previous committee. If this lasts, see `bft committee status`",
+            WitnessState.Left => "The witness has left the committee. `bft committee status` says when it may be switched off",
             WitnessState.Stalled => "The witness is making no progress and acknowledges no batches. Check whether its disk "
                 + "still completes writes",
             _ => "",

@@ -11,6 +11,9 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
     /// <summary>Whether the last reload failed. Any thread may read it.</summary>
     public bool HasFailed => _hasFailed;
 
+    /// <summary>Is called after each reload, as the followers may have changed.</summary>
+    public Action? Reloaded { get; init; }
+
     public static void LogWarnings(ClusterFile cluster, ILogger log)
     {
         foreach (string warning in cluster.Warnings)
@@ -28,6 +31,7 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
             identity.Reload(options);
             limiter.KeepOnly(identity.Certificate.Pin);
             lifetime.EndCalls();
+            Reloaded?.Invoke();
             _hasFailed = false;
             LogWarnings(identity.Cluster, log);
             string later = string.Join(", ", ((string[])

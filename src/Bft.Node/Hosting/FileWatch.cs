@@ -14,7 +14,7 @@ internal sealed class FileWatch
     public FileWatch(NodeOptions options)
     {
         (string certificate, string key) = TlsCertificate.PathsOf(options);
-        _paths = [options.ClusterFile, certificate, key];
+        _paths = [options.ClusterFile, certificate, key, options.KeyFile + NodeOptions.NextKeySuffix];
         _applied = _seen = Fingerprint();
     }
 

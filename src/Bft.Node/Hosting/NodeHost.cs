@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
@@ -55,7 +56,7 @@ public static class NodeHost
         ILogger log = LogTo(lines);
         ConfigurationReload.LogWarnings(identity.Cluster, log);
 
-        int peers = identity.Cluster.Witnesses.Count - 1;
+        int peers = identity.Cluster.Witnesses.Concat(identity.Cluster.Followers).DistinctBy(entry => entry.Index).Count() - 1;
         NodeOptions fitted = options with { Edge = options.Edge.With(identity.Cluster.Edge) };
         fitted = MemoryBudget.Fit(fitted, system.HeapBytes, identity.Cluster.Limits, peers, log);
         fitted = DescriptorBudget.Fit(fitted, system, peers, log);
@@ -72,7 +73,14 @@ public static class NodeHost
             "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint);
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
-        WitnessRole role = new(identity.Committee, identity.Index, RememberedSignatures.Instance.Remembering(identity.Signer), options.Limits);
+
+        // The journal says which epochs this witness has closed. The files may know later ones, which it adopts after its start.
+        Committee newest = identity.Committee;
+        WitnessRole role = new(newest.At(Epoch.Zero)!, identity.Index, RememberedSignatures.Instance.Remembering(identity.Signer), options.Limits)
+        {
+            OtherKeys = key => identity.SignerOf(key) is { } signer ? RememberedSignatures.Instance.Remembering(signer) : null,
+            MayPublish = stream => identity.Cluster.MayPublish(stream.Topic, stream.Publisher),
+        };
         IDisk disk = options.Disk(options.DataDirectory);
         using Tiering? tiering = await Tiering.OpenAsync(options, identity, disk, log, cancellationToken);
         long begun = Stopwatch.GetTimestamp();
@@ -92,7 +100,9 @@ public static class NodeHost
         }
 
         tiering?.MakeRoom();
+        identity.MoveTo(role.Committee);
         CoreMailbox mailbox = new();
+        identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));
         ByteBudget input = new(options.Edge.InputBytesMax);
         AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone))
         {
@@ -102,25 +112,28 @@ public static class NodeHost
         TopicSignals topics = new();
         SlowReaders slowReaders = new(options.Edge);
         PeerDialer dialer = new(identity, options.Edge, log, options.Proxy);
-        PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
+        using PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
         PeerFetches fetches = new(dialer, mailbox, input, options.Edge);
         using CatchUp catchUp = new(identity, dialer, fetches, mailbox, options.Edge, log, lifetime.Stopping);
         RepairFetches repairs = new(identity, store, dialer, fetches, mailbox, log, lifetime.Stopping);
         StoredOffers offers = new(new StoredAnswers(store, new BatchVerifier(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance)), publishers);
-        WitnessDriver driver = new(role, journal, store, new NodeOutputs(publishers, peers, topics, catchUp, repairs, offers, log), identity.Index, identity.Committee.Size.Count)
+        CommitteeMove move = new(options, identity, peers, lifetime, log);
+        WitnessDriver driver = new(role, journal, store, new NodeOutputs(publishers, peers, topics, catchUp, repairs, offers, log) { CommitteeChanged = move.To })
         {
             Decided = instruments.OnDecided,
         };
+        peers.NeedsLeavers = () => !driver.IsServingReaders;
+        move.SaveCopy();
         ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval);
         WitnessCore core = new(driver, mailbox) { Instruments = instruments };
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
         ConnectionLimiter limiter = new(options.Edge, log);
         StallDetector stalls = new(() => core.Progress, log);
-        ConfigurationReload reload = new(options, identity, lifetime, limiter, log);
+        ConfigurationReload reload = new(options, identity, lifetime, limiter, log) { Reloaded = () => peers.Update(reconnects: false) };
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
         StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load) { Tiering = tiering };
-        new NodeGauges(instruments.Meter, status).Register(identity.Committee.Size, driver.Recorded, load, limiter, lines);
+        new NodeGauges(instruments.Meter, status).Register(() => identity.Committee, driver.Recorded, load, limiter, lines);
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(Path.Combine(options.DataDirectory, "clock"), () => journal.ClockMs, TimeProvider.System);
@@ -130,12 +143,15 @@ public static class NodeHost
             identity,
             options.Edge,
             limiter,
-            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime),
+            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime)
+            {
+                IsServingReaders = () => driver.IsServingReaders,
+            },
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
 
         HealthService health = app.Services.GetRequiredService<HealthService>();
         sighup.Serve(reload.Run);
-        core.Start(run, isMemoryLost: options.IsDataLost && journal.Journal.DurableMark == 0);
+        core.Start(run, isMemoryLost: options.IsDataLost && journal.Journal.DurableMark == 0, newest);
         Task inPlace = lifetime.EverySecondAsync(_ => ThrowIfGone(directory, options.DataDirectory));
         Task background = Task.WhenAll(((Task[])
         [

@@ -8,79 +8,131 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>Who this witness is: its cluster, its keys, its place in the committee. Everything is checked before anything is opened.</summary>
-/// <remarks>Committee, own key and address stay; clients, policies, others' addresses and pins, and the TLS certificate may be replaced while it runs. Thread-safe.</remarks>
+/// <remarks>Its index and address stay. The committee, the policies, the addresses of others and the TLS certificate may be replaced while it runs. Thread-safe.</remarks>
 internal sealed class NodeIdentity : IDisposable
 {
+    private readonly Lock _gate = new();
     private volatile Replaceable _current;
 
-    private NodeIdentity(ClusterFile cluster, WitnessIndex index, Ed25519Signer signer, TlsCertificate certificate, IPEndPoint listen)
-    {
-        _current = new Replaceable(cluster, certificate);
-        Committee = cluster.Committee;
-        Index = index;
-        Signer = signer;
-        Listen = listen;
-    }
+    private NodeIdentity(Replaceable current, WitnessIndex index, IPEndPoint listen) => (_current, Index, Listen) = (current, index, listen);
 
-    /// <summary>As it was read last.</summary>
+    /// <summary>As it was read last, with the newest committee.</summary>
     public ClusterFile Cluster => _current.Cluster;
 
-    public Committee Committee { get; }
+    public Committee Committee => Cluster.Committee;
 
-    public WitnessEntry Self => Cluster.Witnesses[Index.Value];
+    public WitnessEntry Self => Cluster.EntryOf(Index) ?? _current.First;
 
     public WitnessIndex Index { get; }
 
-    public Ed25519Signer Signer { get; }
+    /// <summary>The key by which the peers know this witness now.</summary>
+    public Ed25519Signer Signer => _current.Keys.MinBy(key => (int?)Cluster.WitnessOf(key.PublicKey)?.Standing ?? int.MaxValue)!;
+
+    /// <summary>Null if the witness left before the last change, or is no longer listed as a follower.</summary>
+    public WitnessStanding? Standing => Cluster.WitnessOf(Signer.PublicKey)?.Standing;
 
     public TlsCertificate Certificate => _current.Certificate;
 
     public IPEndPoint Listen { get; }
 
+    /// <summary>Is told of a verified later committee. The core adopts it, and then calls <see cref="MoveTo"/>.</summary>
+    public Action<Committee> OnLearned { get; set; } = _ => { };
+
+    /// <summary>Where the witness keeps a copy of the chain, which tells it its index and address before the journal is open.</summary>
+    public static string ChainCopyOf(NodeOptions options) => Path.Combine(options.DataDirectory, ClusterFile.ChainFileName);
+
     /// <exception cref="NodeFailure">Something is missing or contradicts cluster.yaml.</exception>
     public static NodeIdentity Load(NodeOptions options)
     {
         ClusterFile cluster = ClusterFile.Load(options.ClusterFile);
-        using SecretBytes seed = KeyFile.Load(options.KeyFile, options.KeyPermissions);
-        Ed25519Signer signer = new(seed.Span);
+        cluster = cluster.With(CommitteeFiles.LoadCopy(ChainCopyOf(options), cluster.Committee));
+        Ed25519Signer[] keys = [LoadKey(options.KeyFile, options)];
         try
         {
-            WitnessIndex index = cluster.Committee.IndexOf(signer.PublicKey)
+            keys = WithNextKey(keys, options);
+            WitnessIndex index = cluster.Committee.IndexEverOf(keys[0].PublicKey) ?? cluster.WitnessOf(keys[0].PublicKey)?.Index
                 ?? throw new NodeFailure(NodeExitCode.Key,
-                    $"{options.KeyFile}: the public key {signer.PublicKey} does not belong to any witness in "
-                    + $"{options.ClusterFile}. Check that the key and the cluster file are from the same cluster.");
-            WitnessEntry self = cluster.Witnesses[index.Value];
-            return new NodeIdentity(cluster, index, signer, TlsCertificate.Load(options, self), options.Listen ?? ListenAt(self));
+                    $"{options.KeyFile}: the public key {keys[0].PublicKey} does not belong to any witness in "
+                    + $"{options.ClusterFile}. Check that the key and the cluster file are from the same cluster. A new "
+                    + "witness must be listed under followers.");
+            WitnessEntry self = cluster.EntryOf(index)!;
+            return new NodeIdentity(new Replaceable(cluster, TlsCertificate.Load(options, self), keys, self), index, options.Listen ?? ListenAt(self));
         }
         catch
         {
-            signer.Dispose();
+            Array.ForEach(keys, key => key.Dispose());
             throw;
         }
     }
 
-    /// <summary>Reads cluster.yaml and the TLS certificate again. When either cannot be used, both stay as they were.</summary>
+    /// <summary>Returns the signer of a key of this witness, or null if it has no such key.</summary>
+    public Ed25519Signer? SignerOf(PublicKey key) => Array.Find(_current.Keys, own => own.PublicKey == key);
+
+    /// <summary>Reads cluster.yaml, the next key and the TLS certificate again. When one cannot be used, all stay as they were.</summary>
     /// <exception cref="NodeFailure">It cannot be used, or is another cluster's.</exception>
     /// <exception cref="ClusterFileException">As when it is loaded.</exception>
     public void Reload(NodeOptions options)
     {
-        ClusterFile cluster = ClusterFile.Load(options.ClusterFile);
-        if (cluster.Committee.Cluster != Committee.Cluster)
+        ClusterFile read = ClusterFile.Load(options.ClusterFile);
+        if (read.Committee.Cluster != Committee.Cluster)
         {
             throw new NodeFailure(NodeExitCode.Settings,
                 $"{options.ClusterFile}: the name, nonce, witness keys and limits cannot change, because they determine "
-                + $"the cluster id. The file describes cluster {cluster.Committee.Cluster}, but this witness belongs to "
-                + $"{Committee.Cluster}.");
+                + $"the cluster id. The file describes cluster {read.Committee.Cluster}, but this witness belongs to "
+                + $"{Committee.Cluster}. `bft committee` changes the witnesses.");
         }
 
         // The certificate before stays undisposed: handshakes under way use it.
-        _current = new Replaceable(cluster, TlsCertificate.Load(options, cluster.Witnesses[Index.Value]));
+        TlsCertificate certificate = TlsCertificate.Load(options, read.With(Committee).EntryOf(Index) ?? Self);
+        Ed25519Signer[] keys = WithNextKey(_current.Keys, options);
+        lock (_gate)
+        {
+            _current = _current with { Cluster = read.With(Committee), Certificate = certificate, Keys = keys };
+        }
+
+        if (read.Committee.Epoch.Value > Committee.Epoch.Value)
+        {
+            OnLearned(read.Committee);
+        }
+    }
+
+    /// <summary>The core has adopted a committee.</summary>
+    public void MoveTo(Committee committee)
+    {
+        lock (_gate)
+        {
+            _current = _current with { Cluster = Cluster.With(committee) };
+        }
     }
 
     public void Dispose()
     {
-        Signer.Dispose();
+        Array.ForEach(_current.Keys, key => key.Dispose());
         Certificate.Dispose();
+    }
+
+    private static Ed25519Signer LoadKey(string path, NodeOptions options)
+    {
+        using SecretBytes seed = KeyFile.Load(path, options.KeyPermissions);
+        return new Ed25519Signer(seed.Span);
+    }
+
+    /// <summary>The keys that were loaded earlier stay, because the core may be signing with one of them.</summary>
+    private static Ed25519Signer[] WithNextKey(Ed25519Signer[] keys, NodeOptions options)
+    {
+        if (!File.Exists(options.KeyFile + NodeOptions.NextKeySuffix))
+        {
+            return keys;
+        }
+
+        Ed25519Signer next = LoadKey(options.KeyFile + NodeOptions.NextKeySuffix, options);
+        if (Array.TrueForAll(keys, key => key.PublicKey != next.PublicKey))
+        {
+            return [.. keys, next];
+        }
+
+        next.Dispose();
+        return keys;
     }
 
     private static IPEndPoint ListenAt(WitnessEntry self)
@@ -88,9 +140,10 @@ internal sealed class NodeIdentity : IDisposable
         Uri address = self.Address;
         IPAddress ip = IPAddress.TryParse(address.DnsSafeHost, out IPAddress? literal) ? literal
             : address.IsLoopback ? IPAddress.Loopback
-            : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+            : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any
+            : IPAddress.Any;
         return new IPEndPoint(ip, address.Port);
     }
 
-    private sealed record Replaceable(ClusterFile Cluster, TlsCertificate Certificate);
+    private sealed record Replaceable(ClusterFile Cluster, TlsCertificate Certificate, Ed25519Signer[] Keys, WitnessEntry First);
 }

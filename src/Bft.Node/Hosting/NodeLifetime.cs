@@ -9,6 +9,7 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private volatile CancellationTokenSource _calls = new();
+    private volatile string _whyEnded = "";
 
     /// <summary>Fires when the process begins to stop.</summary>
     public CancellationToken Stopping => _stopping.Token;
@@ -33,7 +34,7 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {
             throw new RpcException(new Status(StatusCode.Unavailable,
-                "The witness reloaded cluster.yaml. Open the call again."));
+                _whyEnded));
         }
         catch (RpcException failure)
         {
@@ -89,11 +90,10 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
     }
 
     /// <summary>Ends the calls that are open: each opens again under what holds now, or is refused.</summary>
-    public void EndCalls()
+    public void EndCalls(string why = "The witness reloaded cluster.yaml. Open the call again.")
     {
-        CancellationTokenSource before = _calls;
-        _calls = new CancellationTokenSource();
-        _ = before.CancelAsync();
+        _whyEnded = why;
+        _ = Interlocked.Exchange(ref _calls, new CancellationTokenSource()).CancelAsync();
     }
 
     public Task StopAsync() => _stopping.CancelAsync();

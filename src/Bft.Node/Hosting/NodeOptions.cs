@@ -8,6 +8,9 @@ namespace Bft.Node;
 /// <summary>The settings of one witness process. Settings that the whole cluster shares are in cluster.yaml.</summary>
 public sealed record NodeOptions
 {
+    /// <summary>Beside the key file, the file with this suffix holds the key that the witness will have after a change.</summary>
+    public const string NextKeySuffix = ".next";
+
     /// <summary>The path of cluster.yaml.</summary>
     public required string ClusterFile { get; init; }
 

@@ -19,6 +19,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
     private const int SignatureBytes = 4 * 1024;
 
     private const int MessageBytes = 100; // being ahead means about the same in both units
+    private const int ReadFactor = 8; // each batch of a question costs the read of its statement
 
     private const int InquiryBytes = 64 * 1024; // the answer
 
@@ -39,6 +40,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
         CertifiedFrame certified => new PublishCost(FrameBytes.Of(certified) + (SignatureBytes * (certified.Statements.Count + 1L)), 1),
         InquiryFrame => new PublishCost(InquiryBytes, 1, Answer: InquiryBytes - FrameBytes.Overhead),
         FetchFrame => new PublishCost(OwnBodiesBytes, 1, Answer: OwnBodiesBytes - FrameBytes.Overhead),
+        CommitteeFrame question => new PublishCost(FrameBytes.Overhead + (ReadFactor * question.Message.Length), 0),
         _ => new PublishCost(FrameBytes.Overhead, 1),
     };
 

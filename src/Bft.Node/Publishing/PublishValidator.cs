@@ -1,6 +1,7 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
@@ -27,6 +28,7 @@ internal sealed class PublishValidator(
 
     private readonly Dictionary<Slot, VerifiedStatement> _covered = []; // bound: the statements of one frame
     private readonly RangeVerifier _ranges = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax), batches);
+    private BatchUse _coveredUse;
 
     public AckFilter AckFilter { get; } = new();
 
@@ -36,6 +38,7 @@ internal sealed class PublishValidator(
         CertifiedFrame certified => OnCertified(certified),
         InquiryFrame inquiry => ValidatedFrame.Of(new InquiryInput(inquiry.Topic, client, reply)),
         FetchFrame fetch => ValidatedFrame.Of(new OwnBodiesInput(fetch, client, OwnBodiesBytes, reply)),
+        CommitteeFrame message => OnQuestion(message),
         MalformedFrame malformed => ValidatedFrame.Faulty(malformed.Sentence),
         _ => default,
     };
@@ -55,7 +58,7 @@ internal sealed class PublishValidator(
         {
             // R5, W5: a certificate beats policy, and the caller showed it.
             return batches.TryVerifyBody(covered, signed.Body, signed.BodyOwner, out VerifiedBatch? whole, out reason)
-                ? ValidatedFrame.Of(new BatchInput(whole))
+                ? ValidatedFrame.Of(new BatchInput(whole) { Use = _coveredUse })
                 : ValidatedFrame.Faulty(
                     $"The body of a certified batch fails verification: {RejectSentence.Of(reason)}.");
         }
@@ -80,6 +83,18 @@ internal sealed class PublishValidator(
                 new Refusal(statement.Reference.Slot, ReasonOf(reason),
                     Text: $"the batch fails verification: {RejectSentence.Of(reason)}"),
                 reason == RejectReason.BadSignature ? "sent batches with invalid signatures" : null);
+    }
+
+    /// <summary>E9: a receiver asks which batches of earlier epochs this witness stores.</summary>
+    private ValidatedFrame OnQuestion(CommitteeFrame frame)
+    {
+        if (!CommitteeMessage.TryParse(cluster.Committee.Cluster, frame.Message.Span, out CommitteeMessage? message) || message is not BatchQuestion question)
+        {
+            return ValidatedFrame.Faulty("The committee message is malformed, or does not belong on a publish call.");
+        }
+
+        CommitteeFrame answer = CommitteeFrame.From(StoredBatches.Answer(store, question, new TopicVisibility(cluster, client).MaySee));
+        return ValidatedFrame.Answer(answer, FrameBytes.Of(answer));
     }
 
     private Refusal? WhyRefused(BatchStatement statement)
@@ -145,6 +160,7 @@ internal sealed class PublishValidator(
                     $"The certificate or its statements fail verification: {RejectSentence.Of(reason)}.");
         }
 
+        _coveredUse = certificate.Epoch == cluster.Committee.Epoch ? BatchUse.Any : BatchUse.IfCovered;
         _covered.Clear();
         foreach (VerifiedStatement statement in isOwn ? [] : statements)
         {

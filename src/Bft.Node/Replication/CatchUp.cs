@@ -77,7 +77,7 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
                 over.Dispose();
             }
 
-            core.Post(new FetchEndedInput(order));
+            core.Post(new FetchEndedInput(order) { Fetch = order });
         }
     }
 

@@ -26,6 +26,7 @@ internal sealed class CatchUpValidator(ClusterFile cluster, ISignatureScheme sch
     private readonly AckVerifier _floors = new(cluster.Committee, scheme, rememberedRootsMax: 1);
     private readonly AwaitedBodies _bodies = new(batches);
     private bool _isFloorNamed;
+    private BatchUse _bodyUse;
 
     /// <inheritdoc/>
     public FetchFrame Request { get; } = new(
@@ -76,13 +77,14 @@ internal sealed class CatchUpValidator(ClusterFile cluster, ISignatureScheme sch
             return ValidatedFrame.Lied(RejectReason.OtherParty);
         }
 
+        _bodyUse = certificate.Epoch == cluster.Committee.Epoch ? BatchUse.Any : BatchUse.IfCovered;
         _bodies.Clear();
         foreach (VerifiedStatement statement in statements)
         {
             _bodies.Add(statement);
         }
 
-        return ValidatedFrame.Of(new CertificateInput(certificate, statements) { Bytes = FrameBytes.Of(frame) });
+        return ValidatedFrame.Of(new CertificateInput(certificate, statements) { Bytes = FrameBytes.Of(frame), Fetch = order });
     }
 
     /// <summary>W6: treated as if its publisher had sent it, policy and signature too.</summary>
@@ -98,18 +100,18 @@ internal sealed class CatchUpValidator(ClusterFile cluster, ISignatureScheme sch
             return ValidatedFrame.Lied(RejectReason.OtherSlot);
         }
 
-        if (!cluster.MayPublish(statement.Header.Topic, statement.Header.Publisher))
+        if (!order.IsToKeep && !cluster.MayPublish(statement.Header.Topic, statement.Header.Publisher))
         {
             return default;
         }
 
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)
-            ? ValidatedFrame.Of(new BatchInput(batch) { Bytes = signed.Body.Length + statement.Bytes.Length })
+            ? ValidatedFrame.Of(new BatchInput(batch) { Bytes = signed.Body.Length + statement.Bytes.Length, Use = order.IsToKeep ? BatchUse.ToKeep : BatchUse.Any })
             : ValidatedFrame.Lied(reason);
     }
 
     private ValidatedFrame OnBody(BodyFrame frame) => _bodies.TryTake(frame, out VerifiedBatch? batch, out RejectReason reason)
-        ? ValidatedFrame.Of(new BatchInput(batch) { Bytes = Math.Max(frame.Body.Length + batch.Statement.Statement.Bytes.Length, _slotBytesMin) })
+        ? ValidatedFrame.Of(new BatchInput(batch) { Bytes = Math.Max(frame.Body.Length + batch.Statement.Statement.Bytes.Length, _slotBytesMin), Use = _bodyUse, Fetch = order })
         : ValidatedFrame.Lied(reason);
 
     /// <summary>S3: whether it is accepted, the core decides; here only its proof is verified.</summary>

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
@@ -19,6 +20,7 @@ namespace Bft.Node;
 /// <param name="signatures">Checks them, and counts them for what this peer may cost.</param>
 internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, WitnessIndex peer, BatchStore store, CountedSignatures signatures)
 {
+    private const long PageCost = 1000; // microseconds of the core's time
     private const int AckBytes = 4; // in memory, for each byte on the wire
 
     private readonly AckVerifier _acks = new(committee, signatures, NodeLimits.Default.RememberedRootsMax);
@@ -30,6 +32,12 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
     /// <summary>Whether this witness's cluster.yaml lists a key under clients.</summary>
     public required Predicate<PublicKey> IsClient { get; init; }
+
+    /// <summary>The standing of the key with which the peer called.</summary>
+    public WitnessStanding Standing { get; init; }
+
+    /// <summary>Sends the peer an answer, on this witness's own call to it.</summary>
+    public Action<CommitteeMessage> Reply { get; init; } = _ => { };
 
     /// <summary>What the frame taken last cost; see <see cref="Allowance"/>.</summary>
     public long Cost { get; private set; }
@@ -43,6 +51,7 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
             TipFrame tip => OnTip(tip, out reason),
             HeartbeatFrame heartbeat => OnHeartbeat(heartbeat, out reason),
             RecallFrame recall => OnRecall(recall, out reason),
+            CommitteeFrame message => OnCommitteeMessage(message, out reason),
             EvidenceFrame proof => OnEvidence(proof, out reason),
             MalformedFrame malformed => Refuse(malformed.Reason, out reason),
             _ => null,
@@ -50,7 +59,7 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
         // A quorum's signatures over what is not stored here: nobody can make up many of these, and whoever catches up wants them all.
         long verified = signatures.Take();
-        Cost = Allowance.CostOf(frame) + (input is CertificateInput ? 0 : verified * Allowance.Signature);
+        Cost = Allowance.CostOf(frame) + (input is InventoryRequestInput ? PageCost : 0) + (input is CertificateInput ? 0 : verified * Allowance.Signature);
         return reason != RejectReason.None
             ? ValidatedFrame.Faulty($"A message fails verification: {RejectSentence.Of(reason)}.")
             : input is not null ? ValidatedFrame.Of(input)
@@ -61,6 +70,45 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
     {
         reason = given;
         return null;
+    }
+
+    private CoreInput? OnCommitteeMessage(CommitteeFrame frame, out RejectReason reason)
+    {
+        reason = CommitteeMessage.TryParse(committee.Cluster, frame.Message.Span, out CommitteeMessage? message) ? RejectReason.None : RejectReason.Malformed;
+        int bytes = AckBytes * frame.Message.Length;
+        switch (message, Standing)
+        {
+            case (VotesMessage votes, WitnessStanding.Member):
+                return OnVotes(votes, bytes, out reason);
+            case (InventoryRequest request, WitnessStanding.Member):
+                return new InventoryRequestInput(request, Reply);
+            case (InventoryPage page, not WitnessStanding.Follower):
+                return new InventoryPageInput(peer, page) { Bytes = bytes };
+            case (BatchQuestion question, not WitnessStanding.Leaver):
+                Reply(StoredBatches.Answer(store, question, _ => true));
+                return null;
+            case (BatchAnswer answer, not WitnessStanding.Follower):
+                return new BatchAnswerInput(peer, answer) { Bytes = bytes };
+            default:
+                return null;
+        }
+    }
+
+    private VotesInput? OnVotes(VotesMessage message, int bytes, out RejectReason reason)
+    {
+        reason = RejectReason.None;
+        List<VerifiedVotes> all = [];
+        foreach (Votes votes in message.Votes)
+        {
+            if (!votes.TryVerify(committee, signatures, out VerifiedVotes? verified, out reason))
+            {
+                return null;
+            }
+
+            all.Add(verified);
+        }
+
+        return new VotesInput(all) { Bytes = bytes };
     }
 
     private AcksInput? OnAcks(AcksFrame frame, out RejectReason reason)
@@ -136,7 +184,7 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         }
 
         return _acks.TryVerify(certificate, out VerifiedCertificate? verified, out reason)
-            ? new CertificateInput(verified, []) { Bytes = AckBytes * frame.Certificate.Length }
+            ? new CertificateInput(verified, []) { Bytes = AckBytes * frame.Certificate.Length, IsPeersTip = true }
             : null;
     }
 

@@ -11,7 +11,7 @@ namespace Bft.Node;
 /// <summary>A connection to one peer. The pin is checked against cluster.yaml as it is at the time of the handshake.</summary>
 internal sealed class PeerChannel(NodeIdentity identity, WitnessEntry peer, LocalSocket? socket, EdgeLimits limits, Uri? proxy = null) : IDisposable
 {
-    private readonly PinnedChannel _channel = new(peer.Address, shown => identity.Cluster.Witnesses[peer.Index.Value].Accepts(shown), new ChannelSettings
+    private readonly PinnedChannel _channel = new(peer.Address, shown => identity.Cluster.EntryOf(peer.Index)?.Accepts(shown) == true, new ChannelSettings
     {
         ConnectTimeout = limits.HelloTimeout,
         MessageBytesMax = FrameLimits.MessageBytesMax(identity.Cluster.Limits),

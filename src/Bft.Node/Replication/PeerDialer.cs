@@ -1,5 +1,7 @@
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
 using Bft.Wire.Dialing;
@@ -13,17 +15,17 @@ namespace Bft.Node;
 /// <summary>Dials other witnesses, by TLS or over their sockets on this host, and says hello with this witness's key.</summary>
 internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogger log, Uri? proxy = null)
 {
-    private readonly LocalSocket?[] _sockets = new LocalSocket?[identity.Cluster.Witnesses.Count];
+    private readonly LocalSocket?[] _sockets = new LocalSocket?[CommitteeSize.Max];
 
     /// <summary>A channel to a peer. It dials with the first call.</summary>
     public PeerChannel ChannelTo(WitnessIndex peer)
     {
-        WitnessEntry entry = identity.Cluster.Witnesses[peer.Value];
+        WitnessEntry entry = EntryOf(peer);
         return new PeerChannel(identity, entry, SocketOf(entry), limits, proxy);
     }
 
     /// <summary>The peer's host and port, as cluster.yaml has them now.</summary>
-    public string AddressOf(WitnessIndex peer) => identity.Cluster.Witnesses[peer.Value].Address.Authority;
+    public string AddressOf(WitnessIndex peer) => identity.Cluster.EntryOf(peer)?.Address.Authority ?? "";
 
     /// <summary>Opens the session on a call to a peer.</summary>
     /// <exception cref="RpcException">The peer refused, or is not there.</exception>
@@ -34,15 +36,48 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogg
     {
         ChallengeFrame challenge = await NextAsync<TReply, ChallengeFrame>(call.ResponseStream);
         OtherClusterException.ThrowIfOther(challenge, identity.Committee.Cluster);
-        HelloStatement statement = new(identity.Committee.Cluster, identity.Signer.PublicKey, channel.Peer, channel.Pin, challenge.Nonce);
-        await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.Signer.PublicKey, statement.Sign(identity.Signer)), CancellationToken.None);
-        await NextAsync<TReply, WelcomeFrame>(call.ResponseStream);
+        (Committee known, Ed25519Signer signer) = (identity.Committee, identity.Signer);
+        if (challenge.Epoch.Value > known.Epoch.Value)
+        {
+            throw Learn(known, challenge);
+        }
+
+        HelloStatement statement = new(known.Cluster, signer.PublicKey, channel.Peer, channel.Pin, challenge.Nonce);
+        HelloFrame hello = new(signer.PublicKey, statement.Sign(signer))
+        {
+            Epoch = known.Epoch,
+            NextChange = known.At(new Epoch(challenge.Epoch.Value + 1))?.Proof!.Encode(),
+        };
+        await call.RequestStream.WriteHelloAsync(hello, CancellationToken.None);
+        try
+        {
+            await NextAsync<TReply, WelcomeFrame>(call.ResponseStream);
+        }
+        catch (RpcException refused) when (refused.Trailers.Get(StatusTrailers.OtherEpoch) is not null)
+        {
+            throw new RedialException("The peer is moving to a new committee.");
+        }
 
         // Witnesses that start together find one another's addresses sooner or later than their sockets.
-        if (!channel.IsLocal && SocketOf(identity.Cluster.Witnesses[channel.Peer.Value]) is { Path: var path })
+        if (!channel.IsLocal && SocketOf(EntryOf(channel.Peer)) is { Path: var path })
         {
-            throw new SocketAvailableException(path);
+            throw new RedialException($"The peer's socket {path} is now available; reconnecting through it.");
         }
+    }
+
+    private WitnessEntry EntryOf(WitnessIndex peer) =>
+        identity.Cluster.EntryOf(peer) ?? throw new RpcException(new Status(StatusCode.Unavailable, $"Witness {peer} is no longer listed in cluster.yaml."));
+
+    /// <summary>E1: verifies the peer's longer chain. Returns the reason why the call ends, which it does in either case.</summary>
+    private RpcException Learn(Committee known, ChallengeFrame challenge)
+    {
+        if (!known.TryFollow(challenge.Chain.Span, Ed25519.Instance, out Committee? newest, out RejectReason reason) || newest == known)
+        {
+            return new RpcException(new Status(StatusCode.DataLoss, $"The peer's chain of committees is invalid: {RejectSentence.Of(reason)}."));
+        }
+
+        identity.OnLearned(newest);
+        return new RedialException("The peer knows a newer committee.");
     }
 
     /// <summary>The peer's, as cluster.yaml has it now; null when there is none on this host that is of use.</summary>
@@ -80,7 +115,6 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogg
                 $"The peer did not send the expected {typeof(TFrame).Name} while opening the session."));
     }
 
-    /// <summary>The peer was reached over TLS, but should be dialled again through its socket.</summary>
-    internal sealed class SocketAvailableException(string path)
-        : RpcException(new Status(StatusCode.Unavailable, $"The peer's socket {path} is now available; reconnecting through it."));
+    /// <summary>The peer works, but must be dialled again: through its socket, or in a new epoch.</summary>
+    internal sealed class RedialException(string why) : RpcException(new Status(StatusCode.Unavailable, why));
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Wire.Dialing;
@@ -44,6 +45,12 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
     public WitnessIndex Peer { get; } = peer;
 
+    /// <summary>The peer's standing when the link was made. A change of committee replaces the link.</summary>
+    public WitnessStanding? Standing { get; set; }
+
+    /// <summary>Tells whether the peer is to be dialled now.</summary>
+    public Func<bool> IsWanted { get; set; } = () => true;
+
     public bool IsConnected => _outbox is not null;
 
     /// <summary>Milliseconds since anything came from the peer, on any call; 0 when nothing ever did.</summary>
@@ -69,6 +76,8 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
     /// <summary>W7: a peer may sign a root for each batch, though this witness acks many at once, holds its acks back, or only fetches.</summary>
     /// <param name="batches">Recorded here so far.</param>
     public void OnRecorded(long batches) => Allowance.Earn((batches - Interlocked.Exchange(ref _recorded, batches)) * Allowance.Signature);
+
+    public bool WasHeardWithin(ulong milliseconds) => Volatile.Read(ref _heardAt) > 0 && LastHeardMs < milliseconds;
 
     public void Heard() => Volatile.Write(ref _heardAt, Stopwatch.GetTimestamp());
 
@@ -109,6 +118,11 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
     private async Task ExchangeAsync(CancellationToken cancellationToken)
     {
+        while (!IsWanted())
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken);
+        }
+
         // A channel of its own each time: the address may have been replaced, the socket be there or gone.
         using PeerChannel channel = dialer.ChannelTo(Peer);
         PeerClient client = new(channel.Calls);
@@ -117,7 +131,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         {
             await dialer.OpenAsync(call, channel);
         }
-        catch (Exception e) when (e is (RpcException and not PeerDialer.SocketAvailableException) or TimeoutException
+        catch (Exception e) when (e is (RpcException and not PeerDialer.RedialException) or TimeoutException
             && !cancellationToken.IsCancellationRequested)
         {
             _failures.OnFailed(dialer.AddressOf(Peer), Reason(e), Environment.TickCount64);

@@ -1,29 +1,64 @@
+using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>The links to all other witnesses.</summary>
-internal sealed class PeerLinks
+/// <summary>The links to all other witnesses. They follow the committee and the list of followers.</summary>
+internal sealed class PeerLinks : IDisposable
 {
-    private readonly PeerLink?[] _links;
+    /// <summary>A leaver is dialled for this long after it has called, so one that was switched off is left alone.</summary>
+    private const ulong LeaverHeardMs = 10_000;
 
-    public PeerLinks(NodeIdentity identity, Func<WitnessIndex, PeerLink> link) =>
-        _links = [.. identity.Committee.Members.Select(member => member == identity.Index ? null : link(member))];
+    private readonly NodeIdentity _identity;
+    private readonly Func<WitnessIndex, PeerLink> _newLink;
+    private readonly Lock _gate = new();
+    private readonly Dictionary<PeerLink, CancellationTokenSource> _stops = []; // bound: the links
+    private readonly List<Task> _running = []; // bound: the links, and those that are ending
+    private volatile PeerLink[] _links = [];
+    private CancellationToken? _stopping;
 
-    public IEnumerable<PeerLink> All => _links.OfType<PeerLink>();
+    public PeerLinks(NodeIdentity identity, Func<WitnessIndex, PeerLink> link)
+    {
+        (_identity, _newLink) = (identity, link);
+        Update(reconnects: false);
+    }
 
-    public PeerLink? Of(WitnessIndex peer) => _links[peer.Value];
+    public IEnumerable<PeerLink> All => _links;
+
+    /// <summary>Tells whether the take-over still needs the previous committee.</summary>
+    public Func<bool> NeedsLeavers { get; set; } = () => true;
+
+    public PeerLink? Of(WitnessIndex peer) => Array.Find(_links, link => link.Peer == peer);
+
+    /// <summary>Starts and ends links until they match the peers.</summary>
+    /// <param name="reconnects">Whether the links that stay are replaced too.</param>
+    public void Update(bool reconnects)
+    {
+        lock (_gate)
+        {
+            ClusterFile cluster = _identity.Cluster;
+            PeerLink[] before = _links;
+            _links = [.. PeerRules.PeersOf(cluster, _identity.Index, _identity.Standing).Select(peer => (reconnects ? null : Of(peer)) ?? NewLink(peer, cluster))];
+            foreach (PeerLink ended in before.Except(_links))
+            {
+                _stops.Remove(ended, out CancellationTokenSource? stop);
+                _ = stop?.CancelAsync();
+            }
+
+            StartLinks();
+        }
+    }
 
     /// <summary>To one peer, or to all that are connected.</summary>
     public void Post(WitnessIndex? peer, IExchangeRequest frame, int bytes)
     {
-        foreach (PeerLink? link in _links)
+        foreach (PeerLink link in _links)
         {
-            if (peer is null || link?.Peer == peer)
+            if ((peer is null || link.Peer == peer) && PeerRules.MayReceive(link.Standing, frame))
             {
-                link?.Tell(frame, bytes);
+                link.Tell(frame, bytes);
             }
         }
     }
@@ -31,14 +66,65 @@ internal sealed class PeerLinks
     /// <summary>W8: a stored tip, to one peer or to all.</summary>
     public void PostTip(WitnessIndex? peer, StreamId stream, TipFrame tip)
     {
-        foreach (PeerLink? link in _links)
+        foreach (PeerLink link in _links)
         {
-            if (peer is null || link?.Peer == peer)
+            if ((peer is null || link.Peer == peer) && PeerRules.MayReceive(link.Standing, tip))
             {
-                link?.TellTip(stream, tip);
+                link.TellTip(stream, tip);
             }
         }
     }
 
-    public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(All.Select(link => link.RunAsync(cancellationToken)));
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        lock (_gate)
+        {
+            _stopping = cancellationToken;
+            StartLinks();
+        }
+
+        await Task.Delay(Timeout.Infinite, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task[] running;
+        lock (_gate)
+        {
+            running = [.. _running];
+        }
+
+        await Task.WhenAll(running);
+    }
+
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            foreach (CancellationTokenSource stop in _stops.Values)
+            {
+                stop.Dispose();
+            }
+        }
+    }
+
+    private PeerLink NewLink(WitnessIndex peer, ClusterFile cluster)
+    {
+        PeerLink link = _newLink(peer);
+        link.Standing = cluster.StandingOf(peer);
+        link.IsWanted = () => link.Standing != WitnessStanding.Leaver || NeedsLeavers() || link.WasHeardWithin(LeaverHeardMs);
+        return link;
+    }
+
+    private void StartLinks()
+    {
+        if (_stopping is not { IsCancellationRequested: false } stopping)
+        {
+            return;
+        }
+
+        _running.RemoveAll(task => task.IsCompletedSuccessfully);
+        foreach (PeerLink link in _links.Where(link => !_stops.ContainsKey(link)))
+        {
+            CancellationTokenSource stop = _stops[link] = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+            CancellationToken token = stop.Token;
+            _running.Add(Task.Run(() => link.RunAsync(token), CancellationToken.None));
+        }
+    }
 }

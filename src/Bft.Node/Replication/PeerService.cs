@@ -19,13 +19,19 @@ internal sealed class PeerService(
     {
         Session session = await sessions.OpenAsync(requests, replies, isForPeers: true, context, over);
         PeerLink link = peers.Of(session.Peer!.Value) ?? throw new RpcException(new Status(StatusCode.PermissionDenied,
-            "The caller uses this witness's own key. Check the witnesses' addresses in cluster.yaml."));
+            session.Peer == identity.Index
+                ? "The caller uses this witness's own key. Check the witnesses' addresses in cluster.yaml."
+                : "Neither the caller nor this witness is a member of the committee."));
         ByteBudget budget = new(limits.InputBytesPerCallMax, input);
-        ExchangeValidator validator = new(identity.Committee, identity.Index, link.Peer, store, new CountedSignatures(RememberedSignatures.Instance))
+        ExchangeValidator validator = new(session.Cluster!.Committee, identity.Index, link.Peer, store, new CountedSignatures(RememberedSignatures.Instance))
         {
             IsClient = key => identity.Cluster.ClientOf(key) is not null,
+            Standing = session.Cluster.WitnessOf(session.Client)!.Value.Standing,
+            Reply = message => Tell(CommitteeFrame.From(message)),
         };
         await new ExchangeCall(validator, core, budget, link.Allowance, Heard).ReadAllAsync(requests, over);
+
+        void Tell(CommitteeFrame frame) => peers.Post(link.Peer, frame, FrameBytes.Of(frame));
 
         void Heard()
         {

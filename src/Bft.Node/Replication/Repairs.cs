@@ -20,7 +20,7 @@ internal sealed record RepairOrder(StreamId Stream, Sequence From, Sequence To, 
 
 /// <summary>Has what is damaged here fetched from one peer after the other (W8), and puts it into the journal again. On the core's thread.</summary>
 /// <remarks>Nothing of it reaches the role: what is repaired was stored before, nothing is acked for it (W1), and no memory of acks is in it (W9).</remarks>
-internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitnessOutputs outputs, WitnessIndex self, int witnesses)
+internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitnessOutputs outputs, Func<IReadOnlyList<WitnessIndex>> peers)
 {
     private const int SlotsMax = 64;
     private const int TimeoutTicks = 1500;
@@ -62,7 +62,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         if (_running is { } running)
         {
             // When every peer has timed out, the line is slow, so the next round gets twice the time.
-            if (++_age > TimeoutTicks << Math.Min(_timeouts / (witnesses - 1), DoublingsMax))
+            if (++_age > TimeoutTicks << Math.Min(_timeouts / Math.Max(1, peers().Count), DoublingsMax))
             {
                 _timeouts++;
                 outputs.Abandon(running);
@@ -73,7 +73,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         {
             _timeouts = 0;
         }
-        else if (--_wait <= 0)
+        else if (--_wait <= 0 && peers().Count > 0)
         {
             Begin();
         }
@@ -139,7 +139,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         if (_mended == 0)
         {
             _turn++;
-            if (++_tries < witnesses - 1)
+            if (++_tries < peers().Count)
             {
                 return;
             }
@@ -171,7 +171,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
             to = !withBodies && to >= log.Floor && !first.IsCertificate ? log.Floor.Preceding : to;
             _current = first with { Sequence = to };
             Sequence from = first.IsCertificate ? log.CoveredFrom(first.Sequence) : first.Sequence;
-            WitnessIndex peer = new((self.Value + 1 + (_turn % (witnesses - 1))) % witnesses);
+            WitnessIndex peer = peers()[_turn % peers().Count];
             (_age, _mended, _next) = (0, 0, from);
             _running = new RepairOrder(first.Stream, from, to, first.IsCertificate, withBodies, peer, _id++);
             outputs.Repair(_running);

@@ -14,6 +14,7 @@ internal static class FrameBytes
         BatchFrame batch => Overhead + batch.Batch.Body.Length,
         CertifiedFrame certified => Of(certified),
         StandingFrame standing => Of(standing),
+        CommitteeFrame committee => Overhead + committee.Message.Length,
         _ => Overhead,
     };
 

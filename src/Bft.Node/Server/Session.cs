@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
@@ -19,6 +20,9 @@ internal sealed class Session(PublicKey client, WitnessIndex? peer, ConnectionLi
 
     /// <summary>The client is this witness; null for others.</summary>
     public WitnessIndex? Peer { get; } = peer;
+
+    /// <summary>The settings and the committee under which the session was opened.</summary>
+    public ClusterFile? Cluster { get; init; }
 
     /// <summary>Counts an offence against the key, whoever else has a session on the same connection.</summary>
     /// <exception cref="RpcException">That was one too many: the call ends.</exception>
@@ -39,21 +43,35 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     /// <param name="isForPeers">Only witnesses may call.</param>
     /// <param name="context">Identifies the connection, which counts as authenticated while the session lasts.</param>
     /// <param name="cancellationToken">The call is over.</param>
+    /// <param name="isForAnyEpoch">The call only reports on this witness, so the caller may be in another epoch.</param>
     /// <exception cref="RpcException">The caller did not prove who it is, or is nobody.</exception>
     public async Task<Session> OpenAsync<TRequest, TReply>(
-        IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TReply> replies, bool isForPeers, ServerCallContext context, CancellationToken cancellationToken)
+        IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TReply> replies, bool isForPeers, ServerCallContext context, CancellationToken cancellationToken,
+        bool isForAnyEpoch = false)
         where TRequest : class, IFrame
         where TReply : class, IFrame
     {
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
         ConnectionState state = call.ConnectionState;
         Digest nonce = new(RandomNumberGenerator.GetBytes(Digest.Length));
-        await replies.WriteAsync((TReply)(object)new ChallengeFrame(nonce) { Cluster = identity.Committee.Cluster }, cancellationToken);
+        ClusterFile cluster = identity.Cluster;
+        Committee committee = cluster.Committee;
+        ChallengeFrame challenge = new(nonce) { Cluster = committee.Cluster, Epoch = committee.Epoch, Chain = committee.Chain };
+        await replies.WriteAsync((TReply)(object)challenge, cancellationToken);
         long challenged = Stopwatch.GetTimestamp();
         HelloFrame hello = await HelloAsync(requests, call, cancellationToken);
         TimeSpan roundTrip = Stopwatch.GetElapsedTime(challenged);
-        WitnessIndex? peer = identity.Committee.IndexOf(hello.Client);
-        if (peer is null && (isForPeers || identity.Cluster.ClientOf(hello.Client) is null))
+        if (isForPeers && hello.Epoch.Value > committee.Epoch.Value)
+        {
+            // E1: the caller's key may be one that only the change names.
+            Learn(hello, committee, call);
+            throw OtherEpoch(committee);
+        }
+
+        // A leaver may have been removed for a stolen key, so it may hand its data over but read nothing.
+        (WitnessIndex Index, WitnessStanding Standing)? witness = cluster.WitnessOf(hello.Client);
+        WitnessIndex? peer = witness?.Standing != WitnessStanding.Leaver || isForPeers || isForAnyEpoch ? witness?.Index : null;
+        if (peer is null && (isForPeers || cluster.ClientOf(hello.Client) is null))
         {
             limiter.Offend(call, Offence.UnknownKey, "tried to authenticate with unknown keys");
             throw Refused(StatusCode.PermissionDenied, isForPeers
@@ -72,6 +90,13 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             throw Refused(StatusCode.Unauthenticated,
                 "The hello's signature is invalid. It must cover this cluster, this witness, its TLS key and this call's "
                 + $"challenge. This witness has the cluster id {identity.Committee.Cluster}.");
+        }
+
+        if (!isForAnyEpoch && hello.Epoch != committee.Epoch)
+        {
+            // A caller that can follow has just read the chain, so one that stays behind is too old.
+            throw hello.Epoch.Value > committee.Epoch.Value ? OtherEpoch(committee) : Refused(StatusCode.PermissionDenied,
+                $"The cluster's committee has changed (epoch {committee.Epoch.Value}), and this program is too old to follow. Upgrade it.");
         }
 
         call.Caller = hello.Client;
@@ -99,7 +124,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             Close(hello.Client);
         };
         await replies.WriteAsync((TReply)(object)WelcomeFrame.Instance, cancellationToken);
-        return new Session(hello.Client, peer, limiter);
+        return new Session(hello.Client, peer, limiter) { Cluster = cluster };
     }
 
     /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>
@@ -117,12 +142,28 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
 
     private static RpcException Refused(StatusCode code, string detail) => new(new Status(code, detail));
 
+    private static RpcException OtherEpoch(Committee own) => new(
+        new Status(StatusCode.Unavailable, $"This witness is still in epoch {own.Epoch.Value}. Open the call again."),
+        new Metadata { { StatusTrailers.OtherEpoch, own.Epoch.Value.ToString(CultureInfo.InvariantCulture) } });
+
     private static RpcException TooMany(int most, string what) => new(
         new Status(
             StatusCode.ResourceExhausted,
             $"This key has reached its limit of {most} open {what}. Close publishers or subscriptions, use another key, "
             + "or raise perKeyMax under edge in each witness's cluster.yaml."),
         new Metadata { { StatusTrailers.OpenMax, most.ToString(CultureInfo.InvariantCulture) } });
+
+    private void Learn(HelloFrame hello, Committee known, BodyReader call)
+    {
+        if (known.TryFollow(hello.NextChange.Span, Ed25519.Instance, out Committee? newest, out _) && newest != known)
+        {
+            identity.OnLearned(newest);
+        }
+        else
+        {
+            limiter.Offend(call, Offence.Hostile, "sent invalid changes of committee");
+        }
+    }
 
     private void Close(PublicKey client) => _open.AddOrUpdate(client, 0, static (_, count) => count - 1);
 

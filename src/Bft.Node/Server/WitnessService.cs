@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Verification;
 using Bft.Storage;
@@ -18,8 +19,13 @@ internal sealed class WitnessService(
     /// <summary>How long a publisher's call goes on once the client closed its side: a flush, and what waits before it, take far less.</summary>
     private static readonly TimeSpan LastAnswersTime = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan TakeOverPoll = TimeSpan.FromMilliseconds(10);
+
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
     private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
+
+    /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
+    public Func<bool> IsServingReaders { get; init; } = () => true;
 
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
 
@@ -58,7 +64,7 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
                 bool isBrief = context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.WithoutStreamsHeader);
                 await responseStream.WriteAsync(isBrief ? status.Summary() : status.For(session.Client), over);
             },
@@ -69,9 +75,38 @@ internal sealed class WitnessService(
             async over =>
             {
                 Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                await AwaitTakeOverAsync(over);
                 await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity.Cluster, session, over);
             },
             context.CancellationToken);
+
+    public override Task Committee(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
+                IStatusRequest? request = await requestStream.MoveNext(over) ? requestStream.Current : null;
+                await responseStream.WriteAsync(CommitteeFrame.From(await new CommitteeCall(identity, store, core).AnswerAsync(request, session, over)), over);
+            },
+            context.CancellationToken);
+
+    /// <summary>E10: before the take-over is complete, this witness's list of tips could hide certified batches.</summary>
+    private async Task AwaitTakeOverAsync(CancellationToken cancellationToken)
+    {
+        while (!IsServingReaders())
+        {
+            ThrowIfNoMember();
+            await Task.Delay(TakeOverPoll, cancellationToken);
+        }
+    }
+
+    private void ThrowIfNoMember()
+    {
+        if (identity.Standing != WitnessStanding.Member)
+        {
+            throw new RpcException(new Status(StatusCode.Unavailable, "This witness is not a member of the committee. Use another witness."));
+        }
+    }
 
     private BoundedWriter<T> Bounded<T>(IServerStreamWriter<T> replies, Session session, ServerCallContext context)
         where T : class, IFrame => new(replies, slowReaders, session.Client, context.GetHttpContext().Abort);
@@ -80,6 +115,7 @@ internal sealed class WitnessService(
         IAsyncStreamReader<IPublishRequest> requests, IServerStreamWriter<IPublishReply> replies, ServerCallContext context, CancellationToken cancellationToken)
     {
         Session session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
+        ThrowIfNoMember();
         Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
         PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post);
@@ -146,6 +182,7 @@ internal sealed class WitnessService(
             return;
         }
 
+        await AwaitTakeOverAsync(cancellationToken);
         using TopicSignals.Watch watch = topics.WatchOf(start.Topic);
         instruments.CountSubscription(start.WithBodies, 1);
         try

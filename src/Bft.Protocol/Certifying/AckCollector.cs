@@ -38,7 +38,7 @@ public sealed class AckCollector(Committee committee)
         ArgumentNullException.ThrowIfNull(ack);
         if (!_slots.TryGetValue(ack.Batch.Sequence, out VerifiedAck?[]? acks))
         {
-            acks = new VerifiedAck?[committee.Size.Count];
+            acks = new VerifiedAck?[committee.IndexEnd];
             _slots = ReferenceEquals(_slots, None) ? [] : _slots;
             _slots.Add(ack.Batch.Sequence, acks);
         }
@@ -102,7 +102,7 @@ public sealed class AckCollector(Committee committee)
 
     /// <summary>The first ack that this witness sent for this slot.</summary>
     public VerifiedAck? AckOf(WitnessIndex witness, Sequence slot) =>
-        _slots.TryGetValue(slot, out VerifiedAck?[]? acks) ? acks[witness.Value] : null;
+        _slots.TryGetValue(slot, out VerifiedAck?[]? acks) && witness.Value < acks.Length ? acks[witness.Value] : null;
 
     /// <summary>Drops what is below a slot: it is covered and stored.</summary>
     public void ForgetBelow(Sequence floor)
@@ -131,7 +131,7 @@ public sealed class AckCollector(Committee committee)
                 .OrderBy(ack => ack!.Witness)
                 .Select(ack => CertificateEntry.From(ack!)),
         ];
-        return new VerifiedCertificate(new QuorumCertificate(batch, committee.Epoch, entries));
+        return new VerifiedCertificate(new QuorumCertificate(batch, committee.Epoch, entries), committee);
     }
 
     private static int Votes(VerifiedAck?[] acks, BatchRef batch)

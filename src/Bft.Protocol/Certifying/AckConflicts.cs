@@ -34,7 +34,7 @@ public static class AckConflicts
         {
             if (collector.AckOf(ack.Witness, claim.Sequence) is { } other && other.Batch.Digest != claim.Digest)
             {
-                return VerifiedEvidence.Of(committee.KeyOf(ack.Witness), claim.Slot, other, [], ack, chain);
+                return VerifiedEvidence.Of(committee, claim.Slot, other, [], ack, chain);
             }
 
             if (claim.Sequence <= ack.Base || statementOf(claim) is not { Statement.Ancestor.Kind: AncestorKind.Previous } statement)

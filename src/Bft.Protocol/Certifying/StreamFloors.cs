@@ -17,9 +17,9 @@ public sealed class StreamFloors(Committee committee)
     /// <summary>What was named longer ago says nothing about how fast floors rise. Unit: ticks.</summary>
     private const long RoundTicksMax = 3000;
 
-    private readonly Sequence?[] _floors = new Sequence?[committee.Size.Count];
-    private readonly Sequence?[] _ends = new Sequence?[committee.Size.Count];
-    private readonly int[] _unserved = new int[committee.Size.Count];
+    private readonly Sequence?[] _floors = new Sequence?[committee.IndexEnd];
+    private readonly Sequence?[] _ends = new Sequence?[committee.IndexEnd];
+    private readonly int[] _unserved = new int[committee.IndexEnd];
     private WitnessSet _inVain; // served from above what had been accepted
     private long _since; // when the first of them did
     private (Sequence OfCorrect, long At)? _lastRound;

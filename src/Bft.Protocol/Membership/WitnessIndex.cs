@@ -1,6 +1,6 @@
 namespace Bft.Protocol.Membership;
 
-/// <summary>A witness's position in the <c>witnesses</c> list of cluster.yaml, starting at 0.</summary>
+/// <summary>A witness's number. The first witnesses have their positions in cluster.yaml, starting at 0.</summary>
 public readonly record struct WitnessIndex : IComparable<WitnessIndex>
 {
     /// <exception cref="ArgumentOutOfRangeException">The value is not in 0 … 63.</exception>

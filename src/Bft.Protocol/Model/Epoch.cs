@@ -1,6 +1,6 @@
 namespace Bft.Protocol.Model;
 
-/// <summary>A period with a fixed set of witnesses. The set cannot change, so only epoch 0 is accepted.</summary>
+/// <summary>A period with one committee of witnesses. A cluster begins in epoch 0, and each change of committee adds 1.</summary>
 public readonly record struct Epoch(uint Value)
 {
     public static Epoch Zero => default;

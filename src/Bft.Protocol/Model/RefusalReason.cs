@@ -67,5 +67,5 @@ public static class RefusalReasons
         or RefusalReason.BadSignature or RefusalReason.OtherCluster or RefusalReason.ProvenFaulty or RefusalReason.UnknownTopic;
 
     /// <summary>P6: a new incarnation helps, and nothing else surely does.</summary>
-    public static bool CallsForNewIncarnation(this RefusalReason reason) => reason is RefusalReason.Full or RefusalReason.Retired;
+    public static bool CallsForNewIncarnation(this RefusalReason reason) => reason is RefusalReason.Full or RefusalReason.Retired or RefusalReason.BelowFloor;
 }

@@ -90,6 +90,9 @@ internal sealed class StreamTable<T> : IEnumerable<T>
         return _parts.Skip(part).SelectMany(static of => (of ?? Empty).All).Skip(skipped);
     }
 
+    /// <summary>The items from the start of the part in which this stream would be.</summary>
+    public IEnumerable<T> FromPartOf(StreamId stream) => _parts.Skip(PartOf(stream)).SelectMany(static of => (of ?? Empty).All);
+
     public IEnumerator<T> GetEnumerator()
     {
         foreach (TablePart? part in _parts)

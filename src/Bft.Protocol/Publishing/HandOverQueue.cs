@@ -14,6 +14,8 @@ internal sealed class HandOverQueue(Committee committee, int delayTicks)
 
     public bool IsEmpty => _pending.Count == 0;
 
+    public IEnumerable<VerifiedCertificate> Certificates => _pending.Select(pending => pending.Certificate);
+
     public void Add(VerifiedCertificate certificate, long now)
     {
         if (_pending.Count == committee.Limits.WindowSlots)

@@ -7,10 +7,10 @@ namespace Bft.Protocol.Publishing;
 /// <summary>P7: asks the witnesses for our live incarnations in a topic and the highest certified one, and gathers what they prove.</summary>
 public sealed class Inquiry
 {
-    private readonly CommitteeSize _size;
-    private readonly BackOff[] _retries;
     private readonly PublisherPatience _patience;
     private readonly SortedDictionary<Incarnation, ShownStream> _shown = []; // bound: each is proven by an original of our own
+    private Committee _committee;
+    private BackOff[] _retries;
     private Incarnation _highest;
     private WitnessSet _connected;
     private WitnessSet _answered;
@@ -20,16 +20,16 @@ public sealed class Inquiry
     {
         ArgumentNullException.ThrowIfNull(committee);
         ArgumentNullException.ThrowIfNull(patience);
-        _size = committee.Size;
+        _committee = committee;
         _patience = patience;
-        _retries = [.. committee.Members.Select(_ => new BackOff(patience.ResendFirstTicks, patience.ResendMaxTicks))];
+        _retries = NewRetries();
     }
 
     /// <summary>How many have answered since the last <see cref="AskAgain"/>.</summary>
     public int Answers => _answered.Count;
 
     /// <summary>n − f have answered: a correct one of them is in each quorum, so nothing certified stays hidden.</summary>
-    public bool IsAnswered => _answered.Count >= _size.Responsive;
+    public bool IsAnswered => _answered.Count >= _committee.Size.Responsive;
 
     /// <summary>All that was shown, ascending.</summary>
     public IReadOnlyCollection<ShownStream> Shown => _shown.Values;
@@ -44,7 +44,7 @@ public sealed class Inquiry
         {
             foreach (ShownStream stream in _shown.Values.Where(stream => stream.Header.Incarnation > _highest))
             {
-                if (stream.Header.Incarnation.Counter <= CounterMax || stream.Certificate is not null || stream.ShownBy.Count >= _size.OneCorrect)
+                if (stream.Header.Incarnation.Counter <= CounterMax || stream.Certificate is not null || stream.ShownBy.Count >= _committee.Size.OneCorrect)
                 {
                     _highest = stream.Header.Incarnation;
                 }
@@ -95,7 +95,17 @@ public sealed class Inquiry
         {
             if (_shown.Values.FirstOrDefault(stream => stream.Header.Id == certificate.Batch.Stream) is { } stream)
             {
-                stream.Add(witness, certificate);
+                // E9: the digest in a certificate of an earlier epoch counts only beside the publisher's own signature.
+                if (certificate.Epoch == _committee.Epoch)
+                {
+                    stream.Add(witness, certificate);
+                }
+                else if (standing.Originals.Any(original => original.Reference == certificate.Batch))
+                {
+                    stream.AddUnconfirmed(witness, certificate);
+                }
+
+                stream.Confirm(_committee.Size);
             }
         }
     }
@@ -137,6 +147,21 @@ public sealed class Inquiry
             StreamOf(certified.Header).Add(target);
         }
 
-        Array.Fill(_retries, new BackOff(_patience.ResendFirstTicks, _patience.ResendMaxTicks));
+        _retries = NewRetries();
     }
+
+    /// <summary>The committee has changed, and no connection is open. The new members must answer unless enough did.</summary>
+    public void OnCommittee(Committee next)
+    {
+        ArgumentNullException.ThrowIfNull(next);
+        (_answered, _connected, _committee) = (IsAnswered ? next.Set : WitnessSet.Empty, WitnessSet.Empty, next);
+        _retries = NewRetries();
+        _highest = Highest;
+        foreach (ShownStream stream in _shown.Values)
+        {
+            stream.ForgetWitnesses();
+        }
+    }
+
+    private BackOff[] NewRetries() => [.. Enumerable.Repeat(new BackOff(_patience.ResendFirstTicks, _patience.ResendMaxTicks), _committee.IndexEnd)];
 }

@@ -20,6 +20,12 @@ internal sealed class SentBatch(VerifiedBatch batch)
     /// <summary>The certificate that covers it; null until there is one.</summary>
     public VerifiedCertificate? Covering { get; set; }
 
+    /// <summary>E9: a certificate of an earlier epoch for this batch, which waits until f + 1 members show its slot.</summary>
+    public VerifiedCertificate? Unconfirmed { get; set; }
+
+    /// <summary>The committee has changed, so what the old members said counts no more.</summary>
+    public void ForgetAnswers() => (Acked, _refusedBy) = (WitnessSet.Empty, null);
+
     public bool IsOwedTo(WitnessIndex witness) => DurableAt is not null && Covering is null && !Acked.Contains(witness);
 
     /// <summary>P6: a witness refuses it for good.</summary>

@@ -60,9 +60,31 @@ public sealed class ShownStream(StreamHeader header)
     /// <summary>A witness's own tip.</summary>
     public void Add(WitnessIndex witness, VerifiedCertificate tip)
     {
+        AddUnconfirmed(witness, tip);
+        Add(tip);
+    }
+
+    /// <summary>E9: a tip of an earlier epoch, which counts once f + 1 witnesses have reached its slot.</summary>
+    internal void AddUnconfirmed(WitnessIndex witness, VerifiedCertificate tip)
+    {
         _tips.RemoveAll(known => known.Witness == witness);
         _tips.Add((witness, tip));
-        Add(tip);
+    }
+
+    internal void Confirm(CommitteeSize size)
+    {
+        Sequence? reached = size.HighestCredible(_tips.Select(known => (Sequence?)known.Tip.Batch.Sequence));
+        if (_tips.Find(known => known.Tip.Batch.Sequence == reached).Tip is { } confirmed)
+        {
+            Add(confirmed);
+        }
+    }
+
+    /// <summary>The committee has changed, and counts are kept within one committee.</summary>
+    internal void ForgetWitnesses()
+    {
+        _tips.Clear();
+        ShownBy = WitnessSet.Empty;
     }
 
     /// <summary>Who showed which tip last.</summary>

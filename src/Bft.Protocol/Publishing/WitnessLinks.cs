@@ -11,16 +11,31 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
     private readonly HandOverQueue _handOvers = new(committee, patience.HandOverTicks);
     private bool _isSilent;
 
+    /// <summary>The highest slot that f + 1 witnesses show, so that a correct one stores it.</summary>
+    public Sequence? Stored => committee.HighestOfCorrect([.. _links.Select(link => link.Tip)]);
+
     /// <summary>n − f witnesses show all that is certified.</summary>
     public bool IsAllShown => _handOvers.IsEmpty;
 
     /// <summary>P6: a stream that ended with a lost journal would only help to prove that its own publisher is faulty.</summary>
     public void Silence() => _isSilent = true;
 
+    /// <summary>E9: returns links to the next committee, which is handed the certificates that still wait.</summary>
+    public WitnessLinks For(Committee next, long now)
+    {
+        WitnessLinks links = new(next, patience, window) { _isSilent = _isSilent };
+        foreach (VerifiedCertificate certificate in _handOvers.Certificates)
+        {
+            links.OnCertificate(certificate, now);
+        }
+
+        return links;
+    }
+
     /// <summary>All that the witness has not acked leaves at once.</summary>
     public void OnConnected(WitnessIndex witness, long now, PublisherEffects effects)
     {
-        WitnessLink link = _links[witness.Value];
+        WitnessLink link = LinkOf(witness);
         link.OnConnected(now);
         foreach (SentBatch sent in window.Batches)
         {
@@ -28,13 +43,13 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
         }
     }
 
-    public void OnDisconnected(WitnessIndex witness) => _links[witness.Value].IsConnected = false;
+    public void OnDisconnected(WitnessIndex witness) => LinkOf(witness).IsConnected = false;
 
-    public void OnAck(WitnessIndex witness, SentBatch sent, long now) => _links[witness.Value].OnAck(sent, now);
+    public void OnAck(WitnessIndex witness, SentBatch sent, long now) => LinkOf(witness).OnAck(sent, now);
 
     public void OnTip(WitnessIndex witness, Sequence tip, long now)
     {
-        _links[witness.Value].OnTip(tip, now);
+        LinkOf(witness).OnTip(tip, now);
         _handOvers.OnTips(_links);
     }
 
@@ -78,6 +93,8 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
             }
         }
     }
+
+    private WitnessLink LinkOf(WitnessIndex witness) => _links[committee.Members.IndexOf(witness)];
 
     private void Send(SentBatch sent, WitnessLink link, PublisherEffects effects)
     {

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receipts;
@@ -42,11 +43,18 @@ public sealed record Receipt(
     public const int PrefixLength = 4;
 
     private const byte Version = 1;
+    private const byte VersionWithChanges = 2;
     private const int ChainMax = 4096;
     private const int ChunkFixedLength = 4 + 4 + 1;
 
     /// <summary>A body has two chunks at least, so each has a path.</summary>
     private const int ChunkLengthMin = ChunkFixedLength + Digest.Length;
+
+    /// <summary>
+    /// The changes of committee up to the certificate's epoch, with which the first cluster.yaml verifies the receipt.
+    /// It is empty in epoch 0.
+    /// </summary>
+    public ReadOnlyMemory<byte> Changes { get; init; }
 
     /// <summary>Creates a receipt for some or all messages of a batch.</summary>
     /// <param name="batch">The batch, with its body.</param>
@@ -83,20 +91,29 @@ public sealed record Receipt(
             [.. range.ChainDownTo(batch.Sequence).Select(statement => statement.Statement.Bytes)],
             table,
             chunks,
-            [.. wanted]);
+            [.. wanted])
+        {
+            Changes = range.Certificate.Committee?.Chain ?? default,
+        };
     }
 
     /// <summary>Encodes the receipt in the format that <see cref="TryParse"/> and <c>bft verify</c> read.</summary>
     public byte[] Encode()
     {
-        int length = PrefixLength + 1 + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
+        int length = PrefixLength + 1 + (Changes.IsEmpty ? 0 : 4 + Changes.Length) + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
             + 2 + Chain.Sum(statement => 2 + statement.Length)
             + LengthOf(Table) + 4 + Chunks.Sum(LengthOf)
             + 4 + (Positions.Count * 4);
         byte[] bytes = new byte[length];
         StatementWriter writer = new(bytes);
         writer.U32((uint)(length - PrefixLength));
-        writer.U8(Version);
+        writer.U8(Changes.IsEmpty ? Version : VersionWithChanges);
+        if (!Changes.IsEmpty)
+        {
+            writer.U32((uint)Changes.Length);
+            writer.Bytes(Changes.Span);
+        }
+
         writer.U16(Statement.Bytes.Length);
         writer.Bytes(Statement.Bytes.Span);
         writer.Signature(Statement.Signature);
@@ -143,7 +160,9 @@ public sealed record Receipt(
         length = PrefixLength + rest;
         ReadOnlyMemory<byte> own = bytes.Slice(PrefixLength, rest);
         StatementReader reader = new(own.Span);
-        reader.Require(reader.U8() == Version);
+        int version = reader.U8();
+        ReadOnlyMemory<byte> changes = version == VersionWithChanges ? Last(ref reader, own, reader.Bytes(reader.Count(Committee.ChainLengthMax)).Length) : default;
+        reader.Require(version == Version || !changes.IsEmpty);
         SignedStatement statement = new(TakeStatement(ref reader, own), reader.Signature());
         reader.Require(QuorumCertificate.TryParse(reader.Bytes(reader.Count(QuorumCertificate.LengthMax)), out QuorumCertificate? certificate));
         List<ReadOnlyMemory<byte>> chain = [];
@@ -166,7 +185,7 @@ public sealed record Receipt(
             reader.Require(i == 0 || positions[i - 1] < positions[i]);
         }
 
-        receipt = reader.IsComplete ? new Receipt(statement, certificate!, chain, table, chunks, positions) : null;
+        receipt = reader.IsComplete ? new Receipt(statement, certificate!, chain, table, chunks, positions) { Changes = changes } : null;
         return receipt is not null;
     }
 

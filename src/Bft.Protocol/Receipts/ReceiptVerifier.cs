@@ -13,8 +13,9 @@ namespace Bft.Protocol.Receipts;
 /// </remarks>
 public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme)
 {
-    private readonly AckVerifier _acks = new(committee, scheme, NodeLimits.Default.RememberedRootsMax);
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
+    private AckVerifier _acks = new(committee, scheme, NodeLimits.Default.RememberedRootsMax);
+    private Committee _newest = committee;
 
     /// <summary>
     /// Parses and verifies exactly one encoded receipt. Returns false, with a reason, if it is invalid.
@@ -33,9 +34,20 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
         verified = null;
 
         // First, since a certificate does not name its cluster: its signatures would only not verify.
-        if (!BatchStatement.TryParse(committee.Cluster, receipt.Statement.Bytes.Span, out _, out reason) && reason == RejectReason.OtherCluster)
+        if (!BatchStatement.TryParse(_newest.Cluster, receipt.Statement.Bytes.Span, out _, out reason) && reason == RejectReason.OtherCluster)
         {
             return false;
+        }
+
+        // The chain is kept, so that a later receipt cannot claim other changes.
+        if (!_newest.TryFollow(receipt.Changes.Span, scheme, out Committee? newest, out reason))
+        {
+            return false;
+        }
+
+        if (newest != _newest)
+        {
+            (_newest, _acks) = (newest, new AckVerifier(newest, scheme, NodeLimits.Default.RememberedRootsMax));
         }
 
         if (!_acks.TryVerify(receipt.Certificate, out VerifiedCertificate? certificate, out reason)
@@ -81,7 +93,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
         }
 
         reason = RejectReason.BadTable;
-        return ChunkTable.TryRead(chunk.Bytes.Span, body.MessageCount, committee.Limits.TableBytesMax, out table)
+        return ChunkTable.TryRead(chunk.Bytes.Span, body.MessageCount, _newest.Limits.TableBytesMax, out table)
             && table.Length == chunk.Bytes.Length
             && table.Entries.Count + 1 == body.ChunkCount;
     }
@@ -107,7 +119,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
                 positions.UnionWith(Enumerable.Range(run.First, run.Count));
             }
 
-            DecodedBody.ReadChunk(body.Encoding, entry, chunk.Bytes, committee.Limits, messages);
+            DecodedBody.ReadChunk(body.Encoding, entry, chunk.Bytes, _newest.Limits, messages);
         }
 
         // A position that the chunks do not hold is claimed and not proven.

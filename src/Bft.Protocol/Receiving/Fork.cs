@@ -1,4 +1,3 @@
-using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -36,27 +35,21 @@ public sealed record Fork(Slot Slot, CertifiedClaim? First, CertifiedClaim Secon
             return [];
         }
 
+        Committee newest = new[] { committee, First.Certificate.Committee, Second.Certificate.Committee }.MaxBy(each => each?.Epoch.Value)!;
         List<Evidence> evidence = [];
         foreach (CertificateEntry entry in First.Certificate.Certificate.Entries)
         {
             CertificateEntry? other = Second.Certificate.Certificate.Entries.FirstOrDefault(other => other.Witness == entry.Witness);
-            if (other is not null && entry.Base <= Slot.Sequence && other.Base <= Slot.Sequence)
+            if (other is not null && entry.Base <= Slot.Sequence && other.Base <= Slot.Sequence
+                && WitnessEquivocation.Of(newest, SideOf(newest, First, entry), SideOf(newest, Second, other)) is { } found)
             {
-                evidence.Add(new WitnessEquivocation(SideOf(committee, First, entry), SideOf(committee, Second, other)));
+                evidence.Add(found);
             }
         }
 
         return evidence;
     }
 
-    private static AckWithChain SideOf(Committee committee, CertifiedClaim claim, CertificateEntry entry)
-    {
-        AckLeaf leaf = new(new AckStatement(claim.Certificate.Batch, entry.Base), entry.LeafIndex, entry.Path);
-        Digest leafHash = leaf.Statement.LeafHash(committee.Cluster, committee.Epoch);
-
-        // The certificate is verified, so its paths lead somewhere.
-        Merkle.TryRootFromPath(leafHash, (uint)entry.LeafIndex, (uint)entry.LeafCount, [.. entry.Path], out Digest root);
-        AckRootStatement statement = new(committee.Cluster, committee.Epoch, entry.Witness, entry.Run, entry.Mark, entry.LeafCount, root);
-        return new AckWithChain(new AckBundle(statement, entry.Signature, [leaf]), [.. claim.Chain.Select(link => link.Statement.Bytes)]);
-    }
+    private static AckWithChain SideOf(Committee committee, CertifiedClaim claim, CertificateEntry entry) =>
+        new(claim.Certificate.AckOf(entry.Witness, committee)!.ToBundle(), [.. claim.Chain.Select(link => link.Statement.Bytes)]);
 }

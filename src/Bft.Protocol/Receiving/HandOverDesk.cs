@@ -7,7 +7,7 @@ namespace Bft.Protocol.Receiving;
 /// <summary>R5: certificates go to the witnesses that seem to lack them; statements and bodies only to those that ask then.</summary>
 internal sealed class HandOverDesk(Committee committee, ReceiverOptions options)
 {
-    private readonly long[] _answersFrom = new long[committee.Size.Count]; // per witness, the tick from which on it gets another answer
+    private readonly long[] _answersFrom = new long[committee.IndexEnd]; // per witness, the tick from which on it gets another answer
 
     public void Begin(ReceivedStream stream, VerifiedCertificate certificate, ReceiverEffects effects)
     {

@@ -10,7 +10,7 @@ namespace Bft.Protocol.Receiving;
 internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committee committee, ReceiverOptions options)
 {
     private readonly List<BufferedBatch> _buffer = [];
-    private readonly Sequence?[] _tips = new Sequence?[committee.Size.Count];
+    private readonly Sequence?[] _tips = new Sequence?[committee.IndexEnd];
     private readonly List<ReceivedStream> _followers = [];
     private BackOff _handOver = new(options.HandOverTicks, options.RetryMaxTicks);
     private BackOff _lag = new(options.LagTicks, options.RetryMaxTicks);
@@ -26,6 +26,8 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
 
     /// <summary>The slot delivered next.</summary>
     public Sequence Next { get; private set; } = start.Next;
+
+    public CursorPosition Position => new(Next, _last ?? default);
 
     /// <summary>The slot above the highest one whose statement is here.</summary>
     public Sequence End => new(Next.Value + (ulong)_buffer.Count);

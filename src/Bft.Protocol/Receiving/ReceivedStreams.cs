@@ -48,4 +48,15 @@ internal sealed class ReceivedStreams(Committee committee, Cursor start, Receive
 
         return cursor;
     }
+
+    public Cursor ToDelivered()
+    {
+        Cursor cursor = start.Copy();
+        foreach (ReceivedStream stream in _streams.Values.Where(stream => stream.Next > start.PositionOf(stream.Id).Next))
+        {
+            cursor.Set(stream.Id, stream.Position);
+        }
+
+        return cursor;
+    }
 }

@@ -7,12 +7,12 @@ namespace Bft.Protocol.Receiving;
 
 /// <summary>R4: the tip lists of the witnesses that are watched, as each told its own.</summary>
 /// <remarks>Bounded: at most <see cref="ReceiverOptions.StreamsMax"/> streams per witness. A list with more is no longer compared with its digest.</remarks>
-internal sealed class WatchedTips(CommitteeSize size, int streamsMax)
+internal sealed class WatchedTips(Committee committee, int streamsMax)
 {
     /// <summary>For what one witness alone shows another is watched once in so many looks.</summary>
     private const int DoubtPasses = 3;
 
-    private readonly TipList?[] _lists = new TipList?[size.Count];
+    private readonly TipList?[] _lists = new TipList?[committee.IndexEnd];
     private long _passes;
 
     /// <summary>A witness named a tip, true or not: whether it is, the certificate says.</summary>

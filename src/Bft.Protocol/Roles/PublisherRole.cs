@@ -11,12 +11,13 @@ namespace Bft.Protocol.Roles;
 /// <remarks>What its outputs promise is said by <see cref="PublisherEffects"/>. Not thread-safe: one thread at a time owns it.</remarks>
 public sealed class PublisherRole
 {
-    private readonly Committee _committee;
     private readonly ISigner _signer;
     private readonly SendWindow _window;
-    private readonly AckCollector _acks;
-    private readonly WitnessLinks _links;
-    private readonly RetiredCalls _retiredCalls;
+    private readonly PublisherPatience _patience;
+    private Committee _committee;
+    private AckCollector _acks;
+    private WitnessLinks _links;
+    private RetiredCalls _retiredCalls;
     private Ancestor _ancestor;
     private bool _isRestoring = true;
     private long _now;
@@ -50,6 +51,7 @@ public sealed class PublisherRole
 
         _committee = committee;
         _signer = signer;
+        _patience = patience;
         _window = new SendWindow(committee.Limits);
         _acks = new AckCollector(committee);
         _links = new WitnessLinks(committee, patience, _window);
@@ -209,6 +211,20 @@ public sealed class PublisherRole
 
     public void OnDisconnected(WitnessIndex witness) => _links.OnDisconnected(witness);
 
+    /// <summary>E9: the stream continues with a later committee, to which no connection is open yet.</summary>
+    public void OnCommittee(Committee next)
+    {
+        ArgumentNullException.ThrowIfNull(next);
+        _committee = next;
+        _acks = new AckCollector(next);
+        _links = _links.For(next, _now);
+        _retiredCalls = new RetiredCalls(next.Size, _patience.RetiredTicks);
+        foreach (SentBatch sent in _window.Batches)
+        {
+            sent.ForgetAnswers();
+        }
+    }
+
     /// <summary>Time passes: resends (P3), hand-overs (P5), time-outs (P6).</summary>
     public void OnTick(PublisherEffects effects)
     {
@@ -258,6 +274,21 @@ public sealed class PublisherRole
         }
 
         SentBatch? ours = _window.Find(certificate.Batch.Sequence);
+        bool isProof = certificate.Epoch == _committee.Epoch;
+#if PLANTED
+        isProof |= Planted.Is("publisher-trusts-old-certificates");
+#endif
+        if (!isProof)
+        {
+            // E9: the keys of an earlier epoch may have been stolen since.
+            if (ours?.Batch.Digest == certificate.Batch.Digest && !(ours.Unconfirmed?.Base <= certificate.Base))
+            {
+                ours.Unconfirmed = certificate;
+            }
+
+            return;
+        }
+
         if (ours is null || ours.Batch.Digest != certificate.Batch.Digest)
         {
             // P6: among a quorum f + 1 correct witnesses saw our signature on something that we did not sign, or forgot.
@@ -267,6 +298,20 @@ public sealed class PublisherRole
 
         // Our own statements link its slot to those below, so it covers our batches there down to its base.
         Cover(certificate, isFromJournal: false, effects);
+    }
+
+    /// <summary>A witness answers a batch with a verified certificate (W2). One of an earlier epoch counts as its tip (E9).</summary>
+    public void OnAnswer(WitnessIndex witness, VerifiedCertificate certificate, PublisherEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(certificate);
+        if (certificate.Epoch == _committee.Epoch)
+        {
+            OnCertificate(certificate, effects);
+        }
+        else
+        {
+            OnTip(witness, certificate, effects);
+        }
     }
 
     /// <summary>A tip whose signatures nobody looked at. In what is covered it needs none: what counts is that the witness shows it (P5).</summary>
@@ -295,6 +340,7 @@ public sealed class PublisherRole
         if (certificate.Batch.Stream == Header.Id)
         {
             _links.OnTip(witness, certificate.Batch.Sequence, _now);
+            CoverConfirmed(effects);
         }
     }
 
@@ -311,7 +357,7 @@ public sealed class PublisherRole
 
         if (refusal.Certificate is { } certificate)
         {
-            OnCertificate(certificate, effects);
+            OnAnswer(witness, certificate, effects);
         }
 
         RefusalReason reason = refusal.Refusal.Reason;
@@ -351,6 +397,7 @@ public sealed class PublisherRole
 
     private PublisherIgnored? WhyIgnored(VerifiedAck ack) =>
         ack.Batch.Stream != Header.Id ? PublisherIgnored.OtherStream
+        : ack.Epoch != _committee.Epoch ? PublisherIgnored.ProvesNothing
         : ack.Batch.Sequence < _window.First ? PublisherIgnored.AlreadyCovered
         : _window.Find(ack.Batch.Sequence) is not { DurableAt: not null } sent ? PublisherIgnored.NeverSent
         : sent.Batch.Digest != ack.Batch.Digest ? PublisherIgnored.OtherDigest
@@ -385,6 +432,21 @@ public sealed class PublisherRole
         }
 
         ReportCovered(effects);
+    }
+
+    /// <summary>E9: a correct member stores only batches that this publisher signed, so the slots that it shows are ours.</summary>
+    private void CoverConfirmed(PublisherEffects effects)
+    {
+        if (_committee.Previous is null || _links.Stored is not { } stored)
+        {
+            return;
+        }
+
+        foreach (SentBatch sent in _window.Batches.Where(sent => sent.Unconfirmed is not null && sent.Batch.Sequence <= stored).ToArray())
+        {
+            Cover(sent.Unconfirmed!, isFromJournal: false, effects);
+            sent.Unconfirmed = null;
+        }
     }
 
     private void Cover(VerifiedCertificate certificate, bool isFromJournal, PublisherEffects effects)

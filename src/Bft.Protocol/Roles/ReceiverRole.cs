@@ -44,7 +44,7 @@ public sealed class ReceiverRole
         _options = options;
         _streams = new ReceivedStreams(committee, start.Copy(), options);
         _handOvers = new HandOverDesk(committee, options);
-        _watchedTips = new WatchedTips(committee.Size, options.StreamsMax);
+        _watchedTips = new WatchedTips(committee, options.StreamsMax);
         Topic = start.Topic;
     }
 
@@ -64,6 +64,9 @@ public sealed class ReceiverRole
 
     /// <summary>Where a new subscription begins, so that with what is buffered nothing is lost and nothing comes twice (R7).</summary>
     public Cursor ToSubscription() => _streams.ToCursor();
+
+    /// <summary>The positions up to which it has delivered, from which the receiver of the next epoch continues.</summary>
+    public Cursor ToDelivered() => _streams.ToDelivered();
 
     /// <summary>
     /// A tip that names this needs no proof: the batch is known covered, or lies so low that its tip decides nothing. Then <see cref="OnKnownTip"/>
@@ -98,14 +101,20 @@ public sealed class ReceiverRole
         }
 
         ReceivedStream stream = _streams.For(certificate.Batch.Stream);
-        if (ForkSearch.Find(stream, certificate) is { } fork)
+
+        // E9: a certificate of an earlier epoch may be forged, so it only says how far this one witness claims to be.
+        bool isProof = certificate.Epoch == _committee.Epoch;
+#if PLANTED
+        isProof |= Crypto.Planted.Is("receiver-trusts-old-tips");
+#endif
+        if (isProof && ForkSearch.Find(stream, certificate) is { } fork)
         {
             // R4: two tips that conflict.
             StopAt(fork, effects);
             return;
         }
 
-        if (stream.OnTip(from, certificate))
+        if (isProof ? stream.OnTip(from, certificate) : stream.OnTip(from, certificate.Batch.Sequence))
         {
             Deliver(stream, effects);
         }

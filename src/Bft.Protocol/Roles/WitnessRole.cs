@@ -11,7 +11,7 @@ namespace Bft.Protocol.Roles;
 /// Life: restore the records of the journal in order, <see cref="Start"/>, then inputs in any order. After each input perform the effects
 /// as <see cref="WitnessEffects"/> says. Every group of records is one commit: <see cref="OnSealed"/> names it, <see cref="OnDurable"/> ends it.
 /// </remarks>
-public sealed class WitnessRole
+public sealed partial class WitnessRole
 {
     /// <summary>Streams looked at again in one tick: those that hold a batch, and those that only others ack in.</summary>
     private const int AgainMax = 32;
@@ -19,20 +19,21 @@ public sealed class WitnessRole
     /// <summary>A stream that only others ack in is forgotten when they have been silent for so long: they tell their acks again much sooner (W8). Unit: milliseconds.</summary>
     private const long HearsayMs = 600_000;
 
-    private readonly Committee _committee;
-    private readonly WitnessIndex _self;
+    private readonly Roster _roster;
+    private readonly NodeLimits _limits;
+    private readonly Succession _succession;
     private readonly Recall _recall;
     private readonly Offenders _offenders;
     private readonly KnownStreams _streams;
     private readonly Incarnations _incarnations;
     private readonly AckSigner _signer;
-    private readonly UnknownAcks _unknownAcks;
     private readonly AckTally _tally;
     private readonly AckExchange _acks = new();
     private readonly TipExchange _tips;
     private readonly Fetches _fetches;
     private readonly Queue<(Mark Mark, CommitGroup Group)> _sealed = new();
     private readonly Queue<KnownStream> _hearsay = new(); // of which others' acks are known, and nothing else; bound: what f + 1 acked lately
+    private UnknownAcks _unknownAcks;
     private CommitGroup _open = new();
     private long _now;
 
@@ -40,18 +41,19 @@ public sealed class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(committee);
         ArgumentNullException.ThrowIfNull(limits);
-        _committee = committee;
-        _self = self;
-        _recall = new Recall(committee, self);
-        _offenders = new Offenders(committee);
-        _streams = new KnownStreams(committee, limits, _recall, _offenders);
+        _roster = new Roster(committee, self, signer);
+        _limits = limits;
+        _recall = new Recall(_roster);
+        _offenders = new Offenders(_roster);
+        _streams = new KnownStreams(_roster, limits, _recall, _offenders);
         _incarnations = new Incarnations(limits);
-        _signer = new AckSigner(committee, self, signer, _recall);
-        _unknownAcks = new UnknownAcks(committee.Size.Count, limits.UnknownAcksMax);
-        _fetches = new Fetches(committee, self, limits);
-        _tally = new AckTally(committee, _offenders, _fetches);
+        _signer = new AckSigner(_roster, _recall);
+        _unknownAcks = new UnknownAcks(committee.IndexEnd, limits.UnknownAcksMax);
+        _fetches = new Fetches(_roster, limits);
+        _tally = new AckTally(_roster, _offenders, _fetches);
         _tips = new TipExchange(committee);
-        Memory = new DurableMemory(_streams, _incarnations, _recall, _offenders);
+        _succession = new Succession(_roster, _streams, _incarnations, _recall, limits);
+        Memory = new DurableMemory(_streams, _incarnations, _recall, _offenders, _succession);
     }
 
     /// <summary>What a restart rebuilds from records.</summary>
@@ -115,6 +117,12 @@ public sealed class WitnessRole
                 _open.Acks.Add((stream.Witness, statement));
             }
         }
+
+        // The journal does not say in which epoch an ack was given, so each is checked again (E7).
+        if (Committee.Epoch != Epoch.Zero)
+        {
+            BeginEpoch(effects);
+        }
     }
 
     /// <summary>W9: whoever runs this witness says that what it had recorded before this run is lost. Peers may not know, or not tell.</summary>
@@ -139,7 +147,7 @@ public sealed class WitnessRole
         }
 
         // C3: no memory is spent on a stream for a batch that could not even be held.
-        if (known is null && _streams.WhyNotBegun(statement, _now) is { } reason)
+        if (known is null && _streams.WhyNotBegun(statement) is { } reason)
         {
             effects.Refusals.Add(new PublisherRefusal(statement.Header, new Refusal(batch.Reference.Slot, reason)));
             effects.Ignored.Add(reason switch
@@ -152,7 +160,10 @@ public sealed class WitnessRole
             return;
         }
 
-        if (isFresh && WhyNotLive(statement, effects) is { } notLive)
+        RefusalReason? whyNotLive = IsBarred(statement.Header) && known?.IsCertified(batch.Sequence) != true ? RefusalReason.Retired
+            : isFresh ? WhyNotLive(statement.Header, effects)
+            : null;
+        if (whyNotLive is { } notLive)
         {
             if (known is not null)
             {
@@ -188,7 +199,11 @@ public sealed class WitnessRole
         {
             KnownStream? stream = _streams.Find(ack.Batch.Stream);
             See(_recall.See(ack, stream?.Witness.Header), effects);
-            if (stream is not null)
+            if (ack.Epoch != Committee.Epoch)
+            {
+                effects.Ignored.Add(IgnoreReason.OtherEpoch);
+            }
+            else if (stream is not null)
             {
                 stream.HeardAt = _now;
                 _tally.Count(stream, ack, effects);
@@ -208,6 +223,12 @@ public sealed class WitnessRole
         ArgumentNullException.ThrowIfNull(certificate);
         ArgumentNullException.ThrowIfNull(effects);
         See(_recall.See(certificate, HeaderOf(certificate.Batch.Stream)), effects);
+        if (!Believes(certificate, effects))
+        {
+            effects.Ignored.Add(IgnoreReason.OtherEpoch);
+            return;
+        }
+
         KnownStream stream = StreamFor(certificate.Batch.Stream, effects);
         _offenders.Compare(stream, certificate, statements, effects);
         stream.Witness.OnCertificate(certificate, statements, _open, effects);
@@ -227,8 +248,7 @@ public sealed class WitnessRole
         ArgumentNullException.ThrowIfNull(effects);
         if (_streams.Find(floor.Stream) is { Witness.IsBehind: true } stream)
         {
-            stream.Skipping ??= new Skipping(_committee, _self, stream.Witness);
-            stream.Skipping.OnFloor(peer, floor, certificate, isOfStatements, _open, effects);
+            SkippingOf(stream).OnFloor(peer, floor, certificate, isOfStatements, isOfStatements && Believes(certificate, effects), _open, effects);
         }
     }
 
@@ -237,8 +257,7 @@ public sealed class WitnessRole
     {
         if (_streams.Find(slot.Stream) is { Witness.IsBehind: true } stream)
         {
-            stream.Skipping ??= new Skipping(_committee, _self, stream.Witness);
-            stream.Skipping.OnLacking(peer, slot.Sequence);
+            SkippingOf(stream).OnLacking(peer, slot.Sequence);
         }
     }
 
@@ -259,9 +278,11 @@ public sealed class WitnessRole
             _sealed.Dequeue();
             Show(_signer.Sign(next.Group.Acks, mark, effects), effects);
             RaiseTips(next.Group, effects);
+            _succession.OnDurable(next.Group, _open, effects);
         }
 
         _tally.Certify(_open, effects);
+        FollowDecision(effects);
     }
 
     /// <summary>W9: what a peer holds of mine, its question for what I hold of it, or its answer to mine.</summary>
@@ -279,6 +300,7 @@ public sealed class WitnessRole
             See(_recall.See(ack, HeaderOf(ack.Batch.Stream)), effects);
         }
 
+        _succession.TakeOver.OnConnected(peer, effects);
         if (_recall.OnRecall(peer, asks, answers, effects))
         {
             Show(_signer.SignWithheld(DurableMark, effects), effects);
@@ -291,6 +313,7 @@ public sealed class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(effects);
         _recall.OnPeerConnected(peer, effects);
+        _succession.TakeOver.OnConnected(peer, effects);
         _tips.OnPeerConnected(peer, effects);
         _acks.OnPeerConnected(peer, effects);
 #if PLANTED
@@ -323,7 +346,7 @@ public sealed class WitnessRole
     public void OnTick(long now, WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        _now = now;
+        _streams.NowMs = _now = now;
         _incarnations.OnTick(now);
         _offenders.OnTick(effects);
         if (_recall.OnTick(now, effects))
@@ -337,6 +360,7 @@ public sealed class WitnessRole
 #if PLANTED
         effects.PeerResends.RemoveAll(_ => Planted.Is("acks-not-exchanged"));
 #endif
+        OnCommitteeTick(effects);
         _fetches.OnTick(effects);
         foreach (StreamId held in _streams.HeldBytes.Some(AgainMax))
         {
@@ -354,7 +378,15 @@ public sealed class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(order);
         ArgumentNullException.ThrowIfNull(effects);
-        _fetches.OnEnded(order, effects);
+        if (order.IsToKeep)
+        {
+            _succession.TakeOver.OnFetchEnded(order, _open, effects);
+            ResumeWaiting(order.Stream, effects);
+        }
+        else
+        {
+            _fetches.OnEnded(order, effects);
+        }
     }
 
     /// <summary>C2: a verified certificate shows another batch in a slot than the one that is stored there.</summary>
@@ -411,7 +443,7 @@ public sealed class WitnessRole
             effects.Ignored.Add(IgnoreReason.UnknownAcksOverflow);
         }
 
-        if (witnesses >= _committee.Size.OneCorrect)
+        if (witnesses >= Committee.Size.OneCorrect)
         {
             // W6: a correct witness has it, so that the stream is one.
             KnownStream stream = StreamFor(ack.Batch.Stream, effects);
@@ -454,10 +486,10 @@ public sealed class WitnessRole
     }
 
     /// <summary>W11: why there is no fresh ack in this incarnation; null when it is live, or may join.</summary>
-    private RefusalReason? WhyNotLive(BatchStatement statement, WitnessEffects effects)
+    private RefusalReason? WhyNotLive(StreamHeader header, WitnessEffects effects)
     {
         List<StreamWitness> forgotten = [];
-        RefusalReason? reason = _incarnations.Admit(statement.Header, effects, forgotten);
+        RefusalReason? reason = _incarnations.Admit(header, effects, forgotten);
         forgotten.ForEach(stream => Forget(stream.Id));
         return reason;
     }

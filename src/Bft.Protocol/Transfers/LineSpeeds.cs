@@ -24,7 +24,7 @@ public sealed class LineSpeeds(CommitteeSize size, int batchBytesMax)
 
     private const long TransferMsMin = 10_000;
 
-    private readonly long[] _speeds = [.. Enumerable.Repeat(AssumedSpeed, size.Count)];
+    private readonly long[] _speeds = [.. Enumerable.Repeat(AssumedSpeed, CommitteeSize.Max)];
 
     /// <summary>Begins to measure a transfer from a witness.</summary>
     public Transfer Begin(WitnessIndex from, long nowMs)

@@ -39,7 +39,7 @@ public sealed class AckVerifier
                 return false;
             }
 
-            if (!TryRootOf(leaf, bundle.Root.LeafCount, out Digest root) || root != bundle.Root.Root)
+            if (!TryRootOf(leaf, bundle.Root.Epoch, bundle.Root.LeafCount, out Digest root) || root != bundle.Root.Root)
             {
                 reason = RejectReason.BadPath;
                 return false;
@@ -64,7 +64,7 @@ public sealed class AckVerifier
         reason = WhyRejected(certificate);
         if (reason == RejectReason.None)
         {
-            verified = new VerifiedCertificate(certificate);
+            verified = new VerifiedCertificate(certificate, CommitteeOf(certificate.Epoch));
         }
 
         return verified is not null;
@@ -80,7 +80,7 @@ public sealed class AckVerifier
 
     private RejectReason WhyRejected(QuorumCertificate certificate)
     {
-        if (certificate.Entries.Count < _committee.Size.Quorum)
+        if (certificate.Entries.Count < CommitteeOf(certificate.Epoch).Size.Quorum)
         {
             return RejectReason.UnderQuorum;
         }
@@ -109,7 +109,7 @@ public sealed class AckVerifier
                 return RejectReason.BadBase;
             }
 
-            if (!TryRootOf(leaf, entry.LeafCount, out Digest root))
+            if (!TryRootOf(leaf, certificate.Epoch, entry.LeafCount, out Digest root))
             {
                 return RejectReason.BadPath;
             }
@@ -129,17 +129,20 @@ public sealed class AckVerifier
 #if PLANTED
         : Planted.Is("epoch-unsigned") && _committee.TryMember(witness.Value, out _) ? RejectReason.None
 #endif
-        : epoch != _committee.Epoch ? RejectReason.OtherEpoch
-        : !_committee.TryMember(witness.Value, out _) ? RejectReason.UnknownWitness
+        : _committee.At(epoch) is not { } committee ? RejectReason.OtherEpoch
+        : !committee.Set.Contains(witness) ? RejectReason.UnknownWitness
         : RejectReason.None;
 
-    private bool TryRootOf(AckLeaf leaf, int leafCount, out Digest root) =>
-        Merkle.TryRootFromPath(leaf.Statement.LeafHash(_committee.Cluster, _committee.Epoch), (uint)leaf.LeafIndex, (uint)leafCount, leaf.PathArray, out root);
+    /// <summary>An unknown epoch is refused with its own reason, so any committee will do for the checks before that.</summary>
+    private Committee CommitteeOf(Epoch epoch) => _committee.At(epoch) ?? _committee;
+
+    private bool TryRootOf(AckLeaf leaf, Epoch epoch, int leafCount, out Digest root) =>
+        Merkle.TryRootFromPath(leaf.Statement.LeafHash(_committee.Cluster, epoch), (uint)leaf.LeafIndex, (uint)leafCount, leaf.PathArray, out root);
 
     private bool TryVerifyRoot(in AckRootStatement statement, Signature signature, [NotNullWhen(true)] out VerifiedAckRoot? root)
     {
         root = _remembered.Find(statement, signature);
-        if (root is null && statement.IsSignedBy(_committee.KeyOf(statement.Witness), signature, _scheme))
+        if (root is null && statement.IsSignedBy(CommitteeOf(statement.Epoch).KeyOf(statement.Witness), signature, _scheme))
         {
             root = new VerifiedAckRoot(statement, signature);
             _remembered.Add(root);

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
@@ -55,10 +56,11 @@ public abstract record Evidence(EvidenceKind Kind)
         }
 
         StatementReader reader = new(bytes);
+        ReadOnlySpan<byte> changes = bytes[0] == WitnessEquivocation.WithChanges ? WitnessEquivocation.ReadChanges(ref reader) : [];
         evidence = (EvidenceKind)reader.U8() switch
         {
-            EvidenceKind.PublisherEquivocation => PublisherEquivocation.Read(ref reader),
-            EvidenceKind.WitnessEquivocation => WitnessEquivocation.Read(cluster, ref reader),
+            EvidenceKind.PublisherEquivocation when changes.IsEmpty => PublisherEquivocation.Read(ref reader),
+            EvidenceKind.WitnessEquivocation => WitnessEquivocation.Read(cluster, changes, ref reader),
             _ => null,
         };
         evidence = reader.IsComplete ? evidence : null;
@@ -98,26 +100,57 @@ public sealed record PublisherEquivocation(SignedStatement First, SignedStatemen
 /// <summary>Evidence that a witness acknowledged two different batches for one slot.</summary>
 public sealed record WitnessEquivocation(AckWithChain First, AckWithChain Second) : Evidence(EvidenceKind.WitnessEquivocation)
 {
+    /// <summary>The first byte of evidence that begins with <see cref="Changes"/>.</summary>
+    internal const byte WithChanges = 3;
+
     /// <summary>Longest chain: the widest window.</summary>
     private const int ChainMax = 4096;
+
+    /// <summary>The changes of committee up to the epoch of the acks. It is empty in epoch 0.</summary>
+    public ReadOnlyMemory<byte> Changes { get; init; }
 
     public override byte[] Encode()
     {
         byte[] first = First.Ack.Encode();
         byte[] second = Second.Ack.Encode();
-        byte[] bytes = new byte[1 + 4 + first.Length + ChainLength(First) + 4 + second.Length + ChainLength(Second)];
+        int changesLength = Changes.IsEmpty ? 0 : 1 + 4 + Changes.Length;
+        byte[] bytes = new byte[changesLength + 1 + 4 + first.Length + ChainLength(First) + 4 + second.Length + ChainLength(Second)];
         StatementWriter writer = new(bytes);
+        if (!Changes.IsEmpty)
+        {
+            writer.U8(WithChanges);
+            writer.U32((uint)Changes.Length);
+            writer.Bytes(Changes.Span);
+        }
+
         writer.U8((byte)Kind);
         Write(ref writer, first, First);
         Write(ref writer, second, Second);
         return bytes;
     }
 
-    internal static WitnessEquivocation? Read(ClusterId cluster, ref StatementReader reader)
+    /// <summary>Returns the evidence of two acks, or null if the witness signed them with different keys.</summary>
+    internal static WitnessEquivocation? Of(Committee committee, AckWithChain first, AckWithChain second)
+    {
+        (AckRootStatement one, AckRootStatement other) = (first.Ack.Root, second.Ack.Root);
+        return committee.At(one.Epoch) is { } ofOne && committee.At(other.Epoch) is { } ofOther && ofOne.KeyOf(one.Witness) == ofOther.KeyOf(other.Witness)
+            ? new WitnessEquivocation(first, second) { Changes = (one.Epoch.Value > other.Epoch.Value ? ofOne : ofOther).Chain }
+            : null;
+    }
+
+    internal static ReadOnlySpan<byte> ReadChanges(scoped ref StatementReader reader)
+    {
+        reader.U8();
+        ReadOnlySpan<byte> changes = reader.Bytes(reader.Count(Committee.ChainLengthMax));
+        reader.Require(!changes.IsEmpty);
+        return changes;
+    }
+
+    internal static WitnessEquivocation? Read(ClusterId cluster, scoped ReadOnlySpan<byte> changes, ref StatementReader reader)
     {
         AckWithChain? first = ReadOne(cluster, ref reader);
         AckWithChain? second = ReadOne(cluster, ref reader);
-        return first is null || second is null ? null : new WitnessEquivocation(first, second);
+        return first is null || second is null ? null : new WitnessEquivocation(first, second) { Changes = changes.IsEmpty ? default(ReadOnlyMemory<byte>) : changes.ToArray() };
     }
 
     private static int ChainLength(AckWithChain side) => 2 + side.Chain.Sum(statement => 2 + statement.Length);

@@ -62,20 +62,27 @@ public sealed class EvidenceVerifier(Committee committee, ISignatureScheme schem
     private bool TryVerify(WitnessEquivocation evidence, [NotNullWhen(true)] out VerifiedEvidence? verified, out RejectReason reason)
     {
         verified = null;
-        AckVerifier acks = new(committee, scheme, rememberedRootsMax: 2);
+        if (!committee.TryFollow(evidence.Changes.Span, scheme, out Committee? newest, out reason))
+        {
+            return false;
+        }
+
+        AckVerifier acks = new(newest, scheme, rememberedRootsMax: 2);
         if (!TrySide(acks, evidence.First, out VerifiedAck? first, out BatchRef firstClaim, out reason)
             || !TrySide(acks, evidence.Second, out VerifiedAck? second, out BatchRef secondClaim, out reason))
         {
             return false;
         }
 
-        if (first.Witness != second.Witness || firstClaim.Slot != secondClaim.Slot || firstClaim.Digest == secondClaim.Digest)
+        PublicKey offender = newest.At(first.Epoch)!.KeyOf(first.Witness);
+        if (offender != newest.At(second.Epoch)!.KeyOf(second.Witness) || firstClaim.Slot != secondClaim.Slot || firstClaim.Digest == secondClaim.Digest)
         {
             reason = RejectReason.NoConflict;
             return false;
         }
 
-        verified = new VerifiedEvidence(evidence, firstClaim.Slot, committee.KeyOf(first.Witness), first.Witness);
+        // The sender may have left the changes out, and the evidence must also convince those who know only epoch 0.
+        verified = new VerifiedEvidence(WitnessEquivocation.Of(newest, evidence.First, evidence.Second)!, firstClaim.Slot, offender, first.Witness);
         return true;
     }
 

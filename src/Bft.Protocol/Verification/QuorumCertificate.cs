@@ -165,7 +165,12 @@ public sealed class QuorumCertificate
 /// </summary>
 public sealed class VerifiedCertificate
 {
-    internal VerifiedCertificate(QuorumCertificate certificate) => Certificate = certificate;
+    internal VerifiedCertificate(QuorumCertificate certificate, Committee? committee = null) => (Certificate, Committee) = (certificate, committee);
+
+    /// <summary>The committee that signed it. It is null only for a certificate that a witness read from its own journal.</summary>
+    public Committee? Committee { get; }
+
+    public Epoch Epoch => Certificate.Epoch;
 
     public QuorumCertificate Certificate { get; }
 

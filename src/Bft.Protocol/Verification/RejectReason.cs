@@ -13,7 +13,7 @@ public enum RejectReason
     /// <summary>The data was signed for another cluster.</summary>
     OtherCluster,
 
-    /// <summary>The data belongs to an epoch other than the current one.</summary>
+    /// <summary>The data belongs to an epoch whose committee is not known.</summary>
     OtherEpoch,
 
     /// <summary>The data names a witness index that the cluster does not have.</summary>
@@ -66,4 +66,7 @@ public enum RejectReason
 
     /// <summary>A filtered body lacks a chunk that matches the filter, or has another in its place (R8).</summary>
     IncompleteSelection,
+
+    /// <summary>A change of committee contradicts the known changes, or breaks the rules for a change (E1).</summary>
+    OtherCommittee,
 }

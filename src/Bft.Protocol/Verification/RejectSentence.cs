@@ -29,6 +29,7 @@ public static class RejectSentence
         RejectReason.BadAncestor => "the batch's link to its predecessor is invalid (a first batch links to nothing or "
             + "to an earlier incarnation, and any other batch to the one before it)",
         RejectReason.IncompleteSelection => "messages that match the subject filter are missing or changed",
+        RejectReason.OtherCommittee => "it names a change of committee that this cluster has not made",
         _ => $"it was rejected ({reason})",
     };
 }

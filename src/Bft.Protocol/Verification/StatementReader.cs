@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Verification;
@@ -97,6 +98,15 @@ internal ref struct StatementReader(ReadOnlySpan<byte> bytes)
     }
 
     public ReadOnlySpan<byte> Bytes(int length) => Take(length);
+
+    public ReadOnlySpan<byte> Rest() => Take(_bytes.Length - _position);
+
+    public WitnessIndex Witness()
+    {
+        int index = U8();
+        _failed |= index >= CommitteeSize.Max;
+        return _failed ? default : new WitnessIndex(index);
+    }
 
     public void Require(bool condition) => _failed |= !condition;
 

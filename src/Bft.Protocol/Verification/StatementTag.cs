@@ -20,4 +20,8 @@ public static class StatementTag
     public static ReadOnlySpan<byte> AckRoot => "bft.ackroot\0\0\0\0\u0001"u8;
 
     public static ReadOnlySpan<byte> Hello => "bft.hello\0\0\0\0\0\0\u0001"u8;
+
+    public static ReadOnlySpan<byte> Change => "bft.change\0\0\0\0\0\u0001"u8;
+
+    public static ReadOnlySpan<byte> Vote => "bft.vote\0\0\0\0\0\0\0\u0001"u8;
 }

@@ -33,6 +33,8 @@ public sealed class VerifiedAck
 
     public WitnessIndex Witness => Root.Statement.Witness;
 
+    public Epoch Epoch => Root.Statement.Epoch;
+
     public BatchRef Batch => Leaf.Statement.Batch;
 
     public Sequence Base => Leaf.Statement.Base;

@@ -40,9 +40,10 @@ public sealed class VerifiedEvidence
         witness: null);
 
     /// <summary>Two verified acks of one witness, with the chains from each down to the slot in dispute (C2).</summary>
-    internal static VerifiedEvidence Of(PublicKey key, Slot slot, VerifiedAck first, IReadOnlyList<ReadOnlyMemory<byte>> firstChain, VerifiedAck second, IReadOnlyList<ReadOnlyMemory<byte>> secondChain) => new(
-        new WitnessEquivocation(new AckWithChain(first.ToBundle(), firstChain), new AckWithChain(second.ToBundle(), secondChain)),
-        slot,
-        key,
-        first.Witness);
+    /// <returns>Null if the witness signed them with different keys.</returns>
+    internal static VerifiedEvidence? Of(
+        Committee committee, Slot slot, VerifiedAck first, IReadOnlyList<ReadOnlyMemory<byte>> firstChain, VerifiedAck second, IReadOnlyList<ReadOnlyMemory<byte>> secondChain) =>
+        WitnessEquivocation.Of(committee, new AckWithChain(first.ToBundle(), firstChain), new AckWithChain(second.ToBundle(), secondChain)) is { } evidence
+            ? new VerifiedEvidence(evidence, slot, committee.At(first.Epoch)!.KeyOf(first.Witness), first.Witness)
+            : null;
 }

@@ -6,7 +6,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>Signs one root for all acks of a group commit. W9: none while the peers are asked, and none where an ack may be forgotten.</summary>
-internal sealed class AckSigner(Committee committee, WitnessIndex self, ISigner signer, Recall recall)
+internal sealed class AckSigner(Roster roster, Recall recall)
 {
     private readonly List<(StreamWitness Stream, AckStatement Statement)> _withheld = []; // bound: acks above stored tips
 
@@ -45,11 +45,15 @@ internal sealed class AckSigner(Committee committee, WitnessIndex self, ISigner 
         return signed;
     }
 
+    /// <summary>E5: the epoch is closed, so the acks that wait are not signed.</summary>
+    public void DropWithheld() => _withheld.Clear();
+
     private VerifiedAck[] Sign((StreamWitness Stream, AckStatement Statement)[] claims, Mark mark)
     {
+        Committee committee = roster.Committee;
         MerkleTree tree = new([.. claims.Select(claim => claim.Statement.LeafHash(committee.Cluster, committee.Epoch))]);
-        AckRootStatement statement = new(committee.Cluster, committee.Epoch, self, recall.Run, mark, claims.Length, tree.Root);
-        VerifiedAckRoot root = new(statement, statement.Sign(signer));
+        AckRootStatement statement = new(committee.Cluster, committee.Epoch, roster.Self, recall.Run, mark, claims.Length, tree.Root);
+        VerifiedAckRoot root = new(statement, statement.Sign(roster.Signer!));
         return [.. claims.Select((claim, index) => new VerifiedAck(root, new AckLeaf(claim.Statement, index, tree.PathOf(index))))];
     }
 }

@@ -1,12 +1,11 @@
 using Bft.Protocol.Certifying;
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>Counts everybody's acks, and certifies what a quorum acked. Rules C1 to C3, W6 and W7.</summary>
-internal sealed class AckTally(Committee committee, Offenders offenders, Fetches fetches)
+internal sealed class AckTally(Roster roster, Offenders offenders, Fetches fetches)
 {
     private readonly SortedDictionary<StreamId, (KnownStream Stream, SortedSet<Sequence> Slots)> _touched = []; // acked in since the last look for quorums
 
@@ -21,7 +20,7 @@ internal sealed class AckTally(Committee committee, Offenders offenders, Fetches
         }
 
         // C3: what a peer may make me remember is two windows: one may be behind by one, the publisher ahead by one.
-        if (slot.Value >= witness.StoredEnd.Value + (2 * (ulong)committee.Limits.WindowSlots))
+        if (slot.Value >= witness.StoredEnd.Value + (2 * (ulong)roster.Committee.Limits.WindowSlots))
         {
             effects.Ignored.Add(IgnoreReason.OutOfWindow);
             return;
@@ -35,7 +34,7 @@ internal sealed class AckTally(Committee committee, Offenders offenders, Fetches
             offenders.Compare(stream, ack, effects);
         }
 
-        if (witness.Lacks(ack.Batch) && stream.Collector.VotesFor(ack.Batch) >= committee.Size.OneCorrect)
+        if (witness.Lacks(ack.Batch) && stream.Collector.VotesFor(ack.Batch) >= roster.Committee.Size.OneCorrect)
         {
             // W6: a correct witness has it. Also when the ack is told again (W8): what was held may have made room since.
             fetches.Want(stream, ack.Batch);

@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
@@ -10,4 +11,10 @@ internal sealed class CommitGroup
 
     /// <summary>Certificates whose durability raises a tip.</summary>
     public List<(StreamWitness Stream, VerifiedCertificate Certificate)> Tips { get; } = [];
+
+    /// <summary>E2: this witness's own votes.</summary>
+    public IReadOnlyList<Votes> Votes { get; set; } = [];
+
+    /// <summary>E6: the epoch whose take-over the commit completes, if any.</summary>
+    public Model.Epoch? TakenOver { get; set; }
 }

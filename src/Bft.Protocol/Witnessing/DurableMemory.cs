@@ -10,9 +10,11 @@ public sealed class DurableMemory
     private readonly Incarnations _incarnations;
     private readonly Recall _recall;
     private readonly Offenders _offenders;
+    private readonly Succession _succession;
 
-    internal DurableMemory(KnownStreams streams, Incarnations incarnations, Recall recall, Offenders offenders)
+    internal DurableMemory(KnownStreams streams, Incarnations incarnations, Recall recall, Offenders offenders, Succession succession)
     {
+        _succession = succession;
         _streams = streams;
         _incarnations = incarnations;
         _recall = recall;
@@ -92,8 +94,38 @@ public sealed class DurableMemory
         _streams.For(header.Id).Witness.RestoreJump(header, certificate, effects);
     }
 
+    /// <summary>The newest epoch for which the take-over is durable, for those who check.</summary>
+    internal Epoch TakenOver => _succession.DurableLevel;
+
     /// <summary>S2: what a checkpoint has to hold beside streams and evidence.</summary>
-    public IEnumerable<WitnessRecord> Remembered() => [.. _incarnations.Remembered(), .. _recall.Remembered()];
+    public IEnumerable<WitnessRecord> Remembered() =>
+        [.. _succession.Remembered(), .. _incarnations.Remembered(), .. _incarnations.Barred(_streams.Committee.Cluster), .. _recall.Remembered()];
+
+    /// <summary>Replays a record about a change of committee.</summary>
+    /// <exception cref="ArgumentException">The record is of another kind.</exception>
+    public void Restore(WitnessRecord record)
+    {
+        switch (record)
+        {
+            case ChainRecord chain:
+                _succession.MoveTo(chain.Committee);
+                break;
+            case VotesRecord votes:
+                _succession.RestoreVotes(votes.Votes);
+                break;
+            case TakenOverRecord takenOver:
+                _succession.RestoreTakenOver(takenOver.Epoch);
+                break;
+            case KeptRecord kept:
+                _streams.Find(kept.Batch.Stream)?.Witness.RestoreKept(kept.Batch);
+                break;
+            case BarredRecord barred:
+                _incarnations.Bar(barred.Header, effects: null);
+                break;
+            default:
+                throw new ArgumentException($"{record} is not about a change of committee.", nameof(record));
+        }
+    }
 
     /// <summary>W11: a retired stream was forgotten.</summary>
     public void RestoreForgotten(StreamId stream) => _streams.Forget(stream);

@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -6,6 +7,18 @@ namespace Bft.Protocol.Witnessing;
 /// <summary>What a stream asks of the witness that it is part of.</summary>
 internal interface IWholeWitness
 {
+    /// <summary>The newest committee.</summary>
+    Committee Committee { get; }
+
+    /// <summary>E4, E6: whether this witness is a member, and has taken over as much as the stream needs.</summary>
+    bool MayAck(StreamWitness stream);
+
+    /// <summary>E7: whether the topic's policy admits a publisher whose batch was only kept.</summary>
+    bool MayPublish(StreamHeader header);
+
+    /// <summary>E6: the stream has kept a batch, which it may come to ack.</summary>
+    void OnKept(StreamWitness stream);
+
     /// <summary>C3: whose stream it is became known.</summary>
     void OnNamed(StreamHeader header);
 

@@ -44,4 +44,7 @@ public enum IgnoreReason
 
     /// <summary>The incarnation is more than a day ahead of the clock.</summary>
     TooFarAhead,
+
+    /// <summary>An ack of a closed epoch, or a certificate of one that nobody has confirmed yet (E5, E8).</summary>
+    OtherEpoch,
 }

@@ -19,6 +19,9 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     /// <summary>Fresh acks are given in no incarnation at or below it, unless it is listed.</summary>
     public Incarnation? HighestRetired { get; private set; }
 
+    /// <summary>E6: no ack is given at or below it, listed or not, because a witness of an earlier committee retired it.</summary>
+    public Incarnation? HighestBarred { get; set; }
+
     /// <summary>Acked in longest ago first; those never acked in before all others.</summary>
     public IReadOnlyList<StreamWitness> Live => _live;
 

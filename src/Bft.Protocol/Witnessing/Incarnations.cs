@@ -19,6 +19,30 @@ internal sealed class Incarnations(NodeLimits limits)
 
     public void OnTick(long now) => _clock.OnTick(now);
 
+    public int ListCount => _lists.Count;
+
+    /// <summary>E5: returns the highest incarnation that is retired or barred in each of some lists.</summary>
+    public IEnumerable<StreamHeader> HighestClosed(ClusterId cluster, int firstList, int lists) => _lists.Skip(firstList).Take(lists)
+        .Select(pair => new[] { pair.Value.HighestRetired, pair.Value.HighestBarred }.Max() is { } highest
+            ? new StreamHeader(cluster, pair.Key.Publisher, pair.Key.Topic, highest)
+            : null)
+        .OfType<StreamHeader>();
+
+    public bool IsBarred(StreamHeader header) => _lists.GetValueOrDefault((header.Publisher, header.Topic))?.HighestBarred >= header.Incarnation;
+
+    /// <summary>E6: bars this incarnation and all lower ones. Without effects, the record is being replayed.</summary>
+    public void Bar(StreamHeader header, WitnessEffects? effects)
+    {
+        if (!IsBarred(header))
+        {
+            ListOf(header).HighestBarred = header.Incarnation;
+            effects?.Records.Add(new BarredRecord(header));
+        }
+    }
+
+    public IEnumerable<BarredRecord> Barred(ClusterId cluster) => _lists.Where(pair => pair.Value.HighestBarred is not null)
+        .Select(pair => new BarredRecord(new StreamHeader(cluster, pair.Key.Publisher, pair.Key.Topic, pair.Value.HighestBarred!.Value)));
+
     /// <summary>Makes room for a stream that is not listed; gives the reason when there may be none.</summary>
     /// <param name="header">The newcomer.</param>
     /// <param name="effects">Gets the record of one that is retired for it.</param>

@@ -49,6 +49,9 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
     /// <summary>The next batch is waited for so many times as long before it is fetched; see <see cref="Fetches.OnBatch"/>.</summary>
     public byte FetchPatience { get; set; }
 
+    /// <summary>E5: acks and floors are counted within one committee, so those of the old one are dropped.</summary>
+    public void OnCommittee() => (_collector, Skipping) = (null, null);
+
     /// <summary>The stored tip rose: acks at and below it are not needed any more.</summary>
     public void OnRisen()
     {

@@ -6,12 +6,26 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>All streams of a witness, and what they share. Rules W4 and C3.</summary>
-internal sealed class KnownStreams(Committee committee, NodeLimits limits, Recall recall, Offenders offenders) : IWholeWitness
+internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall recall, Offenders offenders) : IWholeWitness
 {
     private readonly StreamTable<KnownStream> _streams = new();
     private readonly Dictionary<PublicKey, int> _countOf = []; // bound: publishers that a policy admits
 
     public int Count => _streams.Count;
+
+    public Committee Committee => roster.Committee;
+
+    /// <summary>The clock at the last tick, in milliseconds since 1970.</summary>
+    public long NowMs { get; set; }
+
+    /// <summary>E7: the streams with batches that may be acked once the take-over allows it.</summary>
+    public StreamTable<StreamWitness> Waiting { get; } = new();
+
+    /// <summary>E6: tells whether the take-over allows acks in a stream. It is null while the journal is replayed.</summary>
+    public Predicate<StreamHeader>? IsClear { get; set; }
+
+    /// <summary>Tells whether the topic's policy admits a stream's publisher. Without it, no batch is acked that was only kept.</summary>
+    public Predicate<StreamHeader>? Policy { get; set; }
 
     /// <summary>In the order of their ids.</summary>
     public IEnumerable<KnownStream> All => _streams;
@@ -29,12 +43,15 @@ internal sealed class KnownStreams(Committee committee, NodeLimits limits, Recal
 
     public KnownStream? Find(StreamId id) => _streams.GetValueOrDefault(id);
 
+    /// <summary>The streams from this id on, in order.</summary>
+    public IEnumerable<KnownStream> From(StreamId first) => _streams.FromPartOf(first).Where(stream => stream.Id >= first);
+
     /// <summary>The stream, which becomes known if it is not.</summary>
     public KnownStream For(StreamId id)
     {
         if (!_streams.TryGetValue(id, out KnownStream? stream))
         {
-            stream = new KnownStream(new StreamWitness(id, committee, this));
+            stream = new KnownStream(new StreamWitness(id, this));
             _streams.TryAdd(stream);
             if (offenders.Contains(id))
             {
@@ -47,11 +64,9 @@ internal sealed class KnownStreams(Committee committee, NodeLimits limits, Recal
     }
 
     /// <summary>C3: why a stream that is not known does not begin with this batch; null when it does.</summary>
-    /// <param name="statement">The batch's.</param>
-    /// <param name="now">The clock. Unit: milliseconds since 1970.</param>
-    public RefusalReason? WhyNotBegun(BatchStatement statement, long now) =>
-        statement.Header.Incarnation.Counter > (ulong)now + Incarnation.AheadMax ? RefusalReason.TooFarAhead
-        : statement.Sequence.Value >= (ulong)committee.Limits.WindowSlots ? RefusalReason.OutOfWindow
+    public RefusalReason? WhyNotBegun(BatchStatement statement) =>
+        IsTooFarAhead(statement.Header) ? RefusalReason.TooFarAhead
+        : statement.Sequence.Value >= (ulong)Committee.Limits.WindowSlots ? RefusalReason.OutOfWindow
         : offenders.StreamsOf(statement.Header.Publisher) >= limits.ProvenStreamsMax ? RefusalReason.ProvenFaulty
         : _countOf.GetValueOrDefault(statement.Header.Publisher) >= MostNow ? RefusalReason.OverLimit
         : null;
@@ -79,13 +94,23 @@ internal sealed class KnownStreams(Committee committee, NodeLimits limits, Recal
     /// <summary>The highest count in any stream; 0 when there is none.</summary>
     public int MostOf(Func<KnownStream, int> count) => _streams.Select(count).DefaultIfEmpty().Max();
 
+    // An inventory makes a stream known although no correct witness began it, so W9's limit on the clock is checked here too.
+    bool IWholeWitness.MayAck(StreamWitness stream) => roster.IsMember && (Committee.Epoch == Epoch.Zero
+        || (stream.Header is { } header && IsClear?.Invoke(header) == true && (stream.IsCertifiedAnywhere || !IsTooFarAhead(header))));
+
+    bool IWholeWitness.MayPublish(StreamHeader header) => Policy?.Invoke(header) == true;
+
+    void IWholeWitness.OnKept(StreamWitness stream) => Waiting.TryAdd(stream);
+
     void IWholeWitness.OnNamed(StreamHeader header) => _countOf[header.Publisher] = _countOf.GetValueOrDefault(header.Publisher) + 1;
 
     bool IWholeWitness.IsStored(StreamHeader header, Ancestor link) =>
         Find(AwaitedLinks.TargetOf(header, link))?.Witness.StoredTip is { } tip
         && (tip.Sequence > link.Sequence || tip == new BatchRef(tip.Stream, link.Sequence, link.Digest));
 
-    bool IWholeWitness.IsAckedByCorrect(BatchRef batch) => Find(batch.Stream)?.Collector.VotesFor(batch) >= committee.Size.OneCorrect;
+    bool IWholeWitness.IsAckedByCorrect(BatchRef batch) => Find(batch.Stream)?.Collector.VotesFor(batch) >= Committee.Size.OneCorrect;
 
     void IWholeWitness.Keep(VerifiedEvidence evidence, WitnessEffects effects) => offenders.Keep(evidence, isKnownStream: true, effects);
+
+    private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;
 }

@@ -7,7 +7,7 @@ namespace Bft.Protocol.Witnessing;
 internal readonly struct NextAck(SlotWindow window, IWholeWitness witness)
 {
     /// <summary>W1: the base of an ack for this batch; null when it must not be acked (yet).</summary>
-    public Sequence? BaseFor(VerifiedBatch batch)
+    public Sequence? BaseFor(VerifiedStatement batch)
     {
 #if PLANTED
         if ((Crypto.Planted.Is("ack-leaves-hole") && batch.Sequence > window.NextOpen) || (Crypto.Planted.Is("sequence-off-by-one") && batch.Sequence == window.NextOpen.Following))
@@ -18,13 +18,19 @@ internal readonly struct NextAck(SlotWindow window, IWholeWitness witness)
 
         // Every lower slot is acked by me or covered by recorded certificates: an ack that left one uncovered could kill the stream.
         // Nor a slot that a certificate reaches though its batch there is not known yet: W5 stores that batch, and never acks there.
-        if (!witness.MayClaim(batch.Statement.Statement.Header) || batch.Sequence != window.NextOpen || batch.Sequence.Value >= window.Limit || window.IsReached(batch.Sequence)
-            || !(witness.UncertifiedSlots.HasRoomFor(batch.Statement.Statement.Header.Publisher) || witness.IsAckedByCorrect(batch.Reference)))
+        if (!witness.MayClaim(batch.Statement.Header) || batch.Sequence != window.NextOpen || batch.Sequence.Value >= window.Limit || window.IsReached(batch.Sequence)
+            || !(witness.UncertifiedSlots.HasRoomFor(batch.Statement.Header.Publisher) || witness.IsAckedByCorrect(batch.Reference)))
         {
             return null;
         }
 
-        Ancestor ancestor = batch.Statement.Statement.Ancestor;
+        // E7: an earlier committee may have certified another batch in this slot.
+        if (window.Find(batch.Sequence)?.KeepsOther(batch.Digest) == true)
+        {
+            return null;
+        }
+
+        Ancestor ancestor = batch.Statement.Ancestor;
         if (ancestor.Kind != AncestorKind.Previous)
         {
 #if PLANTED
@@ -33,7 +39,7 @@ internal readonly struct NextAck(SlotWindow window, IWholeWitness witness)
                 return Sequence.Zero;
             }
 #endif
-            return ancestor.Kind == AncestorKind.None || witness.IsStored(batch.Statement.Statement.Header, ancestor) ? Sequence.Zero : null;
+            return ancestor.Kind == AncestorKind.None || witness.IsStored(batch.Statement.Header, ancestor) ? Sequence.Zero : null;
         }
 
         BatchRef before = new(window.Stream, batch.Sequence.Preceding, ancestor.Digest);

@@ -39,17 +39,38 @@ internal sealed class SlotState
     public VerifiedBatch? Held { get; set; }
 
     /// <summary>The first statement of the publisher seen for this slot.</summary>
-    public VerifiedStatement? Original => Acked ?? Fetched ?? Held?.Statement;
+    public VerifiedStatement? Original => Acked ?? Fetched ?? Held?.Statement ?? (Kept.Count > 0 ? Kept[0] : null);
+
+    /// <summary>E6: the recorded batches that an earlier committee may have certified here. More than one prove the publisher faulty.</summary>
+    public IReadOnlyList<VerifiedStatement> Kept { get; private set; } = [];
+
+    /// <summary>E7: the ack was given in an earlier epoch, and has not been renewed.</summary>
+    public bool IsAckOld { get; set; }
 
     /// <summary>The covered batch's body is in the journal.</summary>
-    public bool IsCoveredRecorded => Covered is { } covered && (Acked?.Digest == covered || IsFetchedRecorded);
+    public bool IsCoveredRecorded => Covered is { } covered && (Acked?.Digest == covered || IsFetchedRecorded || KeptOf(covered) is not null);
 
     /// <summary>The statement with this digest, if it is here.</summary>
     public VerifiedStatement? StatementOf(Digest digest) =>
         Acked?.Digest == digest ? Acked
         : Fetched?.Digest == digest ? Fetched
-        : Held?.Digest == digest ? Held.Statement
-        : null;
+        : Held?.Digest == digest ? Held.Statement : KeptOf(digest);
+
+    /// <summary>The statement with this digest, if its body is in the journal.</summary>
+    public VerifiedStatement? RecordedOf(Digest digest) =>
+        Acked?.Digest == digest ? Acked : IsFetchedRecorded && Fetched!.Digest == digest ? Fetched : KeptOf(digest);
+
+    public VerifiedStatement? KeptOf(Digest digest) => Kept.Count == 0 ? null : Find(Kept, digest);
+
+    public bool KeepsOther(Digest digest) => Kept.Count > (KeptOf(digest) is null ? 0 : 1);
+
+    /// <returns>False if the batch is kept already.</returns>
+    public bool Keep(VerifiedStatement statement)
+    {
+        bool isNew = KeptOf(statement.Digest) is null;
+        Kept = isNew ? [.. Kept, statement] : Kept;
+        return isNew;
+    }
 
     /// <summary>The answer to a batch for a slot that I acked before.</summary>
     public void Answer(VerifiedBatch batch, WitnessEffects effects)
@@ -86,6 +107,9 @@ internal sealed class SlotState
 
     /// <summary>W9: memory is lost: the ack is not shown any more.</summary>
     public void Silence() => Ack = null;
+
+    private static VerifiedStatement? Find(IReadOnlyList<VerifiedStatement> statements, Digest digest) =>
+        statements.FirstOrDefault(statement => statement.Digest == digest);
 
     /// <summary>W3: the answer to another batch is the one that I acked, as its publisher signed it.</summary>
     private void Refuse(WitnessEffects effects) => effects.Refusals.Add(new PublisherRefusal(

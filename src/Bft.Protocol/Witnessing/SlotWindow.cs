@@ -1,5 +1,4 @@
 using Bft.Crypto;
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Witnessing;
@@ -12,7 +11,7 @@ internal sealed record LastAck(BatchRef Batch, Sequence Base);
 /// Below <see cref="StoredEnd"/>: covered, stored, durable, and forgotten here. From there to <see cref="RecordedEnd"/>: the same but for
 /// the flush. Above: <see cref="SlotState"/>s, at most six windows of them (C3).
 /// </remarks>
-internal sealed class SlotWindow(StreamId stream, Committee committee)
+internal sealed class SlotWindow(StreamId stream, ClusterLimits limits)
 {
     private static readonly Dictionary<Sequence, SlotState> None = [];
     private Dictionary<Sequence, SlotState> _slots = None; // an idle stream has no table
@@ -22,13 +21,11 @@ internal sealed class SlotWindow(StreamId stream, Committee committee)
 
     public StreamId Stream => stream;
 
-    public Committee Committee => committee;
-
     /// <summary>States kept: at most six windows (C3).</summary>
     public int Count => _slots.Count;
 
     /// <summary>W: slots in a window.</summary>
-    public ulong Size => (ulong)committee.Limits.WindowSlots;
+    public ulong Size => (ulong)limits.WindowSlots;
 
     /// <summary>One above the stored tip.</summary>
     public Sequence StoredEnd { get; private set; }

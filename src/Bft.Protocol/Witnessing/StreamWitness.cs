@@ -6,22 +6,22 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>One witness's part in one stream: what it acks, holds, adopts and stores. Rules W1 to W5 and W7.</summary>
-internal sealed class StreamWitness : IOfStream
+internal sealed partial class StreamWitness : IOfStream
 {
     private readonly SlotWindow _window;
     private readonly IWholeWitness _witness;
     private Digest _storedDigest; // of the stored tip
     private GivenUp? _givenUp; // null in most streams
 
-    public StreamWitness(StreamId id, Committee committee, IWholeWitness witness)
+    public StreamWitness(StreamId id, IWholeWitness witness)
     {
-        _window = new SlotWindow(id, committee);
+        _window = new SlotWindow(id, witness.Committee.Limits);
         _witness = witness;
     }
 
     public StreamId Id => _window.Stream;
 
-    public Committee Committee => _window.Committee;
+    public Committee Committee => _witness.Committee;
 
     /// <summary>Null until the first statement of the stream is seen (a certificate names only the id).</summary>
     public StreamHeader? Header
@@ -81,7 +81,7 @@ internal sealed class StreamWitness : IOfStream
     public bool IsCertifiedAnywhere => _window.CertifiedEnd > Sequence.Zero;
 
     /// <summary>Nothing here is certified, and all that was acked has been signed: without the stream nothing breaks but its own progress.</summary>
-    public bool IsForgettable => !IsCertifiedAnywhere && !_window.Known.Any(known => known.Slot is { Acked: not null, Ack: null });
+    public bool IsForgettable => !IsCertifiedAnywhere && !_window.Known.Any(known => known.Slot is { Acked: not null, Ack: null } or { Kept.Count: > 0 });
 
     /// <summary>W11: in this slot something is known that stands above the list of live incarnations: what is stored, certified, or acked already (W2, W3, W5).</summary>
     public bool IsDecided(Sequence sequence) => sequence < StoredEnd || _window.IsReached(sequence) || _window.Find(sequence) is { Acked: not null };
@@ -168,9 +168,9 @@ internal sealed class StreamWitness : IOfStream
             // W1: coverage by a certificate may stand in for the publisher's signature (S1), and this slot's is not known.
             effects.Ignored.Add(IgnoreReason.NotCovered);
         }
-        else if (ListedIn is not null && NextAck.BaseFor(batch) is { } ackBase)
+        else if (ListedIn is not null && MayAck(group, effects) && NextAck.BaseFor(batch.Statement) is { } ackBase)
         {
-            Ack(slot, batch, ackBase, group, effects);
+            Ack(slot, batch.Statement, batch, ackBase, group, effects);
             AckHeld(group, effects);
         }
         else if (Held.Hold(slot, batch) is { } reason)
@@ -331,6 +331,12 @@ internal sealed class StreamWitness : IOfStream
         }
         else
         {
+            // Only a take-over records several batches in one slot without acking them (E6).
+            if (slot is { IsFetchedRecorded: true, Fetched: { } other } && other.Digest != statement.Digest)
+            {
+                slot.Keep(other);
+            }
+
             slot.Fetched = statement;
             slot.IsFetchedRecorded = true;
         }
@@ -414,26 +420,31 @@ internal sealed class StreamWitness : IOfStream
         Store(group, effects);
     }
 
-    private void Ack(SlotState slot, VerifiedBatch batch, Sequence ackBase, CommitGroup group, WitnessEffects effects)
+    /// <summary>Records an ack. Without a body, the batch is one that is kept, and so recorded already (E7).</summary>
+    private void Ack(SlotState slot, VerifiedStatement statement, VerifiedBatch? batch, Sequence ackBase, CommitGroup group, WitnessEffects effects)
     {
         Held.Release(slot);
-        slot.Acked = batch.Statement;
+        slot.Acked = statement;
         slot.AckBase = ackBase;
-        _witness.UncertifiedSlots.Add(Header!.Publisher, batch.Body.Length);
-        _window.LastAck = new LastAck(batch.Reference, ackBase);
+        _witness.UncertifiedSlots.Add(Header!.Publisher, statement.Statement.Body.Length);
+        _window.LastAck = new LastAck(statement.Reference, ackBase);
         ListedIn!.OnAck(this);
-        effects.Records.Add(new BatchRecord(batch, ackBase));
-        group.Acks.Add((this, new AckStatement(batch.Reference, ackBase)));
+        effects.Records.Add(batch is null ? new AckRecord(statement, ackBase) : new BatchRecord(batch, ackBase));
+        group.Acks.Add((this, new AckStatement(statement.Reference, ackBase)));
     }
 
     private void AckHeld(CommitGroup group, WitnessEffects effects)
     {
-        while (!IsPublisherProven
-            && ListedIn is not null
-            && _window.Find(NextOpen) is { Held: { } held, Acked: null, Covered: null } slot
-            && NextAck.BaseFor(held) is { } ackBase)
+        if ((_window.Count == 0 && !_hasOldAcks) || !MayAck(group, effects))
         {
-            Ack(slot, held, ackBase, group, effects);
+            return;
+        }
+
+        while (!IsPublisherProven && ListedIn is not null && _window.Find(NextOpen) is { Acked: null, Covered: null } slot
+            && (slot.Held?.Statement ?? (slot.Kept is [var kept] && _witness.MayPublish(Header!) ? kept : null)) is { } statement
+            && NextAck.BaseFor(statement) is { } ackBase)
+        {
+            Ack(slot, statement, slot.Held, ackBase, group, effects);
         }
     }
 

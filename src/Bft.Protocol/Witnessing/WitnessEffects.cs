@@ -42,6 +42,9 @@ public sealed record FetchOrder(StreamId Stream, Sequence From, WitnessIndex Pee
 
     /// <summary>S3: certificates and statements alone.</summary>
     public bool IsWithoutBodies => From < BodiesFrom;
+
+    /// <summary>E6: the batch is fetched to be kept, whatever the topic's policy says.</summary>
+    public bool IsToKeep { get; init; }
 }
 
 /// <summary>A stored tip for one peer, or (null) for all; the host reads its certificate.</summary>
@@ -115,6 +118,12 @@ public sealed class WitnessEffects
     /// <summary>New evidence, each offender once in a stream.</summary>
     public List<VerifiedEvidence> Evidence { get; } = [];
 
+    /// <summary>Votes, requests for inventories and questions about batches, for one peer or (null) for all members.</summary>
+    public List<(WitnessIndex? Peer, CommitteeMessage Message)> CommitteeMessages { get; } = [];
+
+    /// <summary>E1: the witness has just moved to this committee. The host must end all calls, and open them again.</summary>
+    public Committee? NewCommittee { get; set; }
+
     public List<IgnoreReason> Ignored { get; } = [];
 
     public void Clear()
@@ -136,5 +145,7 @@ public sealed class WitnessEffects
         TipForks.Clear();
         Evidence.Clear();
         Ignored.Clear();
+        CommitteeMessages.Clear();
+        NewCommittee = null;
     }
 }

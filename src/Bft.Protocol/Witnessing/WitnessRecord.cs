@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -48,3 +49,21 @@ public sealed record IncarnationsRecord(PublicKey Publisher, Topic Topic, Incarn
 
 /// <summary>Evidence about an offender.</summary>
 public sealed record EvidenceRecord(VerifiedEvidence Evidence) : WitnessRecord;
+
+/// <summary>E1, E5: the newest committee with its chain. After it, the witness signs nothing in an earlier epoch.</summary>
+public sealed record ChainRecord(Committee Committee) : WitnessRecord;
+
+/// <summary>E2, E3: a vote of this witness, or the quorum of approvals on which it confirms.</summary>
+public sealed record VotesRecord(Votes Votes) : WitnessRecord;
+
+/// <summary>E6: the witness has taken over for this epoch.</summary>
+public sealed record TakenOverRecord(Epoch Epoch) : WitnessRecord;
+
+/// <summary>E6: an earlier committee may have certified this batch, whose body is recorded already.</summary>
+public sealed record KeptRecord(BatchRef Batch) : WitnessRecord;
+
+/// <summary>E6: the witness acks nothing in this incarnation or a lower one.</summary>
+public sealed record BarredRecord(StreamHeader Header) : WitnessRecord;
+
+/// <summary>E7: an ack of a batch whose body is recorded already.</summary>
+public sealed record AckRecord(VerifiedStatement Statement, Sequence Base) : WitnessRecord;

@@ -307,6 +307,14 @@ public sealed class StreamLog : IOfStream
         }
     }
 
+    /// <summary>E8: tells whether this very batch is stored. The batch right below the kept ones is known by its successor.</summary>
+    /// <exception cref="StoreDamageException">The record cannot be read.</exception>
+    public bool Stores(BatchRef batch) => Tip == batch || (batch.Sequence < End && (batch.Sequence >= FirstKept
+        ? Sha256.Hash(ReadStatement(batch.Sequence).Bytes.Span) == batch.Digest
+        : batch.Sequence.Following == FirstKept && FirstKept < End
+            && BatchStatement.TryParse(Header.Cluster, ReadStatement(FirstKept).Bytes.Span, out BatchStatement? next, out _)
+            && next.Ancestor.Digest == batch.Digest));
+
     /// <summary>The first slot for which this certificate, and no lower one, is kept.</summary>
     public Sequence CoveredFrom(Sequence top)
     {
@@ -339,6 +347,20 @@ public sealed class StreamLog : IOfStream
     {
         _candidates = _candidates == CandidateTable.None ? new CandidateTable() : _candidates;
         _candidates.Add(statement, ackBase, slot);
+    }
+
+    /// <summary>E7: notes the ack of a batch that was recorded without one. Returns false if it has one already.</summary>
+    internal bool TryAck(BatchRef batch, Sequence ackBase)
+    {
+        if (_candidates.Find(batch.Sequence, batch.Digest) is not { AckBase: null } kept)
+        {
+            return false;
+        }
+
+        _candidates[batch.Sequence] = WithAck(_candidates[batch.Sequence]);
+        return true;
+
+        Candidate WithAck(Candidate each) => ReferenceEquals(each, kept) ? each with { AckBase = ackBase } : each with { Other = WithAck(each.Other!) };
     }
 
     internal void OnCertificate(VerifiedCertificate certificate, JournalPosition position, long now, bool isJump = false)

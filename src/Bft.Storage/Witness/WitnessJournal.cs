@@ -131,6 +131,10 @@ public sealed class WitnessJournal : IDisposable
                 ReadOnlyMemory<byte> bytes = certificate.Certificate.Certificate.Bytes;
                 _store.OnCertificate(certificate.Certificate, Journal.Append((byte)WitnessRecordKind.Certificate, bytes.Span, bytes), _clockRecorded);
                 break;
+            case AckRecord ack:
+                Journal.Append((byte)WitnessRecordKind.Ack, WitnessRecords.BatchHead(ack.Statement, ack.Base));
+                _store[ack.Statement.Reference.Stream].TryAck(ack.Statement.Reference, ack.Base);
+                break;
             case EvidenceRecord evidence:
                 byte[] encoded = evidence.Evidence.Evidence.Encode();
                 Journal.Append((byte)WitnessRecordKind.Evidence, encoded);
@@ -379,7 +383,7 @@ public sealed class WitnessJournal : IDisposable
         IncarnationsRecord incarnations => (WitnessRecordKind.Incarnations, CheckpointRecords.Incarnations(incarnations)),
         PeerRootRecord root => (WitnessRecordKind.PeerRoot, root.Bundle.Encode()),
         LostMemoryRecord lost => (WitnessRecordKind.LostMemory, WitnessRecords.LostMemory(lost)),
-        _ => throw new ArgumentException($"{record} is not a record that this version writes.", nameof(record)),
+        _ => CommitteeRecords.HeadOf(record) ?? throw new ArgumentException($"{record} is not a record that this version writes.", nameof(record)),
     };
 
     private void AppendClock()

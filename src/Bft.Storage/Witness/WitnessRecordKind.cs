@@ -71,6 +71,24 @@ internal enum WitnessRecordKind : byte
 
     /// <summary>Head: the first slot that it is to cover, certificate. Body: the certificate. It stands for a damaged one.</summary>
     MendedCertificate = 44,
+
+    /// <summary>Head: the chain of committee changes (E1).</summary>
+    Chain = 45,
+
+    /// <summary>Head: a vote of this witness, or a quorum of approvals (E2, E3).</summary>
+    Votes = 46,
+
+    /// <summary>Head: the epoch for which the witness has taken over (E6).</summary>
+    TakenOver = 47,
+
+    /// <summary>Head: stream id, sequence and digest of a recorded batch that is kept (E6).</summary>
+    Kept = 48,
+
+    /// <summary>Head: publisher key, incarnation, topic. Nothing is acked at or below that incarnation (E6).</summary>
+    Barred = 49,
+
+    /// <summary>Head: what a <see cref="Batch"/> has. It acks a batch whose body is recorded already (E7).</summary>
+    Ack = 50,
 }
 
 /// <summary>First byte of a batch record.</summary>

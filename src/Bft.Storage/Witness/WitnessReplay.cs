@@ -84,6 +84,8 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.Jump => OnJump(head, body),
             WitnessRecordKind.PeerRoot => OnPeerRoot(head),
             WitnessRecordKind.LostMemory => OnLostMemory(head),
+            WitnessRecordKind.Ack => OnAck(head),
+            >= WitnessRecordKind.Chain and <= WitnessRecordKind.Barred => OnCommitteeRecord((WitnessRecordKind)kind, head),
             _ => $"a record has the unknown kind {kind}; a newer version may have written it.",
         };
         role.Memory.RestoreMark(new Mark(mark));
@@ -147,12 +149,39 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
 
     private string? OnPeerRoot(ReadOnlySpan<byte> head)
     {
-        if (!AckBundle.TryParse(committee.Cluster, head, out AckBundle? bundle) || !committee.TryMember(bundle.Root.Witness.Value, out _))
+        if (!AckBundle.TryParse(committee.Cluster, head, out AckBundle? bundle) || !role.Committee.HasUsed(bundle.Root.Witness))
         {
             return "a peer's root is malformed.";
         }
 
         role.Memory.RestorePeerRoot(bundle);
+        return null;
+    }
+
+    private string? OnCommitteeRecord(WitnessRecordKind kind, ReadOnlySpan<byte> head)
+    {
+        if (CommitteeRecords.Read(kind, head, role.Committee, scheme) is not { } record)
+        {
+            return "a record about a change of committee is malformed.";
+        }
+
+        role.Memory.Restore(record);
+        return null;
+    }
+
+    private string? OnAck(ReadOnlySpan<byte> head)
+    {
+        if (!WitnessRecords.TryBatch(committee.Cluster, head, out VerifiedStatement statement, out Sequence? ackBase) || ackBase is null
+            || !store.TryFind(statement.Reference.Stream, out StreamLog? log))
+        {
+            return "the record of an ack is malformed.";
+        }
+
+        if (log.TryAck(statement.Reference, ackBase.Value))
+        {
+            role.Memory.RestoreBatch(statement, ackBase);
+        }
+
         return null;
     }
 

@@ -136,4 +136,5 @@ internal enum FrameKind
     Info = 21,
     Query = 22,
     Listing = 23,
+    Committee = 24,
 }

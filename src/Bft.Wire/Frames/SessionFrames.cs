@@ -1,5 +1,6 @@
 using System.Buffers;
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Wire.Encoding;
 
@@ -10,24 +11,36 @@ namespace Bft.Wire.Frames;
 /// <param name="Signature">Over the <see cref="Bft.Protocol.Verification.HelloStatement"/> with the nonce of the challenge.</param>
 public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
 {
+    /// <summary>The newest epoch that the caller knows.</summary>
+    public Epoch Epoch { get; init; }
+
+    /// <summary>From a peer to a witness that is behind: the certified change that it lacks first. Otherwise it is empty.</summary>
+    public ReadOnlyMemory<byte> NextChange { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Hello;
 
     void IFrame.Write(ref FieldWriter writer)
     {
         writer.Key(1, Client);
         writer.Signature(2, Signature);
+        writer.Number(3, Epoch.Value);
+        writer.Bytes(4, NextChange.Span);
     }
 
     internal static HelloFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> client = default, signature = default;
+        ReadOnlySequence<byte> client = default, signature = default, change = default;
+        int epoch = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref client) || reader.Bytes(2, ref signature);
+            _ = reader.Bytes(1, ref client) || reader.Bytes(2, ref signature) || reader.Number(3, ref epoch) || reader.Bytes(4, ref change);
         }
 
-        return reader.IsWhole && client.TryKey(out PublicKey key) && signature.TrySignature(out Signature value) ? new HelloFrame(key, value) : null;
+        return reader.IsWhole && client.TryKey(out PublicKey key) && signature.TrySignature(out Signature value)
+            && change.TryOptional(1, Committee.ChainLengthMax, out ReadOnlyMemory<byte> next)
+            ? new HelloFrame(key, value) { Epoch = new Epoch((uint)epoch), NextChange = next }
+            : null;
     }
 }
 
@@ -38,6 +51,12 @@ public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeRep
     /// <summary>The witness's cluster id, which only serves to explain a mismatch. Older witnesses send none.</summary>
     public ClusterId? Cluster { get; init; }
 
+    /// <summary>The newest epoch that the witness knows.</summary>
+    public Epoch Epoch { get; init; }
+
+    /// <summary>The certified changes of committee up to that epoch (E1). They are not verified yet.</summary>
+    public ReadOnlyMemory<byte> Chain { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Challenge;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -47,19 +66,24 @@ public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeRep
         {
             writer.Digest(2, cluster.Digest);
         }
+
+        writer.Number(3, Epoch.Value);
+        writer.Bytes(4, Chain.Span);
     }
 
     internal static ChallengeFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> nonce = default, cluster = default;
+        ReadOnlySequence<byte> nonce = default, cluster = default, chain = default;
+        int epoch = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref nonce) || reader.Bytes(2, ref cluster);
+            _ = reader.Bytes(1, ref nonce) || reader.Bytes(2, ref cluster) || reader.Number(3, ref epoch) || reader.Bytes(4, ref chain);
         }
 
         return reader.IsWhole && nonce.TryDigest(out Digest value) && (cluster.TryDigest(out Digest id) || cluster.IsEmpty)
-            ? new ChallengeFrame(value) { Cluster = cluster.IsEmpty ? null : new ClusterId(id) }
+            && chain.TryOptional(1, Committee.ChainLengthMax, out ReadOnlyMemory<byte> changes)
+            ? new ChallengeFrame(value) { Cluster = cluster.IsEmpty ? null : new ClusterId(id), Epoch = new Epoch((uint)epoch), Chain = changes }
             : null;
     }
 }

@@ -21,6 +21,15 @@ public enum WitnessState
 
     /// <summary>It answers, but has made no progress for several seconds. Usually its disk does not complete a write.</summary>
     Stalled = 4,
+
+    /// <summary>It copies the cluster's data, and is not a member yet (E4).</summary>
+    Following = 5,
+
+    /// <summary>It is a member, and is fetching what the previous committee may have certified (E6).</summary>
+    TakingOver = 6,
+
+    /// <summary>It is no longer a member.</summary>
+    Left = 7,
 }
 
 /// <summary>Another witness, as this one sees it.</summary>
@@ -100,6 +109,9 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>How busy the witness is. Older witnesses report zeros.</summary>
     public LoadCounts Load { get; init; }
 
+    /// <summary>The newest epoch that the witness knows.</summary>
+    public Epoch Epoch { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Status;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -137,12 +149,13 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         writer.Number(30, (ulong)Load.CertificationMicroseconds);
         writer.Number(31, (ulong)Load.QueueLength);
         writer.Number(32, (ulong)Load.BehindBatches);
+        writer.Number(33, Epoch.Value);
     }
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> text = default;
-        int state = 0, witness = 0;
+        int state = 0, witness = 0, epoch = 0;
         ulong run = 0, mark = 0, started = 0, journal = 0, evidence = 0, streamCount = 0, damaged = 0, repaired = 0, signatures = 0, verifications = 0, flushes = 0, pause = 0, allocated = 0;
         bool truncated = false, reloadFailed = false;
         long recorded = 0, timed = 0, certifying = 0, queued = 0, behind = 0;
@@ -156,7 +169,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 || reader.Number(22, ref signatures) || reader.Number(23, ref verifications) || reader.Number(24, ref flushes) || reader.Number(25, ref pause)
                 || reader.Number(26, ref allocated) || reader.Flag(27, ref reloadFailed)
                 || reader.Number(28, ref recorded) || reader.Number(29, ref timed) || reader.Number(30, ref certifying)
-                || reader.Number(31, ref queued) || reader.Number(32, ref behind);
+                || reader.Number(31, ref queued) || reader.Number(32, ref behind) || reader.Number(33, ref epoch);
         }
 
         return reader.IsWhole
@@ -182,6 +195,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 IsStreamsTruncated = truncated,
                 HasReloadFailed = reloadFailed,
                 Load = new LoadCounts(recorded, timed, certifying, queued, behind),
+                Epoch = new Epoch((uint)epoch),
             }
             : null;
     }

@@ -40,6 +40,7 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
     {
         AcksFrame acks => CostOfAcks(acks.Bundle.Length),
         RecallFrame recall => CostOfAcks(recall.Bundle.Length),
+        CommitteeFrame committee => CostOfAcks(committee.Message.Length),
         _ => Frame,
     };
 

@@ -8,4 +8,7 @@ public static class StatusTrailers
 
     /// <summary>The caller's key has so many calls, or connections, open: the most that it may.</summary>
     public const string OpenMax = "bft-open-max";
+
+    /// <summary>The caller and the witness are in different epochs, which is about to end. The value is the witness's epoch.</summary>
+    public const string OtherEpoch = "bft-epoch";
 }

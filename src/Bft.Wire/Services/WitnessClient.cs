@@ -52,5 +52,8 @@ public sealed class WitnessClient : ClientBase<WitnessClient>
     public AsyncDuplexStreamingCall<IListRequest, IListReply> List(CallOptions options) =>
         CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.List, null, options);
 
+    public AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> Committee(CallOptions options) =>
+        CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Committee, null, options);
+
     protected override WitnessClient NewInstance(ClientBaseConfiguration configuration) => new(configuration);
 }

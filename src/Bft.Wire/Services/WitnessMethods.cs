@@ -23,6 +23,8 @@ internal static class WitnessMethods
 
     public static readonly Method<IListRequest, IListReply> List = Duplex<IListRequest, IListReply>(nameof(List));
 
+    public static readonly Method<IStatusRequest, IStatusReply> Committee = Duplex<IStatusRequest, IStatusReply>(nameof(Committee));
+
     private static Method<TRequest, TReply> Duplex<TRequest, TReply>(string name)
         where TRequest : class, IFrame
         where TReply : class, IFrame =>

@@ -30,6 +30,9 @@ public abstract class WitnessServiceBase
     public virtual Task List(IAsyncStreamReader<IListRequest> requestStream, IServerStreamWriter<IListReply> responseStream, ServerCallContext context) =>
         throw new RpcException(new Grpc.Core.Status(StatusCode.Unimplemented, "This witness does not list topics."));
 
+    public virtual Task Committee(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
+        throw new RpcException(new Grpc.Core.Status(StatusCode.Unimplemented, "This witness cannot change its committee."));
+
     /// <summary>Lists the calls for a server, which passes null where it makes an instance for each call.</summary>
     public static void BindService(ServiceBinderBase binder, WitnessServiceBase? service)
     {
@@ -41,5 +44,6 @@ public abstract class WitnessServiceBase
         binder.AddMethod(WitnessMethods.Evidence, service is null ? null : new DuplexStreamingServerMethod<IEvidenceRequest, IEvidenceReply>(service.Evidence));
         binder.AddMethod(WitnessMethods.Status, service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Status));
         binder.AddMethod(WitnessMethods.List, service is null ? null : new DuplexStreamingServerMethod<IListRequest, IListReply>(service.List));
+        binder.AddMethod(WitnessMethods.Committee, service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Committee));
     }
 }

@@ -41,6 +41,8 @@ internal sealed class ChildProcess : IAsyncDisposable
 
     public string[] Output => [.. _output];
 
+    public int Id => _process.Id;
+
     public bool HasExited => _process.HasExited;
 
     /// <summary>Runs a program to its end and returns the lines of its standard output.</summary>

@@ -16,6 +16,8 @@ internal sealed class CheckingSubscriber(ProcessCluster cluster, string cursor)
 
     public int StreamCount => _streams.Count;
 
+    public int Repeats { get; private set; }
+
     /// <summary>How many different lines of a publisher have arrived. Fails once any line broke a rule.</summary>
     public int ReceivedFrom(string publisher)
     {
@@ -57,12 +59,13 @@ internal sealed class CheckingSubscriber(ProcessCluster cluster, string cursor)
 
     private string? CheckMessage(JsonElement json)
     {
-        (string publisher, string payload) = (json.Text("name")!, json.Text("payload")!);
+        string payload = json.Text("payload")!;
+        string publisher = payload.Split(' ')[0];
         int number = int.Parse(payload.Split(' ')[1], CultureInfo.InvariantCulture);
         int expected = _next.GetValueOrDefault(publisher);
         bool isMarked = json.GetProperty("redelivery").GetBoolean() || json.GetProperty("possibleRepeat").GetBoolean();
         _streams.TryAdd(json.Text("stream")!, true);
-        if (payload != LoadPublisher.Line(publisher, number))
+        if (payload != LoadPublisher.Line(publisher, number) || json.Text("name") != LoadPublisher.IdentityOf(publisher))
         {
             return $"a payload was changed: {json}";
         }
@@ -73,6 +76,7 @@ internal sealed class CheckingSubscriber(ProcessCluster cluster, string cursor)
             return null;
         }
 
+        Repeats++;
         return number > expected ? $"line {expected} is lost or out of order: {json}"
             : isMarked ? null
             : $"a line came twice without a mark: {json}";

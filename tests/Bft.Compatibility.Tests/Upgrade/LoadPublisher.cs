@@ -23,6 +23,9 @@ internal sealed class LoadPublisher(ProcessCluster cluster, string name)
     /// <summary>Each run leaves the files RUN.receipt and RUN.txt in the cluster's folder.</summary>
     public IReadOnlyList<string> Runs => _runs;
 
+    /// <summary>A publisher that was killed goes on with the same identity under a new name, such as "feed.2".</summary>
+    public static string IdentityOf(string publisher) => publisher.Split('.')[0];
+
     public static string Line(string publisher, int number) => $"{publisher} {number} {new string('.', 100)}\n";
 
     /// <summary>Starts a run that continues the numbers, and the journal, of the run before.</summary>
@@ -30,7 +33,7 @@ internal sealed class LoadPublisher(ProcessCluster cluster, string name)
     {
         string run = $"{name}-{_runs.Count}";
         _runs.Add(run);
-        string[] arguments = ["publish", Topic, "--identity", name, "--lines", "-", "--receipt", $"{run}.receipt"];
+        string[] arguments = ["publish", Topic, "--identity", IdentityOf(name), "--lines", "-", "--receipt", $"{run}.receipt"];
         Process = cluster.Start(program, [.. arguments, "--timeout", "1h", .. options]);
         _isStopping = false;
         _feeding = Task.Run(() => FeedAsync(run));
@@ -42,6 +45,13 @@ internal sealed class LoadPublisher(ProcessCluster cluster, string name)
         _isStopping = true;
         await _feeding.WaitAsync(cluster.Timeout);
         await Process.FinishAsync(cluster.Timeout);
+    }
+
+    public async Task KillAsync()
+    {
+        _isStopping = true;
+        await _feeding.WaitAsync(cluster.Timeout);
+        await Process.KillAsync();
     }
 
     private async Task FeedAsync(string run)

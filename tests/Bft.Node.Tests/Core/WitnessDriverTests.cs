@@ -33,7 +33,7 @@ public sealed class WitnessDriverTests : IDisposable
         BatchStore store = new();
         _role = new WitnessRole(_cluster.Committee, Self, _cluster.SignerOf(Self), NodeLimits.Default);
         _journal = WitnessJournal.Open(new SimulatedDisk(), new JournalOptions { NewId = new JournalId(7), SegmentBytes = 64 * 1024 }, _cluster.Committee, Self, Ed25519.Instance, _role, store);
-        _driver = new WitnessDriver(_role, _journal, store, _sent, Self, CommitteeSize.Min);
+        _driver = new WitnessDriver(_role, _journal, store, _sent);
         _driver.Start(Run);
         Tick(1);
         for (int peer = 1; peer < CommitteeSize.Min; peer++)

@@ -28,7 +28,7 @@ public sealed class RepairsTests : IDisposable
         _witness = new StoringWitness(_cluster, _disk);
         _witness.OnBatch([.. _stream.Batches]);
         _witness.Certify(_cluster, _stream[4], from: 0);
-        _repairs = new Repairs(_witness.Journal, _witness.Store, _orders, new WitnessIndex(0), witnesses: 4);
+        _repairs = new Repairs(_witness.Journal, _witness.Store, _orders, () => _witness.Role.Sources);
     }
 
     public void Dispose()
@@ -182,7 +182,7 @@ public sealed class RepairsTests : IDisposable
             Assert.Throws<StoreDamageException>(() => log.ReadStatement(new Sequence((ulong)slot)));
         }
 
-        new Repairs(witness.Journal, witness.Store, _orders, new WitnessIndex(0), witnesses: 4).OnTick();
+        new Repairs(witness.Journal, witness.Store, _orders, () => witness.Role.Sources).OnTick();
 
         RepairOrder order = Assert.Single(_orders.Asked);
         Assert.Equal((new Sequence(4), new Sequence(4), false), (order.From, order.To, order.WithBodies));
@@ -200,7 +200,7 @@ public sealed class RepairsTests : IDisposable
         witness.Pass(60_000);
         Assert.Equal(new Sequence(5), log.FirstKept);
 
-        new Repairs(witness.Journal, witness.Store, _orders, new WitnessIndex(0), witnesses: 4).OnTick();
+        new Repairs(witness.Journal, witness.Store, _orders, () => witness.Role.Sources).OnTick();
 
         Assert.Equal(new Sequence(5), Assert.Single(_orders.Asked).From);
 

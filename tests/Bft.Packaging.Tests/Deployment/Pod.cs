@@ -63,7 +63,8 @@ internal sealed class Pod
             string folder = Root + mount.Text("mountPath");
             IEnumerable<KeyValuePair<string, string>> files = volume["configMap"] is { } map
                 ? objects[map.Text("name")]
-                : volume.Items("projected.sources").SelectMany(source => source.Items("secret.items").Select(item =>
+                : volume.Items("projected.sources").SelectMany(source => source.Items("secret.items")
+                    .Where(item => source.At("secret.optional") is null || objects[source.Text("secret.name")].ContainsKey(item.Text("key"))).Select(item =>
                     KeyValuePair.Create(item.Text("path"), objects[source.Text("secret.name")][item.Text("key")])));
             foreach ((string name, string content) in files)
             {

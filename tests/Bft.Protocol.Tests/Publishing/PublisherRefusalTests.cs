@@ -84,6 +84,19 @@ public sealed class PublisherRefusalTests : PublisherFixture
     }
 
     [Fact]
+    public void P6_a_batch_whose_certificate_retention_has_deleted_is_sent_again_in_a_new_incarnation()
+    {
+        VerifiedBatch[] ours = Durable(2);
+        Refusal gone = new(ours[0].Reference.Slot, RefusalReason.BelowFloor, Certificate: Cluster.Certify(ours[1].Reference).Certificate);
+
+        Role.OnRefusal(W(1), Checked(gone), Effects);
+        Assert.Null(Effects.End);
+        Role.OnRefusal(W(2), Checked(gone), Effects);
+
+        Assert.IsType<NewIncarnationNeeded>(Effects.End);
+    }
+
+    [Fact]
     public void P6_a_refusal_that_proves_nothing_is_not_believed()
     {
         VerifiedBatch ours = Durable(1)[0];

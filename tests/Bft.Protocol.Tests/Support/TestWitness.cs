@@ -244,6 +244,9 @@ public sealed class TestWitness
             case JumpRecord jump:
                 _role.Memory.RestoreJump(jump.Header, jump.Certificate, _effects);
                 break;
+            case ChainRecord or VotesRecord or TakenOverRecord or KeptRecord or BarredRecord:
+                _role.Memory.Restore(record);
+                break;
             case EvidenceRecord evidence:
                 _role.Memory.RestoreEvidence(evidence.Evidence);
                 break;

@@ -45,7 +45,7 @@ public sealed class StoredDataTests
     public void A_durable_record_that_a_replay_does_not_restore_is_missing()
     {
         Assert.True(Witness.Store.Streams.Single().TryReadTip(out VerifiedCertificate? tip));
-        DurableRecords records = new();
+        DurableRecords records = new(_cluster);
         records.Append(new CertificateRecord(tip));
         records.Seal(1);
         records.Durable(1);

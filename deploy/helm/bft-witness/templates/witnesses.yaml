@@ -112,6 +112,12 @@ spec:
                     {{- range list "witness.key" "tls.key" "tls.pem" }}
                     - {key: {{ . }}, path: {{ $.Release.Name }}-{{ $index }}/{{ . }}}
                     {{- end }}
+              # The Secret has this key only while the witness's key is being replaced.
+              - secret:
+                  name: {{ quote $witness.keySecret }}
+                  optional: true
+                  items:
+                    - {key: witness.key.next, path: {{ $.Release.Name }}-{{ $index }}/witness.key.next}
               {{- end }}
         {{- if .Values.tiering.enabled }}
         - name: tiering

@@ -25,7 +25,7 @@ internal sealed class Forgery(ForgersKeys keys, Flaw flaw, Lot lot)
 
     private ClusterId OtherCluster => new(SmallLies.Bent(Cluster.Digest));
 
-    private int WitnessCount => keys.Committee.Keys.Count;
+    private int WitnessCount => keys.Committee.IndexEnd;
 
     /// <summary>One of so many places, or null if there is none.</summary>
     public int? Pick(int count) => count == 0 ? null : _lot.Below(count);
@@ -90,7 +90,7 @@ internal sealed class Forgery(ForgersKeys keys, Flaw flaw, Lot lot)
 
     public QuorumCertificate? Certificate(QuorumCertificate certificate)
     {
-        List<CertificateEntry> entries = [.. certificate.Entries.Take(keys.Quorum)];
+        List<CertificateEntry> entries = [.. certificate.Entries.Take(certificate.Epoch == keys.Committee.Epoch ? keys.Quorum : keys.Committee.At(certificate.Epoch)?.Size.Quorum ?? CommitteeSize.Min - 1)];
         int at = _lot.Below(entries.Count);
         if (flaw == Flaw.MissingSigner)
         {
@@ -137,12 +137,13 @@ internal sealed class Forgery(ForgersKeys keys, Flaw flaw, Lot lot)
     private AckBundle? Acks(AckBundle acks, int[]? taken = null)
     {
         AckRootStatement root = acks.Root;
-        if (root.Witness.Value >= WitnessCount)
+        Committee committee = keys.Committee.At(root.Epoch) ?? keys.Committee;
+        if (!committee.Set.Contains(root.Witness))
         {
             return null;
         }
 
-        PublicKey named = keys.Committee.KeyOf(root.Witness);
+        PublicKey named = committee.KeyOf(root.Witness);
         ISigner? own = keys.SignerOf(named);
         AckStatement[] claims = [.. acks.Leaves.Select(leaf => leaf.Statement)];
         int at = _lot.Below(claims.Length);
@@ -161,7 +162,7 @@ internal sealed class Forgery(ForgersKeys keys, Flaw flaw, Lot lot)
             case Flaw.OtherCluster:
                 return own is null ? null : new AckForge(own).Sign(root with { Cluster = OtherCluster }, claims);
             case Flaw.OtherEpoch:
-                root = root with { Epoch = new Epoch(1) };
+                root = root with { Epoch = new Epoch(root.Epoch.Value + 1) };
                 return own is null || _lot.Below(2) == 0 ? acks with { Root = root } : new AckForge(own).Sign(root, claims);
             case Flaw.IllegalBase:
                 ulong slot = claims[at].Batch.Sequence.Value;
@@ -240,7 +241,7 @@ internal sealed class Forgery(ForgersKeys keys, Flaw flaw, Lot lot)
     private PublicKey OtherMember(PublicKey named) => _lot.Of([.. keys.Members.Where(key => key != named)]);
 
     private AckBundle OwnAck(int witness, QuorumCertificate certificate) =>
-        new AckForge(keys.SignerOf(keys.Committee.Keys[witness])!).Sign(
+        new AckForge(keys.SignerOf(keys.Committee.KeyOf(new WitnessIndex(witness)))!).Sign(
             new AckRootStatement(Cluster, certificate.Epoch, new WitnessIndex(witness), new(1), new Mark(1), 1, default),
             new AckStatement(certificate.Batch, certificate.Base));
 

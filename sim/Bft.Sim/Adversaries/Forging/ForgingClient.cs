@@ -20,7 +20,7 @@ internal sealed class ForgingClient : HostileClient
             return;
         }
 
-        int witness = lot.Below(Cluster.Plan.Witnesses);
+        int witness = lot.Below(Cluster.Plan.AllWitnesses);
         switch (lot.Below(8))
         {
             case < 2:
@@ -42,7 +42,7 @@ internal sealed class ForgingClient : HostileClient
                 (SignedBatch odd, string how) =
                     OddBatches.Undecodable(Cluster, NewStream(Cluster.Topics[0], ref lot).Header, ref lot);
                 Note($"publishes {how}", lot);
-                for (int each = 0; each < Cluster.Plan.Witnesses; each++)
+                for (int each = 0; each < Cluster.Plan.AllWitnesses; each++)
                 {
                     Send(each, new BatchFrame(odd));
                 }
@@ -59,7 +59,7 @@ internal sealed class ForgingClient : HostileClient
         if (Cluster.Simulation.Choices.Fault(
             ChoiceStream.Forgery, HandOverEntity + Id, 2 * Cluster.Plan.ForgeryPpm, out Lot lot))
         {
-            int witness = lot.Below(Cluster.Plan.Witnesses);
+            int witness = lot.Below(Cluster.Plan.AllWitnesses);
             CertifiedFrame certified = Cluster.Overheard.FrameOf(certificate);
             if (lot.Below(3) == 0 && Cluster.Overheard.LastBatch is { } batch)
             {

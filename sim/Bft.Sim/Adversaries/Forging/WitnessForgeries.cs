@@ -82,7 +82,7 @@ internal sealed class WitnessForgeries(SimulatedCluster cluster, WitnessParty wi
                 certificate is not null && lot.Below(3) == 0
                     ? OwnAck(certificate.Batch).Encode()
                     : Overheard.LastAcksOf(to.Id)),
-            ChannelKind.Exchange when choice == 1 => new AcksFrame(Overheard.LastAcksOf(lot.Below(cluster.Plan.Witnesses))),
+            ChannelKind.Exchange when choice == 1 => new AcksFrame(Overheard.LastAcksOf(lot.Below(cluster.Plan.AllWitnesses))),
             ChannelKind.Exchange => new EvidenceFrame(EvidenceAgainstForgers(choice == 2, ref lot).Encode()),
             ChannelKind.Publish when to is PublisherParty publisher => AnswerFor(publisher, choice),
             _ when certificate is null => null,

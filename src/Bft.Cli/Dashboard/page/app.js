@@ -11,7 +11,8 @@ async function refreshStatus() {
     const status = await call("status");
     byId("offline").hidden = true;
     byId("cluster-name").textContent = status.name;
-    byId("cluster-about").textContent = `cluster ${status.id.slice(0, 12)} · reading as ${status.identity}`;
+    byId("cluster-about").textContent =
+      `cluster ${status.id.slice(0, 12)} · epoch ${status.epoch} · reading as ${status.identity}`;
     showWitnesses(status.witnesses, status.quorum, faultyWitnesses);
     showPlots(status.samples);
   } catch {

@@ -2,7 +2,9 @@
 import { byId, call, counted, html, messageOf, update } from "./dom.js";
 import { messageView } from "./messages.js";
 
-/** @typedef {{sentence: string, witness: number | null, offender: string, rows: string[][]}} Evidence */
+/**
+ * @typedef {{sentence: string, witness: number | null, isKeyRetired: boolean, offender: string, rows: string[][]}} Evidence
+ */
 
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -33,7 +35,9 @@ export async function refreshEvidence() {
   try {
     /** @type {{answering: number, evidence: Evidence[]}} */
     const { answering, evidence } = await call("evidence");
-    evidence.forEach((piece) => piece.witness !== null && faultyWitnesses.add(piece.witness));
+    // A proof against a retired key says nothing about the witness's present key.
+    evidence.forEach((piece) => piece.witness !== null && piece.isKeyRetired && faultyWitnesses.delete(piece.witness));
+    evidence.forEach((piece) => piece.witness !== null && !piece.isKeyRetired && faultyWitnesses.add(piece.witness));
     update(byId("evidence-list"), evidence.map(evidenceView));
     byId("evidence-note").textContent =
       `${counted(answering, "witness", "witnesses")} answered, with ${counted(evidence.length, "proven fault", "proven faults")}.`;

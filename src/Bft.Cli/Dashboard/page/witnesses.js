@@ -73,8 +73,8 @@ function showTolerance(witnesses, quorum, faulty) {
 /** @param {(Witness & {tone: string, label: string})[]} views */
 function showRing(views) {
   const radius = Math.min(24, 240 / views.length);
-  const places = views.map((view) => {
-    const angle = 2 * Math.PI * (view.index - 0.5) / views.length;
+  const places = views.map((view, place) => {
+    const angle = 2 * Math.PI * (place - 0.5) / views.length;
     return { view, x: 110 + 82 * Math.sin(angle), y: 110 - 82 * Math.cos(angle) };
   });
   const lines = places.flatMap((from, index) => places.slice(index + 1).map((to) => {

@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Wire.Dialing;
@@ -17,6 +18,12 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
     public PublicKey Client => identity.PublicKey;
 
     public ISigner Signer => identity;
+
+    /// <summary>The committee in whose epoch calls are opened. Without it, they are opened in epoch 0.</summary>
+    public Committee? Committee { get; init; }
+
+    /// <summary>Is told of a verified later committee that a witness shows.</summary>
+    public Action<Committee>? OnLearned { get; init; }
 
     /// <summary>The witness lets this key open no more calls, until others end.</summary>
     public static bool IsFull(Exception error) => error is RpcException refused && refused.Trailers.Get(StatusTrailers.OpenMax) is not null;
@@ -56,11 +63,12 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         {
             ChallengeFrame challenge = await ReadAsync<ChallengeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
             OtherClusterException.ThrowIfOther(challenge, cluster);
+            ThrowIfLater(challenge);
 
             // Connecting took several round trips, and a distant witness needs time for one more.
             limit.Restart();
             HelloStatement hello = new(cluster, identity.PublicKey, route.Witness, route.Pin, challenge.Nonce);
-            await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.PublicKey, hello.Sign(identity)), limit.Token).ConfigureAwait(false);
+            await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.PublicKey, hello.Sign(identity)) { Epoch = Committee?.Epoch ?? default }, limit.Token).ConfigureAwait(false);
             if (first is not null)
             {
                 await WriteEarlyAsync(call.RequestStream, first, limit.Token).ConfigureAwait(false);
@@ -72,6 +80,23 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
         {
             throw new SessionEndedException($"Timed out after {route.ConnectTimeout.TotalSeconds} s while connecting to the witness.");
         }
+    }
+
+    /// <summary>E1: no call is opened with a witness that knows a later committee.</summary>
+    private void ThrowIfLater(ChallengeFrame challenge)
+    {
+        if (Committee is null || challenge.Epoch.Value <= Committee.Epoch.Value)
+        {
+            return;
+        }
+
+        if (!Committee.TryFollow(challenge.Chain.Span, RememberedSignatures.Instance, out Committee? newest, out RejectReason reason) || newest == Committee)
+        {
+            throw new SessionEndedException($"The witness's chain of committees is invalid: {RejectSentence.Of(reason)}.");
+        }
+
+        OnLearned?.Invoke(newest);
+        throw new SessionEndedException("The committee has changed.");
     }
 
     private static async Task WriteEarlyAsync<TRequest>(IClientStreamWriter<TRequest> requests, TRequest first, CancellationToken cancellationToken)

@@ -16,6 +16,7 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
 
     private readonly SortedList<Incarnation, FinishingStream> _streams = [];
     private readonly PublisherEffects _effects = new();
+    private Committee _committee = committee;
     private WitnessSet _connected;
     private long _now;
 
@@ -39,7 +40,7 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
 
         FinishingStream added = new(role, bodiless);
         _streams.Add(role.Header.Incarnation, added);
-        foreach (WitnessIndex witness in committee.Members.Where(_connected.Contains))
+        foreach (WitnessIndex witness in _committee.Members.Where(_connected.Contains))
         {
             role.OnConnected(witness, _effects);
         }
@@ -58,6 +59,12 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
     {
         _connected = _connected.Without(witness);
         ForEach((role, _) => role.OnDisconnected(witness));
+    }
+
+    public void OnCommittee(Committee next)
+    {
+        (_committee, _connected) = (next, WitnessSet.Empty);
+        ForEach((role, _) => role.OnCommittee(next));
     }
 
     public void OnAcks(IReadOnlyList<VerifiedAck> acks) => ForEach((role, effects) => role.OnAcks(acks, effects));
@@ -130,7 +137,7 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
     /// <summary>Asks one witness after the other for the bodies that lack.</summary>
     private void Fetch(FinishingStream stream)
     {
-        WitnessIndex[] connected = [.. committee.Members.Where(_connected.Contains)];
+        WitnessIndex[] connected = [.. _committee.Members.Where(_connected.Contains)];
         if (connected.Length > 0 && stream.Bodiless.TryPeek(out VerifiedStatement? first))
         {
             outputs.Send(connected[stream.Asked++ % connected.Length], new FetchFrame(first.Reference.Stream, first.Sequence, stream.Bodiless.Last().Sequence, WithBodies: true));
@@ -155,7 +162,7 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
         }
 
         // What f + 1 call retired can hardly be certified any more; what was ours until now (P6) is tried on all the same.
-        bool isRetired = _effects.End is NewIncarnationNeeded { Reason: RefusalReason.Retired };
+        bool isRetired = _effects.End is NewIncarnationNeeded { Reason: RefusalReason.Retired or RefusalReason.BelowFloor };
         _effects.Clear();
         if (isRetired || stream.Role.End is JournalLost || (stream.Role.IsIdle && stream.Bodiless.Count == 0))
         {

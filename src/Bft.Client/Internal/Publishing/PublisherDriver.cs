@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
@@ -19,19 +20,20 @@ namespace Bft.Client;
 /// </remarks>
 internal sealed class PublisherDriver
 {
-    private readonly Committee _committee;
     private readonly Topic _topic;
     private readonly ISigner _signer;
     private readonly PublisherPatience _patience;
     private readonly PublisherJournal? _journal;
     private readonly Func<ulong> _random;
     private readonly IPublisherOutputs _outputs;
-    private readonly PublishReplies[] _replies;
-    private readonly AckVerifier _tipVerifier;
     private readonly PublisherRecovery _recovery;
     private readonly PublisherEffects _effects = new();
-    private readonly FullWitnesses _full;
     private readonly Queue<(VerifiedBatch Batch, object? Ticket)> _inFlight = new();
+    private readonly ISignatureScheme _scheme;
+    private Committee _committee;
+    private PublishReplies[] _replies;
+    private AckVerifier _tipVerifier;
+    private FullWitnesses _full;
     private PublisherRole? _role;
     private VerifiedCertificate? _covered;
     private RefusalReason? _callForNew;
@@ -57,7 +59,7 @@ internal sealed class PublisherDriver
     public PublisherDriver(
         Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, Func<ulong> random, long nowMs, IPublisherOutputs outputs)
     {
-        _committee = committee;
+        _scheme = scheme;
         _topic = topic;
         _signer = signer;
         _patience = patience;
@@ -66,9 +68,7 @@ internal sealed class PublisherDriver
         _nowMs = nowMs;
         _sayAt = patience.ResendFirstTicks;
         _outputs = outputs;
-        _full = new FullWitnesses(committee.Size.OneCorrect, patience.RetiredTicks);
-        _tipVerifier = new AckVerifier(committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax);
-        _replies = [.. committee.Members.Select(_ => new PublishReplies(committee, signer.PublicKey, topic, new CountedSignatures(scheme), IsCovered))];
+        Adopt(committee);
         _recovery = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _tipVerifier, outputs);
     }
 
@@ -94,7 +94,16 @@ internal sealed class PublisherDriver
     }
 
     /// <summary>Verifies a witness's replies before <see cref="OnReply"/>; for a host that does so on other threads, one per witness.</summary>
-    public PublishReplies RepliesOf(WitnessIndex witness) => _replies[witness.Value];
+    public PublishReplies RepliesOf(WitnessIndex witness) => _replies[_committee.Members.IndexOf(witness)];
+
+    /// <summary>E9: the stream continues with a later committee. All connections have ended, and the host opens new ones.</summary>
+    public void OnCommittee(Committee next)
+    {
+        Adopt(next);
+        (_connected, _notAdmitting) = (WitnessSet.Empty, WitnessSet.Empty);
+        _role?.OnCommittee(next);
+        _recovery.OnCommittee(next);
+    }
 
     /// <summary>A session with the witness is open.</summary>
     public void OnConnected(WitnessIndex witness)
@@ -120,7 +129,7 @@ internal sealed class PublisherDriver
     public void OnNotAdmitted(WitnessIndex witness, string? otherCluster = null)
     {
         _notAdmitting = _notAdmitting.With(witness);
-        if (_notAdmitting.Count >= _committee.Size.OneCorrect)
+        if (_committee.CountIn(_notAdmitting) >= _committee.Size.OneCorrect)
         {
             EndWith(otherCluster is null
                 ? new PublishRefusedException(RefusalReason.NotAllowed, _topic, "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml.")
@@ -150,7 +159,7 @@ internal sealed class PublisherDriver
                 _recovery.OnAcks(acks.Acks);
                 break;
             case CertificateReply { Certificate: { } certificate }:
-                On(certificate.Batch.Stream, (role, effects) => role.OnCertificate(certificate, effects));
+                On(certificate.Batch.Stream, (role, effects) => role.OnAnswer(witness, certificate, effects));
                 break;
             case RefusalReply { Refusal: { } refusal }:
                 _recovery.OnShown(witness, refusal.Live, _role?.Header.Id);
@@ -257,6 +266,15 @@ internal sealed class PublisherDriver
 
     private PublisherRole Role => _role ?? throw new InvalidOperationException(
         "The publisher is still waiting for the witnesses to report its earlier batches.");
+
+    [MemberNotNull(nameof(_committee), nameof(_full), nameof(_tipVerifier), nameof(_replies))]
+    private void Adopt(Committee committee)
+    {
+        _committee = committee;
+        _full = new FullWitnesses(committee.Size.OneCorrect, _patience.RetiredTicks);
+        _tipVerifier = new AckVerifier(committee, _scheme, NodeLimits.Default.RememberedRootsPerCallMax);
+        _replies = [.. committee.Members.Select(_ => new PublishReplies(committee, _signer.PublicKey, _topic, new CountedSignatures(_scheme), IsCovered))];
+    }
 
     private void On(StreamId stream, Action<PublisherRole, PublisherEffects> input)
     {

@@ -34,6 +34,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private readonly Predicate<int> _fits;
     private readonly PublisherInput _onWoken;
     private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private SendQueue?[] _queues = []; // by index
     private PublishException? _end;
     private (JournalCommit Commit, Task Done)? _flushing;
     private int _isWoken;
@@ -57,8 +58,16 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _fits = length => _driver.WhyMustWait(length) is null;
     }
 
-    /// <summary>One per witness, in the order of their index. Set before the loop runs.</summary>
-    public IReadOnlyList<PublisherLink> Links { get; set; } = [];
+    /// <summary>One per witness, in the order of their index. Set before the loop runs, or on its task.</summary>
+    public IReadOnlyList<PublisherLink> Links
+    {
+        get;
+        set
+        {
+            field = value;
+            _queues = [.. Enumerable.Range(0, CommitteeSize.Max).Select(index => value.FirstOrDefault(link => link.Witness.Value == index)?.Queue)];
+        }
+    } = [];
 
     /// <summary>Finds out why nothing is certified. Set before the loop runs.</summary>
     public StallCheck? StallCheck { get; set; }
@@ -133,6 +142,38 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
+    /// <summary>Runs the links until cancelled. E9: after a change of committee, the stream continues on links to the new members.</summary>
+    /// <param name="committees">Knows the newest committee.</param>
+    /// <param name="view">The committee of the present links.</param>
+    /// <param name="link">Sets <see cref="Links"/> for a committee.</param>
+    /// <param name="cancellationToken">The publisher ends.</param>
+    public async Task RunLinksAsync(CommitteeTracker committees, CommitteeView view, Action<CommitteeView> link, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            using (CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, view.Replaced))
+            {
+                await Task.WhenAll(Links.Select(one => Task.Run(() => one.RunAsync(over.Token), CancellationToken.None))).ConfigureAwait(false);
+            }
+
+            // The old links have ended, so the driver has all their inputs before this one.
+            CommitteeView next = view = committees.Current;
+            TaskCompletionSource moved = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            await PostAsync(Move, CancellationToken.None).ConfigureAwait(false);
+            await moved.Task.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            void Move(PublisherDriver driver)
+            {
+                if (!cancellationToken.IsCancellationRequested)
+                {
+                    driver.OnCommittee(next.Committee);
+                    link(next);
+                    moved.SetResult();
+                }
+            }
+        }
+    }
+
     /// <summary>Waits while the loop has more to do than it may queue: that slows one witness's reader, and nobody else.</summary>
     public async ValueTask PostAsync(PublisherInput input, CancellationToken cancellationToken)
     {
@@ -156,7 +197,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
-    void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame) => Links[to.Value].Queue.Add(frame);
+    void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame) => _queues[to.Value]!.Add(frame);
 
     void IPublisherOutputs.Send(WitnessIndex to, BatchFrame batch, Slot slot)
     {
@@ -165,10 +206,10 @@ internal sealed class PublisherLoop : IPublisherOutputs
             (_sent, _sentAt) = (slot, Stopwatch.GetTimestamp());
         }
 
-        Links[to.Value].Queue.Add(batch, slot, _driver.IsCovered);
+        _queues[to.Value]!.Add(batch, slot, _driver.IsCovered);
     }
 
-    void IPublisherOutputs.Shown(WitnessIndex by, Slot tip) => Links[by.Value].Queue.DropUpTo(tip);
+    void IPublisherOutputs.Shown(WitnessIndex by, Slot tip) => _queues[by.Value]!.DropUpTo(tip);
 
     void IPublisherOutputs.Covered(CoveredBatch covered, ArraySegment<VerifiedStatement> upToCertificate, object? ticket)
     {

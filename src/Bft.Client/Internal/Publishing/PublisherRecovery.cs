@@ -19,7 +19,6 @@ internal sealed class PublisherRecovery
         "The witnesses have none of the batches that this publisher's journal shows as certified, so the cluster's data "
         + "was reset or lost. Publishing goes on in a new stream. The earlier messages are gone.";
 
-    private readonly Committee _committee;
     private readonly Topic _topic;
     private readonly ISigner _signer;
     private readonly PublisherPatience _patience;
@@ -27,6 +26,7 @@ internal sealed class PublisherRecovery
     private readonly IPublisherOutputs _outputs;
     private readonly Inquiry _inquiry;
     private readonly FinishingStreams _finishing;
+    private Committee _committee;
     private RestoredStream? _restored;
     private ShownStream? _linkTarget;
     private readonly int[] _questions; // to each witness, on this call, that it did not answer yet
@@ -42,7 +42,7 @@ internal sealed class PublisherRecovery
         _patience = patience;
         _journal = journal?.Found;
         _outputs = outputs;
-        _questions = new int[committee.Size.Count];
+        _questions = new int[CommitteeSize.Max];
         _inquiry = new Inquiry(committee, patience);
         BatchVerifier batches = new(committee.Cluster, committee.Limits, scheme);
         _finishing = new FinishingStreams(committee, batches, outputs);
@@ -81,6 +81,15 @@ internal sealed class PublisherRecovery
         _questions[witness.Value] = 0;
         _inquiry.OnDisconnected(witness);
         _finishing.OnDisconnected(witness);
+    }
+
+    /// <summary>E9: the committee has changed, and all connections have ended.</summary>
+    public void OnCommittee(Committee next)
+    {
+        (_committee, _connected) = (next, WitnessSet.Empty);
+        Array.Clear(_questions);
+        _inquiry.OnCommittee(next);
+        _finishing.OnCommittee(next);
     }
 
     public void OnTick()

@@ -9,7 +9,7 @@ namespace Bft.Client;
 /// <remarks>A witness has shown all it has when it says nothing (a heartbeat), or shows a stream again. Bounded by what is really certified in the topic: a tip is verified when it comes.</remarks>
 internal sealed class LatestTips(Committee committee, AckVerifier verifier)
 {
-    private readonly OrderedDictionary<StreamId, QuorumCertificate>[] _tips = [.. committee.Members.Select(_ => new OrderedDictionary<StreamId, QuorumCertificate>())]; // by witness
+    private readonly OrderedDictionary<StreamId, QuorumCertificate>[] _tips = [.. Enumerable.Range(0, committee.IndexEnd).Select(_ => new OrderedDictionary<StreamId, QuorumCertificate>())]; // by witness
     private WitnessSet _complete;
 
     public bool IsComplete => _complete.Count >= committee.Size.Responsive;
@@ -58,7 +58,8 @@ internal sealed class LatestTips(Committee committee, AckVerifier verifier)
         {
             if (tips.OrderByDescending(tip => tip.Batch.Sequence).ElementAtOrDefault(committee.Size.FaultyMax) is { } tip)
             {
-                cursor.Advance(tip.Batch);
+                // E9: a certificate of an earlier epoch may be forged, so its digest is not compared with what follows.
+                cursor.Set(tip.Batch.Stream, new CursorPosition(tip.Batch.Sequence.Following, tip.Epoch == committee.Epoch ? tip.Batch.Digest : default));
             }
         }
 

@@ -6,7 +6,6 @@ using Bft.Protocol.Receiving;
 using Bft.Protocol.Roles;
 using Bft.Protocol.Transfers;
 using Bft.Protocol.Verification;
-using Bft.Wire;
 using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 
@@ -16,7 +15,7 @@ namespace Bft.Client;
 /// A subscription without its tasks, sockets and clock: which witness serves and when another takes over (R4), whose tips are followed, and what the role makes of what they send.
 /// </summary>
 /// <remarks>Not thread-safe. Between two ticks the time stands still. Inputs about a subscription that the driver closed are the host's to drop.</remarks>
-internal sealed class ReceiverDriver
+internal sealed partial class ReceiverDriver
 {
     /// <summary>R4: a witness that named a floor is left after so long. Unit: milliseconds.</summary>
     private const long CutPatienceMs = 200;
@@ -61,7 +60,7 @@ internal sealed class ReceiverDriver
     private long _tipMs = TipMs;
     private long _droppedAt = long.MinValue / 2;
     private (WitnessIndex From, long Since)? _cutBy;
-    private int _next;
+    private WitnessIndex _next;
 
     /// <param name="committee">The witnesses.</param>
     /// <param name="scheme">Verifies.</param>
@@ -70,7 +69,9 @@ internal sealed class ReceiverDriver
     /// <param name="options">Checked.</param>
     /// <param name="chance">Random: spreads subscriptions over the witnesses, and redials over time.</param>
     /// <param name="outputs">Does what is decided.</param>
-    public ReceiverDriver(Committee committee, ISignatureScheme scheme, Topic topic, CursorStore? cursor, SubscriptionOptions options, ulong chance, IReceiverOutputs outputs)
+    /// <param name="previous">The driver of the epoch before, whose credit and position this one takes over.</param>
+    public ReceiverDriver(
+        Committee committee, ISignatureScheme scheme, Topic topic, CursorStore? cursor, SubscriptionOptions options, ulong chance, IReceiverOutputs outputs, ReceiverDriver? previous = null)
     {
         _committee = committee;
         _scheme = scheme;
@@ -81,22 +82,23 @@ internal sealed class ReceiverDriver
         _outputs = outputs;
         _isWithheld = stream => _role!.IsWithheld(stream);
         _full = new FullWitnesses(committee.Size.Responsive, FullPatienceMs);
-        Credit = new ByteCredit(options.QueueBytesMax);
+        Credit = previous?.Credit ?? new ByteCredit(options.QueueBytesMax);
+        _unconfirmed = new UnconfirmedRanges(committee, Credit, outputs);
         _verifier = new AckVerifier(committee, scheme, Protocol.NodeLimits.Default.RememberedRootsPerCallMax);
         _validator = NewValidator();
         _tips = new TipBoard(committee, _verifier);
-        _next = options.FirstServing?.Value ?? (int)(chance % (ulong)committee.Size.Count);
+        _next = options.FirstServing is { } first && committee.Set.Contains(first) ? first : committee.Members[(int)(chance % (ulong)committee.Size.Count)];
         LineSpeeds speeds = new(committee.Size, committee.Limits.BatchBytesMax);
         _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs, speeds);
         _turn = new ServingTurn(_serving, speeds);
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds);
-        if (options.From == StartFrom.Latest && (cursor?.IsNew ?? true))
+        if (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null)
         {
             _latest = new LatestTips(committee, _verifier);
         }
         else
         {
-            Begin(cursor?.Cursor.Copy() ?? options.StartAt?.Copy() ?? new Cursor(topic));
+            Begin(previous?._role!.ToDelivered() ?? cursor?.Cursor.Copy() ?? options.StartAt?.Copy() ?? new Cursor(topic));
         }
     }
 
@@ -156,8 +158,7 @@ internal sealed class ReceiverDriver
     /// <summary>A frame as it came, after the session's own.</summary>
     public void OnFrame(WitnessIndex from, SubscriptionChannel channel, ISubscribeReply frame) => OnReceived(_validator.Read(from, channel, frame));
 
-    /// <summary>Handles a frame that a validator from <see cref="NewValidator"/> has checked.</summary>
-    public void OnReceived(in ReceivedFrame received)
+    private void Handle(in ReceivedFrame received)
     {
         (WitnessIndex from, SubscriptionChannel channel) = (received.From, received.Channel);
         if (received.Frame is BodyFrame body)
@@ -188,8 +189,12 @@ internal sealed class ReceiverDriver
     /// <summary>A witness answers a hand-over on its call (R5).</summary>
     public void OnHandOverReply(WitnessIndex from, IPublishReply reply)
     {
-        switch (reply)
+        // A reply may come on a call from before a change of committee.
+        switch (_committee.Set.Contains(from) ? reply : null)
         {
+            case CommitteeFrame answer:
+                OnAnswer(from, answer);
+                break;
             case TipFrame tip when QuorumCertificate.TryParse(tip.Certificate.Span, out QuorumCertificate? shown) && _role?.Follows(shown.Batch.Stream) == true:
                 _tips.OnTip(from, shown, _role, _effects);
                 break;
@@ -228,6 +233,7 @@ internal sealed class ReceiverDriver
             return;
         }
 
+        OnConfirmationTick();
         _tips.OnTick(_role, _effects);
         bool isReading = IsReading();
         _turn.OnTick(nowMs, _isWithheld);
@@ -259,7 +265,7 @@ internal sealed class ReceiverDriver
         if (isReading && _serving.IsDue(nowMs))
         {
             // R6: what nobody reads would wait at the witness, which ends such calls.
-            Serve(new WitnessIndex(_next));
+            Serve(_next);
         }
     }
 
@@ -303,19 +309,6 @@ internal sealed class ReceiverDriver
             default:
                 break;
         }
-    }
-
-    private StartFrame StartOf(Cursor cursor)
-    {
-        IEnumerable<Slot> wanted = cursor.Positions.Select(position => new Slot(position.Key, position.Value.Next));
-        if (cursor.Positions.Count > FrameLimits.CursorsMax)
-        {
-            // Of the others all comes again that is kept, and is passed over here: the least where least was published.
-            wanted = wanted.OrderByDescending(slot => slot.Sequence).Take(FrameLimits.CursorsMax);
-        }
-
-        Slot[] slots = [.. wanted];
-        return new StartFrame(_topic, slots.Length > 0 ? StartPosition.Cursor : StartPosition.Earliest, slots, WithBodies: true) { Subjects = Filter };
     }
 
     /// <summary>The link that this is about; null when the driver gave it up.</summary>
@@ -384,7 +377,7 @@ internal sealed class ReceiverDriver
     private void Serve(WitnessIndex witness)
     {
         _serving.Open(witness, StartOf(_role!.ToSubscription()));
-        _next = (witness.Value + 1) % _committee.Size.Count;
+        _next = _committee.NextAfter(witness);
     }
 
     /// <summary>R4: the witness that serves does not serve what is wanted. Not believed while it is us who do not read.</summary>
@@ -400,6 +393,7 @@ internal sealed class ReceiverDriver
             // R6: it was our room, not the witness's fault.
             WitnessIndex same = _serving.Witness!.Value;
             _serving.Close(_nowMs);
+            _unconfirmed.Clear(received => Drop(received));
             if (_nowMs - _droppedAt >= DroppedAgainMs)
             {
                 _droppedAt = _nowMs;
@@ -432,11 +426,6 @@ internal sealed class ReceiverDriver
             : transfer.HasDelivered ? null
             : "A batch did not arrive in time. The line seems slow, so the next witness gets more time.");
     }
-
-    /// <summary>Whether a watched witness takes too long over the tips that say where "from now on" is.</summary>
-    private bool IsListLate(WitnessIndex witness) =>
-        !_latest!.HasAllOf(witness) && _watched.LinkOf(witness) is { } link && !link.IsProgressing(_nowMs)
-        && link.AgeAt(_nowMs) > _options.SilenceMax.TotalMilliseconds + (_tipMs * _latest.CountOf(witness));
 
     /// <summary>False while the application's queue is full: silence is then our own.</summary>
     private bool IsReading()
@@ -474,34 +463,9 @@ internal sealed class ReceiverDriver
         }
 
         _turn.Clear();
+        _unconfirmed.Clear(received => Drop(received));
         _role?.OnDisconnected(witness, _effects);
         Perform();
-    }
-
-    private void TryBegin()
-    {
-        if (_latest is { IsComplete: true } latest)
-        {
-            _latest = null;
-            Cursor start = latest.ToCursor(_topic);
-            _outputs.Started(start);
-            Begin(start);
-            foreach ((WitnessIndex from, QuorumCertificate tip) in latest.Shown)
-            {
-                OnTip(from, SubscriptionChannel.Tips, tip);
-            }
-
-            foreach (WitnessIndex gone in _committee.Members.Where(witness => _watched.LinkOf(witness) is null))
-            {
-                _role!.OnUnwatched(gone);
-            }
-        }
-    }
-
-    private void Begin(Cursor start)
-    {
-        BatchVerifier batches = new(_committee.Cluster, _committee.Limits, _scheme);
-        _role = new ReceiverRole(_committee, batches, start, ReceiverOptions.Default with { BufferedBytesMax = (2 * _options.QueueBytesMax) + _committee.Limits.BatchBytesMax });
     }
 
     private void Perform()

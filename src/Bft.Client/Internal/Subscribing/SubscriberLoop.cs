@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using System.Threading.Channels;
 using Bft.Crypto;
@@ -23,12 +24,8 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private static readonly TimeSpan TellTime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(20);
 
-    private readonly IReadOnlyList<WitnessConnection> _connections;
     private readonly Allowance[] _allowances;
-    private readonly long[] _bytesReceived; // from each witness, at the last tick
-    private readonly Session _session;
     private readonly Topic _topic;
-    private readonly WriteBackSender _writeBacks;
     private readonly Action<ClientNotice> _notify;
     private readonly Action<SlotsSkipped>? _onSkipped;
     private readonly ReadingEnd? _until;
@@ -37,26 +34,29 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly TaskCompletionSource<Cursor> _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly List<SubscribeSession> _open = [];
     private readonly List<Task> _running = []; // also those that were closed, until they are over
+    private IReadOnlyList<WitnessConnection> _connections;
+    private long[] _bytesReceived; // from each witness, at the last tick
+    private Session _session;
+    private WriteBackSender _writeBacks;
     private SubscriptionException? _end;
     private CancellationToken _ending;
 
     public SubscriberLoop(
         IReadOnlyList<WitnessConnection> connections, Session session, Committee committee, Topic topic, SubscriptionOptions options, CursorStore? cursor, Action<ClientNotice> notify)
     {
-        _connections = connections;
-        _allowances = [.. connections.Select(_ => new Allowance())];
-        _bytesReceived = [.. connections.Select(connection => connection.BytesReceived)];
-        _session = session;
+        _allowances = [.. Enumerable.Range(0, CommitteeSize.Max).Select(_ => new Allowance())];
         _topic = topic;
         _notify = notify;
         _onSkipped = options.OnSkipped;
         _until = options.Until is { } end ? new ReadingEnd(cursor?.Cursor ?? options.StartAt ?? new Cursor(topic), end) : null;
-        _writeBacks = new WriteBackSender(connections, session, PostAsync, AllowanceOf);
-        ulong chance = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
-        Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, chance, this);
+        Use(connections, session);
+        Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, NewChance(), this);
     }
 
-    public ReceiverDriver Driver { get; }
+    public ReceiverDriver Driver { get; private set; }
+
+    /// <summary>Knows the newest committee. Without it, the loop stays with the first. Set before the loop runs.</summary>
+    public CommitteeTracker? Committees { get; init; }
 
     /// <summary>What a witness may cost by frames that serve nothing, over all its sessions here.</summary>
     public Allowance AllowanceOf(WitnessIndex witness) => _allowances[witness.Value];
@@ -144,7 +144,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel)
     {
-        SubscribeSession opened = new(_connections[witness.Value], _session, this, start, channel, _ending);
+        SubscribeSession opened = new(_connections.First(connection => connection.Witness == witness), _session, this, start, channel, _ending);
         _open.Add(opened);
         _running.RemoveAll(task => task.IsCompleted);
         _running.Add(Task.Run(opened.RunAsync, CancellationToken.None));
@@ -191,8 +191,24 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         }
     }
 
+    private static ulong NewChance() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+
+    [MemberNotNull(nameof(_connections), nameof(_bytesReceived), nameof(_session), nameof(_writeBacks))]
+    private void Use(IReadOnlyList<WitnessConnection> connections, Session session)
+    {
+        (_connections, _session) = (connections, session);
+        _bytesReceived = [.. connections.Select(connection => connection.BytesReceived)];
+        _writeBacks = new WriteBackSender(connections, session, PostAsync, AllowanceOf);
+    }
+
     private void OnTick(ReceiverDriver driver)
     {
+        if (Committees?.Current is { } view && view.Session != _session)
+        {
+            Driver = driver = driver.MoveTo(view.Committee, NewChance());
+            Use(view.Connections, view.Session);
+        }
+
         for (int i = 0; i < _bytesReceived.Length; i++)
         {
             long more = _connections[i].BytesReceived - _bytesReceived[i];

@@ -1,4 +1,3 @@
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -10,7 +9,7 @@ namespace Bft.Client;
 internal static class SubscriptionFactory
 {
     public static async Task<Subscription> SubscribeAsync(
-        IReadOnlyList<WitnessConnection> connections, Session session, Committee committee, Topic topic, SubscriptionOptions options, CursorFile? cursor, Action<ClientNotice> notify,
+        CommitteeTracker committees, Topic topic, SubscriptionOptions options, CursorFile? cursor, Action<ClientNotice> notify,
         Action<Subscription> onDisposed, CancellationToken cancellationToken)
     {
         bool isNew = cursor?.Store.IsNew ?? true;
@@ -20,7 +19,8 @@ internal static class SubscriptionFactory
             await cursor.BeginAsync(options.StartAt ?? new Cursor(topic)).ConfigureAwait(false);
         }
 
-        SubscriberLoop loop = new(connections, session, committee, topic, options, cursor?.Store, notify);
+        CommitteeView view = committees.Current;
+        SubscriberLoop loop = new(view.Connections, view.Session, view.Committee, topic, options, cursor?.Store, notify) { Committees = committees };
         CancellationTokenSource ending = new();
         Task running = Task.Run(() => loop.RunAsync(ending.Token), CancellationToken.None);
         try
@@ -33,7 +33,7 @@ internal static class SubscriptionFactory
                 await cursor.BeginAsync(start).ConfigureAwait(false);
             }
 
-            return new Subscription(topic, committee.Limits, loop, cursor, start, ending, running, onDisposed) { End = options.Until };
+            return new Subscription(topic, view.Committee.Limits, loop, cursor, start, ending, running, onDisposed) { End = options.Until };
         }
         catch
         {

@@ -20,7 +20,7 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
 
     private readonly Dictionary<StreamId, QuorumCertificate?[]> _waiting = [];
     private readonly Queue<(StreamId Stream, WitnessIndex From, long Since)> _order = new();
-    private readonly int[] _waitingOf = new int[committee.Size.Count];
+    private readonly int[] _waitingOf = new int[committee.IndexEnd];
     private long _now;
 
     public void OnTip(WitnessIndex from, QuorumCertificate tip, ReceiverRole role, ReceiverEffects effects)
@@ -40,7 +40,7 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
 
         if (!isKnownStream)
         {
-            tips = new QuorumCertificate?[committee.Size.Count];
+            tips = new QuorumCertificate?[committee.IndexEnd];
             _waiting.Add(tip.Batch.Stream, tips);
         }
 

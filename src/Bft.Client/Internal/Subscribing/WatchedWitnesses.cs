@@ -13,9 +13,9 @@ internal sealed class WatchedWitnesses
     private readonly Topic _topic;
     private readonly TimeSpan _silenceMax;
     private readonly SubscriptionLink[] _links;
-    private int _next;
+    private WitnessIndex _next;
 
-    public WatchedWitnesses(Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, int first, IReceiverOutputs outputs, LineSpeeds speeds)
+    public WatchedWitnesses(Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, WitnessIndex first, IReceiverOutputs outputs, LineSpeeds speeds)
     {
         _committee = committee;
         _topic = topic;
@@ -53,8 +53,8 @@ internal sealed class WatchedWitnesses
         WitnessIndex witness;
         do
         {
-            witness = new WitnessIndex(_next);
-            _next = (_next + 1) % _committee.Size.Count;
+            witness = _next;
+            _next = _committee.NextAfter(_next);
         }
         while (LinkOf(witness) is not null);
         return witness;

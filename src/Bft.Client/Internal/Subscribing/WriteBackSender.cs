@@ -17,7 +17,7 @@ internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connectio
     /// <summary>By default this allows two minutes, in which a largest batch passes a line of 300 kbit/s.</summary>
     private const int PeriodsMax = 24;
 
-    private readonly Channel<IPublishRequest>?[] _open = new Channel<IPublishRequest>?[connections.Count];
+    private readonly Channel<IPublishRequest>?[] _open = new Channel<IPublishRequest>?[CommitteeSize.Max];
 
     /// <summary>Opens a call, unless one is open.</summary>
     /// <remarks>Bounded: while earlier frames wait none are added; they come again with the role's back-off, or when the witness asks again.</remarks>
@@ -42,7 +42,7 @@ internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connectio
     {
         try
         {
-            await CallAsync(connections[witness.Value], waiting.Reader, cancellationToken).ConfigureAwait(false);
+            await CallAsync(connections.First(connection => connection.Witness == witness), waiting.Reader, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception)
         {

@@ -12,7 +12,7 @@ namespace Bft.Protocol.Witnessing;
 /// A fetch that brings nothing for a while gets a second one beside it, later it is given up; so is one that has lasted long, for a trickle is progress too.
 /// Neither happens while its bytes arrive at the speed that <see cref="LineSpeeds"/> expects.
 /// </remarks>
-internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits limits)
+internal sealed class Fetches(Roster roster, NodeLimits limits)
 {
     /// <summary>Most fetches under way.</summary>
     private const int AtOnceMax = 8;
@@ -52,6 +52,9 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
     private long _tick;
     private int _running;
     private int _id;
+
+    /// <summary>E6: publishers wait for the take-over, so each peer is asked once without the usual delay.</summary>
+    public bool IsHurried { get; set; }
 
     /// <summary>The stream has taken a batch. Where large ones come by themselves and in order, the next is on its way for longer: to fetch it meanwhile would bring it twice to a witness that is slow already.</summary>
     public void OnBatch(KnownStream stream, VerifiedBatch batch)
@@ -103,7 +106,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
 
         if (_speeds is null || _tick - _lateAt > ForgetSpeedsTicks)
         {
-            (_speeds, _lateAt) = (new LineSpeeds(committee.Size, committee.Limits.BatchBytesMax), _tick);
+            (_speeds, _lateAt) = (new LineSpeeds(roster.Committee.Size, roster.Committee.Limits.BatchBytesMax), _tick);
         }
 
         running.Transfer ??= _speeds.Begin(order.Peer, (_tick - running.Age) * TickMs);
@@ -183,7 +186,8 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         {
             _ when !pursuit.IsKnownElsewhere => false,
             _ when pursuit.Batch is not null && _busy.Sum(busy => busy.Batch is null ? 0 : busy.Running.Count) >= AckedAtOnceMax + (2 * pursuit.Running.Count) => false,
-            0 => _tick - pursuit.Since > Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(committee)),
+            0 => _tick - pursuit.Since > Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(roster.Committee))
+                || (IsHurried && pursuit.Tries < roster.Sources.Count),
             1 => pursuit.Running[0].Quiet > limits.FetchTimeoutTicks / 2 && !IsProgressing(pursuit.Running[0]),
             _ => false,
         };
@@ -195,7 +199,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
     private int Crowd => Math.Min(1 + (_pursuits.Count / AtOnceMax), PatienceMax);
 
     /// <summary>One for each time that all peers were asked in vain: perhaps nobody has it, or all are further away than a time-out (a session takes three round trips).</summary>
-    private int DoublingsOf(Pursuit pursuit) => Math.Min(pursuit.Tries / (committee.Size.Count - 1), DoublingsMax);
+    private int DoublingsOf(Pursuit pursuit) => Math.Min(pursuit.Tries / Math.Max(1, roster.Sources.Count), DoublingsMax);
 
     private void Begin(Pursuit pursuit, WitnessEffects effects)
     {
@@ -209,12 +213,12 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
             }
         }
 
-        for (int i = 1; i < committee.Size.Count; i++)
+        for (int i = 0; i < roster.Sources.Count; i++)
         {
 #if PLANTED
             pursuit.Turn = Planted.Is("fetch-one-peer") ? 0 : pursuit.Turn;
 #endif
-            WitnessIndex peer = new((self.Value + 1 + (pursuit.Turn++ % (committee.Size.Count - 1))) % committee.Size.Count);
+            WitnessIndex peer = roster.Sources[pursuit.Turn++ % roster.Sources.Count];
             pursuit.Stream.FetchTurn = pursuit.Turn; // where the next pursuit begins
             if (pursuit.MayHave(peer) && pursuit.Running.TrueForAll(running => running.Order.Peer != peer) && IsFree(peer, isAcked: pursuit.Batch is not null))
             {
@@ -244,7 +248,7 @@ internal sealed class Fetches(Committee committee, WitnessIndex self, NodeLimits
         Pursuit[] there = [.. _busy.Where(busy => busy.Running.Exists(running => running.Order.Peer == peer))];
         return there.Length < MostOf(AtOnceMax) && (!isAcked || there.Count(busy => busy.Batch is not null) < MostOf(AckedAtOnceMax));
 
-        int MostOf(int all) => Math.Max(1, all / (2 * committee.Size.FaultyMax));
+        int MostOf(int all) => Math.Max(1, all / (2 * roster.Committee.Size.FaultyMax));
     }
 
     private void Remove(Pursuit pursuit, FetchOrder order)

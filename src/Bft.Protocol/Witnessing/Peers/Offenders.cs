@@ -11,14 +11,14 @@ namespace Bft.Protocol.Witnessing;
 /// The first evidence about a key is kept, told to all, and told again to peers whose heartbeat shows that they lack some (W8). Bound: one per witness and per
 /// publisher that a policy admits; of an offender's further streams only those that are known here are marked (W10).
 /// </remarks>
-internal sealed class Offenders(Committee committee)
+internal sealed class Offenders(Roster roster)
 {
     private const int HeartbeatsMax = 32;
 
     private readonly SortedDictionary<PublicKey, VerifiedEvidence> _first = [];
     private readonly SortedSet<StreamId> _streams = [];
     private readonly Dictionary<PublicKey, int> _streamsOf = []; // the same, counted
-    private readonly PeerTurn[] _turns = [.. committee.Members.Select(_ => new PeerTurn())];
+    private readonly PeerTurn[] _turns = [.. Enumerable.Range(0, CommitteeSize.Max).Select(_ => new PeerTurn())];
 
     private readonly ComparisonBudget _budget = new();
 
@@ -26,6 +26,8 @@ internal sealed class Offenders(Committee committee)
     public Digest Digest { get; private set; } = Sha256.Hash([]);
 
     public IReadOnlyCollection<VerifiedEvidence> Evidence => _first.Values;
+
+    private Committee Committee => roster.Committee;
 
     /// <summary>W10: the publisher of this stream is proven faulty in it.</summary>
     public bool Contains(StreamId stream) => _streams.Contains(stream);
@@ -82,7 +84,7 @@ internal sealed class Offenders(Committee committee)
     public void OnTick(WitnessEffects effects)
     {
         _budget.OnTick();
-        while (_budget.Next(2 * committee.Limits.WindowSlots) is var (stream, slot))
+        while (_budget.Next(2 * Committee.Limits.WindowSlots) is var (stream, slot))
         {
             VerifiedAck[] acks = [.. stream.Collector.AcksAt(slot)];
             Array.ForEach(acks, ack => Find(stream, ack, effects));
@@ -109,7 +111,7 @@ internal sealed class Offenders(Committee committee)
         if (stream.IsDivergent && stream.Show(statement))
         {
             // An ack reaches less than a window down, and none is kept two windows above what is stored (C3).
-            ulong window = (ulong)committee.Limits.WindowSlots;
+            ulong window = (ulong)Committee.Limits.WindowSlots;
             ulong end = Math.Min(statement.Sequence.Value, stream.Witness.StoredEnd.Value + window) + window;
             CompareAll(stream, statement.Sequence, end, effects);
         }
@@ -153,12 +155,12 @@ internal sealed class Offenders(Committee committee)
         }
 
         stream.IsDivergent |= witness.Contradicts(claim) || chain.Any(statement => witness.Contradicts(statement.Reference));
-        if (stream.IsDivergent && batch.Sequence >= witness.StoredEnd && batch.Sequence.Value < witness.StoredEnd.Value + (2 * (ulong)committee.Limits.WindowSlots))
+        if (stream.IsDivergent && batch.Sequence >= witness.StoredEnd && batch.Sequence.Value < witness.StoredEnd.Value + (2 * (ulong)Committee.Limits.WindowSlots))
         {
             chain.ForEach(statement => stream.Show(statement));
-            foreach (VerifiedCertificate known in witness.Certificates.Append(certificate).ToArray())
+            foreach (VerifiedCertificate known in witness.Certificates.Append(certificate).Where(each => each.Epoch == Committee.Epoch).ToArray())
             {
-                VerifiedAck[] acks = [.. known.Certificate.Entries.Select(entry => known.AckOf(entry.Witness, committee)!)];
+                VerifiedAck[] acks = [.. known.Certificate.Entries.Select(entry => known.AckOf(entry.Witness, Committee)!)];
                 foreach (VerifiedAck ack in acks)
                 {
                     stream.Collector.OnAck(ack, out _);
@@ -183,10 +185,10 @@ internal sealed class Offenders(Committee committee)
         ReadOnlyMemory<byte>[] otherDown = [.. secondChain.Select(statement => statement.Statement.Bytes)];
         foreach (CertificateEntry entry in first.Certificate.Entries)
         {
-            if (first.AckOf(entry.Witness, committee) is { } ack && second.AckOf(entry.Witness, committee) is { } other
-                && ack.Base <= slot.Sequence && other.Base <= slot.Sequence && !_first.ContainsKey(committee.KeyOf(entry.Witness)))
+            if (first.AckOf(entry.Witness, Committee) is { } ack && second.AckOf(entry.Witness, Committee) is { } other
+                && ack.Base <= slot.Sequence && other.Base <= slot.Sequence && VerifiedEvidence.Of(Committee, slot, ack, down, other, otherDown) is { } evidence && !_first.ContainsKey(evidence.Offender))
             {
-                Keep(VerifiedEvidence.Of(committee.KeyOf(entry.Witness), slot, ack, down, other, otherDown), isKnownStream: true, effects);
+                Keep(evidence, isKnownStream: true, effects);
             }
         }
     }
@@ -207,7 +209,7 @@ internal sealed class Offenders(Committee committee)
 
     private void Find(KnownStream stream, VerifiedAck ack, WitnessEffects effects)
     {
-        if (!_first.ContainsKey(committee.KeyOf(ack.Witness)) && AckConflicts.Find(stream.Collector, ack, stream.StatementOf, committee) is { } evidence)
+        if (!_first.ContainsKey(Committee.KeyOf(ack.Witness)) && AckConflicts.Find(stream.Collector, ack, stream.StatementOf, Committee) is { } evidence)
         {
             Keep(evidence, isKnownStream: true, effects);
         }

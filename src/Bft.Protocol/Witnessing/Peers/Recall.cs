@@ -9,7 +9,7 @@ namespace Bft.Protocol.Witnessing;
 /// A peer's highest root survives a restart here: certificates that are recorded carry roots, and what is above them is recorded when the peer's run is new, else every
 /// <see cref="RecordTicks"/> at most (W9).
 /// </remarks>
-internal sealed class Recall(Committee committee, WitnessIndex self)
+internal sealed class Recall(Roster roster)
 {
     /// <summary>Peers that are not needed may answer for so long. Unit: milliseconds.</summary>
     private const long PatienceMs = 10_000;
@@ -23,12 +23,13 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     private const ulong ClockErrorMax = Incarnation.AheadMax / 2;
 
     private readonly SortedDictionary<ulong, Mark> _runs = []; // earlier ones, with the last mark replayed; one per start
-    private readonly HeldRoot?[] _highest = new HeldRoot?[committee.Size.Count];
-    private readonly HeldRoot?[] _recorded = new HeldRoot?[committee.Size.Count];
-    private WitnessSet _answered = WitnessSet.Empty.With(self);
+    private readonly HeldRoot?[] _highest = new HeldRoot?[CommitteeSize.Max];
+    private readonly HeldRoot?[] _recorded = new HeldRoot?[CommitteeSize.Max];
+    private WitnessSet _answered = WitnessSet.Empty.With(roster.Self);
+    private readonly Run?[] _asking = new Run?[CommitteeSize.Max]; // the run in which each peer asked last
     private Run? _replaying;
     private bool _isStarted;
-    private readonly long[] _toldAt = new long[committee.Size.Count]; // when a question was answered
+    private readonly long[] _toldAt = new long[CommitteeSize.Max]; // when a question was answered
     private long _nowMs;
     private long? _sinceMs;
     private long _ticks = AskTicks;
@@ -56,7 +57,7 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     [
         .. _runs.Select(run => new RunRecord(new Run(run.Key), run.Value)),
         new RunRecord(Run),
-        .. _highest.OfType<HeldRoot>().Select(root => new PeerRootRecord(root.ToBundle(committee))),
+        .. _highest.OfType<HeldRoot>().Select(root => new PeerRootRecord(root.ToBundle(roster.Committee))),
         .. Lost is { } lost ? [lost] : Array.Empty<WitnessRecord>(),
     ];
 
@@ -72,6 +73,11 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     /// <param name="header">The stream; null for one that is not known yet.</param>
     public bool MayClaim(StreamHeader? header)
     {
+        if (!roster.IsMember)
+        {
+            return false;
+        }
+
         bool isWhole = Lost is null;
 #if PLANTED
         isWhole |= Crypto.Planted.Is("forgotten-acked");
@@ -107,7 +113,7 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     {
         Run = run;
         _isStarted = true;
-        IsAsking = true;
+        IsAsking = roster.IsMember;
 #if PLANTED
         IsAsking &= !Crypto.Planted.Is("start-asks-nobody");
 #endif
@@ -116,13 +122,27 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
         _highest.CopyTo(_recorded, 0);
     }
 
+    /// <summary>E12: forgets the roots of keys that are retired, and asks the new committee before the first ack.</summary>
+    public void OnCommittee()
+    {
+        for (int peer = 0; peer < _highest.Length; peer++)
+        {
+            _highest[peer] = _highest[peer] is { } root && roster.IsCurrentKey(root.Witness, root.Epoch) ? root : null;
+        }
+
+        IsAsking = _isStarted && roster.IsMember;
+        TryEnd(_nowMs);
+    }
+
     /// <summary>A peer's connection opened: what I hold of it, and my question.</summary>
-    public void OnPeerConnected(WitnessIndex peer, WitnessEffects effects) => Tell(peer, IsAsking && !_answered.Contains(peer) ? Run : null, null, effects);
+    public void OnPeerConnected(WitnessIndex peer, WitnessEffects effects) => Tell(peer, IsAsking && !_answered.Contains(peer) ? Run : null, _asking[peer.Value], effects);
 
     /// <summary>A peer says what it holds of mine, asks for the like, or answers.</summary>
     /// <returns>True when this ended the asking.</returns>
     public bool OnRecall(WitnessIndex peer, Run? asks, Run? answers, WitnessEffects effects)
     {
+        // After a change all connections open at once, so an answer may find none. It is repeated when one opens.
+        _asking[peer.Value] = roster.Committee.Epoch == Epoch.Zero ? null : asks ?? _asking[peer.Value];
         if (asks is { } run && _ticks - _toldAt[peer.Value] >= AskTicks / 2)
         {
             _toldAt[peer.Value] = _ticks;
@@ -136,7 +156,7 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
             _answered = _answered.With(peer);
         }
 
-        return TryEnd(_sinceMs);
+        return TryEnd(roster.Committee.Epoch == Epoch.Zero ? _sinceMs : _nowMs);
     }
 
     /// <returns>True when this ended the asking.</returns>
@@ -149,9 +169,9 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
 
         _ticks++;
         _nowMs = nowMs;
-        foreach (WitnessIndex peer in committee.Members)
+        foreach (WitnessIndex peer in roster.Committee.Members)
         {
-            if (peer == self)
+            if (peer == roster.Self)
             {
                 continue;
             }
@@ -174,12 +194,17 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     public Run? See(VerifiedAck ack, StreamHeader? header)
     {
         AckRootStatement root = ack.Root.Statement;
-        if (root.Witness != self)
+        if (!roster.IsCurrentKey(root.Witness, root.Epoch))
+        {
+            return null;
+        }
+
+        if (root.Witness != roster.Self)
         {
             See(new HeldRoot(root.Witness, root.Run, root.Mark, ack.ToBundle(), null));
         }
 
-        return root.Witness != self || IsRemembered(root.Run, root.Mark, header) ? null : root.Run;
+        return root.Witness != roster.Self || !roster.IsMember || IsRemembered(root.Run, root.Mark, header) ? null : root.Run;
     }
 
     /// <summary>The roots in a verified certificate; gives the run of one that is mine and proves that I lost my memory.</summary>
@@ -190,11 +215,16 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
         Run? forgotten = null;
         foreach (CertificateEntry entry in certificate.Certificate.Entries)
         {
-            if (entry.Witness != self)
+            if (!roster.IsCurrentKey(entry.Witness, certificate.Epoch))
+            {
+                continue;
+            }
+
+            if (entry.Witness != roster.Self)
             {
                 See(new HeldRoot(entry.Witness, entry.Run, entry.Mark, null, certificate));
             }
-            else if (!IsRemembered(entry.Run, entry.Mark, header))
+            else if (roster.IsMember && !IsRemembered(entry.Run, entry.Mark, header))
             {
                 forgotten = entry.Run;
             }
@@ -239,7 +269,8 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
 
     private bool TryEnd(long? nowMs)
     {
-        if (!IsAsking || _answered.Count < committee.Size.Responsive || (_answered.Count < committee.Size.Count && !(nowMs - _sinceMs >= PatienceMs)))
+        int answers = roster.Committee.CountIn(_answered);
+        if (!IsAsking || answers < roster.Committee.Size.Responsive || (answers < roster.Committee.Size.Count && !(nowMs - _sinceMs >= PatienceMs)))
         {
             return false;
         }
@@ -249,7 +280,7 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
     }
 
     private void Tell(WitnessIndex peer, Run? asks, Run? answers, WitnessEffects effects) =>
-        effects.Recalls.Add(new PeerRecall(peer, _highest[peer.Value]?.ToBundle(committee), asks, answers));
+        effects.Recalls.Add(new PeerRecall(peer, _highest[peer.Value]?.ToBundle(roster.Committee), asks, answers));
 
     private void Record(WitnessIndex peer, WitnessEffects effects)
     {
@@ -258,13 +289,15 @@ internal sealed class Recall(Committee committee, WitnessIndex self)
         if (highest is not null && !ReferenceEquals(highest, recorded) && (highest.Run != recorded?.Run || _ticks % RecordTicks == 0))
         {
             _recorded[peer.Value] = highest;
-            effects.Records.Add(new PeerRootRecord(highest.ToBundle(committee)));
+            effects.Records.Add(new PeerRootRecord(highest.ToBundle(roster.Committee)));
         }
     }
 
     /// <summary>A peer's root, by an ack under it or by a certificate that holds one.</summary>
     private sealed record HeldRoot(WitnessIndex Witness, Run Run, Mark Mark, AckBundle? Bundle, VerifiedCertificate? Certificate)
     {
-        public AckBundle ToBundle(Committee committee) => Bundle ?? Certificate!.AckOf(Witness, committee)!.ToBundle();
+        public Epoch Epoch => Bundle?.Root.Epoch ?? Certificate!.Epoch;
+
+        public AckBundle ToBundle(Committee of) => Bundle ?? Certificate!.AckOf(Witness, of)!.ToBundle();
     }
 }

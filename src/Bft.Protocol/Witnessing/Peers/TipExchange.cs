@@ -23,11 +23,12 @@ internal sealed class TipExchange(Committee committee)
     private readonly TipTable _tips = new();
     private readonly int _tickMax = Math.Max(1, TickBytesMax / (committee.Size.Quorum * QuorumCertificate.EntryLengthUsual));
     private readonly StreamTable<StreamWitness> _risen = new();
-    private readonly int[] _differs = new int[committee.Size.Count];
-    private readonly int[] _next = new int[committee.Size.Count];
-    private readonly int?[] _telling = new int?[committee.Size.Count]; // how many of all tips the peer was told since it connected; null when it was told all
-    private readonly long[] _toldAgain = new long[committee.Size.Count]; // when
+    private readonly int[] _differs = new int[CommitteeSize.Max];
+    private readonly int[] _next = new int[CommitteeSize.Max];
+    private readonly int?[] _telling = new int?[CommitteeSize.Max]; // how many of all tips the peer was told since it connected; null when it was told all
+    private readonly long[] _toldAgain = new long[CommitteeSize.Max]; // when
     private long _ticks = HeartbeatTicks;
+    private int _peerEnd = committee.IndexEnd;
 
     public void OnRisen(StreamWitness stream)
     {
@@ -41,7 +42,7 @@ internal sealed class TipExchange(Committee committee)
     /// <summary>It gets all tips, the first at once and the others with the ticks.</summary>
     public void OnPeerConnected(WitnessIndex peer, WitnessEffects effects)
     {
-        _telling[peer.Value] = 0;
+        (_telling[peer.Value], _peerEnd) = (0, Math.Max(_peerEnd, peer.Value + 1));
         TellMore(peer, effects);
     }
 
@@ -54,9 +55,9 @@ internal sealed class TipExchange(Committee committee)
             return;
         }
 #endif
-        foreach (WitnessIndex peer in committee.Members)
+        for (int peer = 0; peer < _peerEnd; peer++)
         {
-            TellMore(peer, effects);
+            TellMore(new WitnessIndex(peer), effects);
         }
 
         if (_ticks % ChangesTicks == 0)

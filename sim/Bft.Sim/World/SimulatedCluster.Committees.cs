@@ -1,0 +1,44 @@
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Sim;
+
+// The committees of a run, and the budget of faults in each.
+internal sealed partial class SimulatedCluster
+{
+    public CommitteeSchedule Schedule { get; }
+
+    public Operators Operators { get; }
+
+    public override bool AreChangesDone => Operators.IsDone;
+
+    public override Membership? MembersOf(uint epoch) => epoch < Schedule.Committees.Count ? Schedule.Committees[(int)epoch] : null;
+
+    public override PublicKey KeyOf(int witness, uint epoch) => Schedule.SignerOf(witness, epoch).PublicKey;
+
+    public override uint EpochOf(int party) => _parties[party].Known?.Epoch.Value ?? 0;
+
+    public override bool IsBarred(StreamId stream) => Plan.Changes > 0 && Witnesses.Any(witness =>
+        witness.IsUp && IsInCore(witness.Id) && witness.Role.Find(stream)?.Header is { } header && witness.Role.IsBarred(header));
+
+    /// <summary>It is correct, and is not left out when the core heals.</summary>
+    public override bool IsReliable(int party) => !_faulty.Contains(party) && !_outside.Contains(party);
+
+    /// <summary>Tells whether every committee of a witness can bear its fault, beside those that it has.</summary>
+    public bool MayFail(Party witness) => Schedule.Committees.All(members =>
+        !members.Contains(witness.Identity) || members.Members.Count(member => !IsReliable(member)) < members.FaultyMax);
+
+    public void OnAdopted(Party party, Committee committee)
+    {
+        Simulation.Note(TraceKind.Note, party.Id, $"epoch {committee.Epoch.Value}: {string.Join(' ', committee.Members.Select(member => $"W{member}"))}");
+        ChecksOf(party).ForEach(check => check.OnAdopted(party.Id, committee));
+    }
+
+    private ISigner NewKeyOf(int witness)
+    {
+        ISigner signer = NewSigner(OutsiderNumber + _byKey.Count);
+        _byKey.Add(signer.PublicKey, witness);
+        return signer;
+    }
+}

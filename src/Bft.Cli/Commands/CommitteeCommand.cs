@@ -1,0 +1,134 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text;
+using Bft.Cli.Clusters;
+using Bft.Cli.Committees;
+using Bft.Cli.Files;
+using Bft.Cli.Output;
+using Bft.Configuration;
+using Bft.Protocol.Membership;
+
+namespace Bft.Cli.Commands;
+
+/// <summary>`bft committee`: changes the witnesses and their keys while the cluster runs.</summary>
+internal static class CommitteeCommand
+{
+    private const string Examples = """
+        Examples:
+          bft committee propose --remove 3 --add w4/witness.yaml --out change.bft
+          bft committee approve change.bft --key my-witness     each operator, for their own witness
+          bft committee status --wait 10m                       votes, take-over, and who may be switched off
+          bft committee export                                  the chain of changes, to ship with cluster.yaml
+
+        A change takes effect when the operators of a quorum of the present members have approved it. Running
+        publishers and subscribers follow by themselves. approve needs your witness's key; the other commands also
+        work with a client's identity. docs/committee.md has the runbooks.
+        """;
+
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(300);
+
+    private static readonly Option<TimeSpan?> Wait = Options.Time(
+        "--wait", "Wait at most this long, such as 10m, until an approved change is complete and the leavers may be switched off.");
+
+    private static readonly Option<string?> Out = new("--out", "-o")
+    {
+        HelpName = "FILE",
+        Description = $"Where to write the chain. Default: {ClusterFile.ChainFileName} next to cluster.yaml, where every command finds it.",
+    };
+
+    public static Command Create(Interruption interruption)
+    {
+        Command command = new("committee", "Add or remove witnesses, or replace their keys, while the cluster runs.")
+        {
+            Bound(ProposeCommand.Create(), ProposeCommand.RunAsync),
+            Bound(ApproveCommand.Create(), ApproveCommand.RunAsync, allowsClient: false),
+            Bound(new("status", "Show the committee, the votes on a change, and the progress of the take-over.") { Wait }, StatusAsync),
+            Bound(new("export", "Write the chain of changes, which a new client or witness needs once the first witnesses are gone.") { Out }, ExportAsync),
+        };
+        HelpWithExamples.Add(command, Examples);
+        return command;
+
+        Command Bound(Command one, Func<Session, Task> run, bool allowsClient = true)
+        {
+            Option[] shared = [Options.Cluster, WitnessKeyOptions.Key, WitnessKeyOptions.Index, .. allowsClient ? [Options.Identity] : Array.Empty<Option>(), Connection.AnswerTime];
+            Array.ForEach(shared, one.Add);
+            HostOptions.AddToClient(one);
+            HelpWithExamples.Add(one, Examples);
+            Session.Bind(one, interruption, async session =>
+            {
+                await run(session);
+                return ExitCode.Ok;
+            });
+            return one;
+        }
+    }
+
+    /// <summary>Lets a file be overwritten only by one of its own kind, so that a slip cannot destroy a key or cluster.yaml.</summary>
+    public static void RequireReplaceable(string path, Action<string> load)
+    {
+        try
+        {
+            if (path.Length == 0)
+            {
+                throw new CommandException(ExitCode.Usage, "--out is empty, but must be a path.");
+            }
+
+            if (new FileInfo(path) is { Exists: true, Length: > 0 })
+            {
+                load(path);
+            }
+        }
+        catch (ClusterFileException)
+        {
+            throw new CommandException(ExitCode.Usage, $"{path} exists and holds something else. Choose another --out.");
+        }
+    }
+
+    private static async Task StatusAsync(Session session)
+    {
+        await using CommitteeConnection connection = CommitteeConnection.Open(session);
+        long begun = Stopwatch.GetTimestamp();
+        CommitteeState state = await connection.GetStateAsync();
+        await using (new ProgressLine(session, () => $"Epoch {state.Committee.Epoch.Value}: {state.TakenOver} of {state.Committee.Size.Count} members have taken over …"))
+        {
+            while (!state.IsSettled && Stopwatch.GetElapsedTime(begun) < session.Get(Wait))
+            {
+                await Task.Delay(Poll, session.Interrupted);
+                state = await connection.GetStateAsync();
+            }
+        }
+
+        new CommitteeStatusView(state).Show(session);
+        state.RequireQuorum();
+        if (!state.IsSettled && session.Has(Wait))
+        {
+            throw new CommandException(ExitCode.Timeout, "the change of committee was not complete within the time given by --wait.");
+        }
+    }
+
+    private static async Task ExportAsync(Session session)
+    {
+        string path = session.Get(Out) ?? Path.Combine(ClusterFolder.Of(session).Root, ClusterFile.ChainFileName);
+        await using CommitteeConnection connection = CommitteeConnection.Open(session);
+        CommitteeState state = await connection.GetStateAsync();
+        state.RequireQuorum();
+        Committee newest = state.Committee;
+        RequireReplaceable(path, file => newest = CommitteeFiles.LoadChain(file, newest));
+        if (newest.Previous is null)
+        {
+            session.Answer("The committee has never changed, so cluster.yaml says all. No file was written.");
+        }
+        else
+        {
+            ReplacedFile.WriteAll(path, "the chain", Encoding.ASCII.GetBytes(CommitteeFiles.ChainText(newest)));
+            session.Answer($"✓ Wrote the changes up to epoch {newest.Epoch.Value} to {path}.");
+            session.Say($"Put it next to every copy of cluster.yaml, as {ClusterFile.ChainFileName}. It contains no secrets.");
+        }
+
+        session.Event("chain", fields =>
+        {
+            fields.WriteNumber("epoch", newest.Epoch.Value);
+            fields.WriteString("file", newest.Previous is null ? null : path);
+        });
+    }
+}

@@ -1,0 +1,145 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+
+namespace Bft.Client;
+
+/// <summary>What a client needs to talk to one committee.</summary>
+/// <param name="Cluster">The settings, with that committee.</param>
+/// <param name="Session">Opens calls in its epoch.</param>
+/// <param name="Connections">One for each member, in index order.</param>
+/// <param name="Replaced">Fires when a later committee is known.</param>
+internal sealed record CommitteeView(ClusterFile Cluster, Session Session, IReadOnlyList<WitnessConnection> Connections, CancellationToken Replaced)
+{
+    public Committee Committee => Cluster.Committee;
+}
+
+/// <summary>E1: follows the chain of committees that witnesses show, and keeps a copy of it. Thread-safe.</summary>
+internal sealed class CommitteeTracker : IDisposable
+{
+    private readonly BftClientOptions _options;
+    private readonly ISigner _identity;
+    private readonly string? _copy;
+    private readonly Lock _gate = new();
+    private readonly Dictionary<WitnessEntry, WitnessConnection> _connections = []; // bound: the members in the chain
+#pragma warning disable CA2213 // It has no timer, and views that are still in use hold its token.
+    private CancellationTokenSource _replaced = new();
+#pragma warning restore CA2213
+    private volatile CommitteeView _current;
+    private bool _isDisposed;
+
+    public CommitteeTracker(BftClientOptions options, ISigner identity)
+    {
+        (_options, _identity) = (options, identity);
+        Committee known = options.Cluster.Committee;
+        _copy = options.DataFolder is { } folder ? DataFolders.ChainOf(folder, known.Cluster) : null;
+        _current = ViewOf(_copy is null ? known : CommitteeFiles.LoadCopy(_copy, known));
+    }
+
+    public CommitteeView Current => _current;
+
+    public long BytesTransferred
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _connections.Values.Sum(connection => connection.BytesTransferred);
+            }
+        }
+    }
+
+    /// <summary>Asks the newest committee something, and asks again if its answers showed a later one.</summary>
+    public async Task<T> AskAsync<T>(Func<CommitteeView, Task<T>> ask)
+    {
+        while (true)
+        {
+            CommitteeView view = Current;
+            try
+            {
+                T answer = await ask(view).ConfigureAwait(false);
+                if (Current == view)
+                {
+                    return answer;
+                }
+            }
+            catch (TooFewAnswersException) when (Current != view)
+            {
+                // The next committee is asked.
+            }
+        }
+    }
+
+    /// <summary>Returns a connection to any witness, which lasts as long as the client.</summary>
+    public WitnessConnection ConnectionTo(WitnessEntry witness)
+    {
+        lock (_gate)
+        {
+            // A new key changes nothing about the way to a witness.
+            witness = witness with { Key = default };
+            if (!_connections.TryGetValue(witness, out WitnessConnection? connection))
+            {
+                connection = new WitnessConnection(witness, _options.Cluster.Limits, _options.ConnectTimeout, Notify, _options.Proxy);
+                _connections.Add(witness, connection);
+            }
+
+            return connection;
+        }
+    }
+
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isDisposed = true;
+            foreach (WitnessConnection connection in _connections.Values)
+            {
+                connection.Dispose();
+            }
+        }
+    }
+
+    private CommitteeView ViewOf(Committee committee)
+    {
+        ClusterFile cluster = committee.Epoch == _options.Cluster.Committee.Epoch ? _options.Cluster : _options.Cluster.With(committee);
+        Session session = new(committee.Cluster, _identity) { Committee = committee, OnLearned = Learn };
+        return new CommitteeView(cluster, session, [.. cluster.Witnesses.Select(ConnectionTo)], _replaced.Token);
+    }
+
+    private void Learn(Committee newest)
+    {
+        CancellationTokenSource replaced;
+        lock (_gate)
+        {
+            // Another call may have brought this change, or a different chain, meanwhile.
+            if (_isDisposed || !Current.Committee.TryFollow(newest.Chain.Span, RememberedSignatures.Instance, out Committee? next, out _) || next == Current.Committee)
+            {
+                return;
+            }
+
+            Save(next);
+            (replaced, _replaced) = (_replaced, new CancellationTokenSource());
+            _current = ViewOf(next);
+        }
+
+        Notify(new CommitteeChanged(Current.Cluster));
+        _ = replaced.CancelAsync();
+    }
+
+    private void Save(Committee committee)
+    {
+        try
+        {
+            if (_copy is not null)
+            {
+                CommitteeFiles.SaveCopy(_copy, committee);
+            }
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            // The folder may be read-only, as that of a mounted key is. The witnesses show the chain again at the next start.
+        }
+    }
+
+    private void Notify(ClientNotice notice) => _options.OnNotice?.Invoke(notice);
+}

@@ -1,0 +1,57 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Roles;
+using Bft.Protocol.Verification;
+using Bft.Wire;
+using Bft.Wire.Frames;
+
+namespace Bft.Client;
+
+// Where a subscription starts.
+internal sealed partial class ReceiverDriver
+{
+    /// <summary>Whether a watched witness takes too long over the tips that say where "from now on" is.</summary>
+    private bool IsListLate(WitnessIndex witness) =>
+        !_latest!.HasAllOf(witness) && _watched.LinkOf(witness) is { } link && !link.IsProgressing(_nowMs)
+        && link.AgeAt(_nowMs) > _options.SilenceMax.TotalMilliseconds + (_tipMs * _latest.CountOf(witness));
+
+    private void TryBegin()
+    {
+        if (_latest is { IsComplete: true } latest)
+        {
+            _latest = null;
+            Cursor start = latest.ToCursor(_topic);
+            _outputs.Started(start);
+            Begin(start);
+            foreach ((WitnessIndex from, QuorumCertificate tip) in latest.Shown)
+            {
+                OnTip(from, SubscriptionChannel.Tips, tip);
+            }
+
+            foreach (WitnessIndex gone in _committee.Members.Where(witness => _watched.LinkOf(witness) is null))
+            {
+                _role!.OnUnwatched(gone);
+            }
+        }
+    }
+
+    private void Begin(Cursor start)
+    {
+        BatchVerifier batches = new(_committee.Cluster, _committee.Limits, _scheme);
+        _role = new ReceiverRole(_committee, batches, start, ReceiverOptions.Default with { BufferedBytesMax = (2 * _options.QueueBytesMax) + _committee.Limits.BatchBytesMax });
+    }
+
+    private StartFrame StartOf(Cursor cursor)
+    {
+        IEnumerable<Slot> wanted = cursor.Positions.Select(position => new Slot(position.Key, position.Value.Next));
+        if (cursor.Positions.Count > FrameLimits.CursorsMax)
+        {
+            // Of the others all comes again that is kept, and is passed over here: the least where least was published.
+            wanted = wanted.OrderByDescending(slot => slot.Sequence).Take(FrameLimits.CursorsMax);
+        }
+
+        Slot[] slots = [.. wanted];
+        return new StartFrame(_topic, slots.Length > 0 ? StartPosition.Cursor : StartPosition.Earliest, slots, WithBodies: true) { Subjects = Filter };
+    }
+}

@@ -1,0 +1,88 @@
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+
+namespace Bft.Configuration;
+
+/// <summary>What a witness is in the newest committee.</summary>
+public enum WitnessStanding
+{
+    /// <summary>It is in the committee.</summary>
+    Member,
+
+    /// <summary>It is listed under <c>followers</c>. It copies the data, and counts in no threshold.</summary>
+    Follower,
+
+    /// <summary>It was in the previous committee. It hands its data over, and gets no new data.</summary>
+    Leaver,
+}
+
+// The witnesses after changes of committee. cluster.yaml lists the first ones, and the chain names the later ones.
+public sealed partial class ClusterFile
+{
+    /// <summary>The name of the file beside cluster.yaml that holds the changes of committee, if there were any.</summary>
+    public const string ChainFileName = "committee.bft";
+
+    /// <summary>The entries under <c>followers</c>. One that has joined the committee still gives that member's address.</summary>
+    public IReadOnlyList<WitnessEntry> Followers { get; internal init; } = [];
+
+    /// <summary>The entries under <c>witnesses</c>, which are the committee of epoch 0.</summary>
+    internal IReadOnlyList<WitnessEntry> FirstWitnesses { get; }
+
+    /// <summary>Returns these settings with a later committee of the same cluster.</summary>
+    /// <exception cref="ArgumentException">The committee belongs to another cluster.</exception>
+    public ClusterFile With(Committee committee)
+    {
+        ArgumentNullException.ThrowIfNull(committee);
+        if (committee.Cluster != Committee.Cluster)
+        {
+            throw new ArgumentException("The committee belongs to another cluster.", nameof(committee));
+        }
+
+        ClusterFile later = (ClusterFile)MemberwiseClone();
+        later.Committee = committee;
+        later.Witnesses = [.. committee.Members.Select(member => later.EntryOf(member)!)];
+        return later;
+    }
+
+    /// <summary>Returns where to reach a member, a follower or a former member, or null if the index is unknown.</summary>
+    /// <remarks>An entry of cluster.yaml with the witness's present key overrides the address and pin in the chain.</remarks>
+    public WitnessEntry? EntryOf(WitnessIndex witness)
+    {
+        Committee? last = Committee;
+        while (last is not null && !last.Set.Contains(witness))
+        {
+            last = last.Previous;
+        }
+
+        PublicKey? key = last?.KeyOf(witness);
+        WitnessEntry? first = FirstWitnesses.ElementAtOrDefault(witness.Value);
+        WitnessEntry? listed = Followers.FirstOrDefault(entry => entry.Index == witness && (entry.Key == key || IsFollowing(entry)));
+        if (listed is not null || last is null || first?.Key == key)
+        {
+            return listed is null ? first : listed with { Key = key ?? listed.Key };
+        }
+
+        // A member checks the addresses before it approves, so the fallback only keeps a faulty quorum from causing a crash.
+        CommitteeMember member = last.Change!.Members.First(each => each.Index == witness);
+        Uri address = WitnessAddress.Parse(member.Address) ?? new Uri("https://address.invalid");
+        return first?.Address == address && first.Accepts(member.Pin) ? first with { Key = member.Key } : new WitnessEntry(witness, address, member.Key, member.Pin);
+    }
+
+    /// <summary>Returns the index and standing of the witness with this key, or null if the key is retired or unknown.</summary>
+    public (WitnessIndex Index, WitnessStanding Standing)? WitnessOf(PublicKey key) =>
+        Committee.IndexOf(key) is { } member ? (member, WitnessStanding.Member)
+        : Committee.Previous?.IndexOf(key) is { } leaver && !Committee.Set.Contains(leaver) ? (leaver, WitnessStanding.Leaver)
+        : Followers.FirstOrDefault(entry => entry.Key == key && IsFollowing(entry)) is { } follower ? (follower.Index, WitnessStanding.Follower)
+        : null;
+
+    /// <summary>Returns the standing of the witness with this index, or null if it has none.</summary>
+    public WitnessStanding? StandingOf(WitnessIndex witness) =>
+        Committee.Set.Contains(witness) ? WitnessStanding.Member
+        : Committee.Previous?.Set.Contains(witness) == true ? WitnessStanding.Leaver
+        : Followers.Any(entry => entry.Index == witness && IsFollowing(entry)) ? WitnessStanding.Follower
+        : null;
+
+    /// <summary>A forgotten entry must not let a retired key or a removed witness read on.</summary>
+    private bool IsFollowing(WitnessEntry entry) =>
+        Committee.IndexEverOf(entry.Key) is null && !Committee.HasUsed(entry.Index);
+}

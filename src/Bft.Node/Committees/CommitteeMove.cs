@@ -1,0 +1,37 @@
+using Bft.Configuration;
+using Bft.Protocol.Membership;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>E1: what the host does when the core adopts a committee. Calls exist only between parties in the same epoch.</summary>
+internal sealed class CommitteeMove(NodeOptions options, NodeIdentity identity, PeerLinks peers, NodeLifetime lifetime, ILogger log)
+{
+    private readonly Lock _saving = new();
+
+    /// <summary>Runs on the core's thread, and does not wait.</summary>
+    public void To(Committee committee)
+    {
+        identity.MoveTo(committee);
+        lifetime.EndCalls("The committee has changed. Open the call again.");
+        peers.Update(reconnects: true);
+        log.CommitteeChanged(committee.Epoch.Value, string.Join(", ", committee.Members));
+        _ = Task.Run(SaveCopy);
+    }
+
+    public void SaveCopy()
+    {
+        string path = NodeIdentity.ChainCopyOf(options);
+        try
+        {
+            lock (_saving)
+            {
+                CommitteeFiles.SaveCopy(path, identity.Committee);
+            }
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            log.ChainNotSaved(path, failure.Message);
+        }
+    }
+}

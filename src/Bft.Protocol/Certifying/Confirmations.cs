@@ -1,0 +1,96 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Protocol.Certifying;
+
+/// <summary>E8: asks witnesses whether they store the batches of certificates from earlier epochs, and counts the answers.</summary>
+/// <remarks>The keys of an earlier epoch may have been stolen since, so its certificates prove nothing by themselves.</remarks>
+/// <param name="isEnough">Tells whether a set of witnesses includes a correct one.</param>
+public sealed class Confirmations(Predicate<WitnessSet> isEnough)
+{
+    private const int BatchesMax = 32 * 1024;
+    private const int KeepTicks = 500;
+    private const int RetryFirstTicks = 5;
+    private const int RetryMaxTicks = 50;
+
+    private readonly Dictionary<BatchRef, WitnessSet> _answers = []; // bound: BatchesMax
+    private readonly Queue<(BatchRef Batch, long Since)> _order = new(); // bound: BatchesMax
+    private readonly List<BatchRef> _unasked = []; // bound: what is awaited in one tick
+    private readonly List<BatchRef> _asked = []; // bound: BatchesMax
+    private BackOff _retry = new(RetryFirstTicks, RetryMaxTicks);
+    private long _tick;
+    private bool _isDue;
+
+    /// <summary>Tells whether a batch is confirmed. If it is not, a question about it is sent.</summary>
+    public bool Await(BatchRef batch)
+    {
+        if (_answers.TryGetValue(batch, out WitnessSet answers))
+        {
+            return isEnough(answers);
+        }
+
+        if (_order.Count == BatchesMax)
+        {
+            _answers.Remove(_order.Dequeue().Batch);
+        }
+
+        _answers.Add(batch, WitnessSet.Empty);
+        _order.Enqueue((batch, _tick));
+        _unasked.Add(batch);
+        return false;
+    }
+
+    public void OnAnswer(WitnessIndex from, BatchAnswer answer)
+    {
+        ArgumentNullException.ThrowIfNull(answer);
+        foreach (BatchRef batch in answer.Batches.Where(_answers.ContainsKey))
+        {
+            _answers[batch] = _answers[batch].With(from);
+        }
+
+        if (_asked.RemoveAll(IsSettled) > 0)
+        {
+            _retry.Reset(_tick);
+        }
+    }
+
+    public void OnTick()
+    {
+        _tick++;
+        _isDue = true;
+        while (_order.TryPeek(out (BatchRef Batch, long Since) oldest) && _tick - oldest.Since > KeepTicks)
+        {
+            _answers.Remove(_order.Dequeue().Batch);
+        }
+
+        if (_asked.Count > 0 && _retry.IsDue(_tick))
+        {
+            _retry.Postpone(_tick);
+            _unasked.InsertRange(0, _asked.Where(batch => !IsSettled(batch)));
+            _asked.Clear();
+        }
+    }
+
+    /// <summary>Returns the questions to send now. While one is unanswered, further batches gather until the next tick.</summary>
+    public IReadOnlyList<BatchQuestion> TakeQuestions()
+    {
+        bool isDue = _isDue;
+        _isDue = false;
+        if (_unasked.Count == 0 || (_asked.Count > 0 && !isDue))
+        {
+            return [];
+        }
+
+        if (!isDue)
+        {
+            _retry.Reset(_tick);
+        }
+
+        BatchQuestion[] questions = [.. _unasked.Chunk(BatchQuestion.CountMax).Select(batches => new BatchQuestion(batches))];
+        _asked.AddRange(_unasked);
+        _unasked.Clear();
+        return questions;
+    }
+
+    private bool IsSettled(BatchRef batch) => !_answers.TryGetValue(batch, out WitnessSet answers) || isEnough(answers);
+}

@@ -1,0 +1,29 @@
+namespace Bft.Protocol.Membership;
+
+/// <summary>E2: the numbering of the attempts to agree on one change.</summary>
+public static class Attempts
+{
+    /// <summary>An attempt may be this far above the common one. The limit keeps a bad proposal from using up the numbers.</summary>
+    private const uint LeadMax = 100;
+
+    /// <summary>Returns the attempt for a new proposal: above all that members have voted in, as far as that is allowed.</summary>
+    /// <param name="known">The verified votes that the members hold.</param>
+    /// <param name="size">The size of the committee that votes.</param>
+    public static uint Next(IReadOnlyCollection<Votes> known, CommitteeSize size)
+    {
+        uint allowed = HighestAllowed(Common(known, size));
+        return 1 + known.Select(votes => votes.Attempt).Where(attempt => attempt < allowed).DefaultIfEmpty().Max();
+    }
+
+    /// <summary>E3: returns the latest change that a quorum approved. Members may be bound to it, so a new proposal must repeat it.</summary>
+    /// <inheritdoc cref="Next"/>
+    public static CommitteeChange? Binding(IEnumerable<Votes> known, CommitteeSize size) =>
+        known.Where(votes => votes.Signatures.Count >= size.Quorum).MaxBy(votes => votes.Attempt)?.Change;
+
+    /// <summary>Returns the highest attempt that f + 1 members have reached.</summary>
+    internal static uint Common(IEnumerable<Votes> known, CommitteeSize size) => size.HighestCredible(
+        known.SelectMany(votes => votes.Signatures.Select(vote => (vote.Witness, votes.Attempt)))
+            .GroupBy(vote => vote.Witness, (_, own) => own.Max(vote => vote.Attempt)));
+
+    internal static uint HighestAllowed(uint common) => uint.CreateSaturating((ulong)common + LeadMax);
+}

@@ -1,0 +1,230 @@
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
+
+namespace Bft.Protocol.Roles;
+
+// The inputs that concern a change of committee. Rules E1 to E8.
+public sealed partial class WitnessRole
+{
+    /// <summary>The most streams that are examined in one tick for acks that waited for the take-over.</summary>
+    private const int WaitingPerTickMax = 256;
+
+    private int _waitingTurn;
+
+    /// <summary>The newest committee that the witness knows.</summary>
+    public Committee Committee => _roster.Committee;
+
+    /// <summary>False for a follower and for a witness that has left. Neither acks.</summary>
+    public bool IsMember => _roster.IsMember;
+
+    /// <summary>Whether the witness was a member and is none now.</summary>
+    public bool HasLeft => _roster.HasLeft;
+
+    /// <summary>E10: whether the take-over is complete and durable, so that the witness may tell clients what it stores.</summary>
+    public bool HasTakenOver => _succession.DurableLevel == Committee.Epoch;
+
+    /// <summary>The peers from which the witness fetches.</summary>
+    public IReadOnlyList<WitnessIndex> Sources => _roster.Sources;
+
+    /// <summary>The votes and the progress of the take-over. It may be shown once all records so far are durable.</summary>
+    public CommitteeReport Report => _succession.Report;
+
+    /// <summary>Finds the signer of a further key, for an epoch in which the witness has a new one.</summary>
+    public Func<PublicKey, ISigner?>? OtherKeys
+    {
+        get => _roster.OtherKeys;
+        init
+        {
+            _roster.OtherKeys = value;
+            _roster.MoveTo(Committee);
+        }
+    }
+
+    /// <summary>E7: tells whether the topic's policy admits a stream's publisher. Without it, kept batches wait for their publisher.</summary>
+    public Predicate<StreamHeader>? MayPublish
+    {
+        get => _streams.Policy;
+        init => _streams.Policy = value;
+    }
+
+    /// <summary>E1, E5: moves to a later committee, whose chain was verified against this one's. An earlier one changes nothing.</summary>
+    public void OnCommittee(Committee next, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(next);
+        ArgumentNullException.ThrowIfNull(effects);
+        if (next.Epoch.Value <= Committee.Epoch.Value || next.At(Committee.Epoch)!.Head != Committee.Head)
+        {
+            return;
+        }
+
+#if PLANTED
+        if (!Planted.Is("closing-forgotten"))
+#endif
+        {
+            effects.Records.Add(new ChainRecord(next));
+        }
+
+        effects.NewCommittee = next;
+        _succession.MoveTo(next);
+        foreach (KnownStream stream in _streams.All)
+        {
+            stream.Witness.KeepAcked(effects);
+        }
+
+        BeginEpoch(effects);
+    }
+
+    /// <summary>E2: the operator approves a proposal. Returns a sentence that says why that is refused, or null.</summary>
+    public string? Approve(Votes proposal, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(proposal);
+        ArgumentNullException.ThrowIfNull(effects);
+        return _succession.Approve(proposal, _open, effects);
+    }
+
+    /// <summary>E3: votes from a member.</summary>
+    public void OnVotes(IReadOnlyList<VerifiedVotes> votes, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(votes);
+        ArgumentNullException.ThrowIfNull(effects);
+        foreach (VerifiedVotes each in votes)
+        {
+            _succession.OnVotes(each.Votes, _open, effects);
+        }
+
+        FollowDecision(effects);
+    }
+
+    /// <summary>E5: returns a page of the inventory, or null for another epoch. It may leave once all records so far are durable.</summary>
+    public InventoryPage? PageFor(InventoryRequest request)
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        return _succession.PageFor(request);
+    }
+
+    /// <summary>E6: a page of a peer's inventory.</summary>
+    public void OnPage(WitnessIndex peer, InventoryPage page, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(page);
+        ArgumentNullException.ThrowIfNull(effects);
+        if (_succession.TakeOver.OnPage(peer, page, _open, effects))
+        {
+            ResumeWaiting(int.MaxValue, effects);
+        }
+    }
+
+    /// <summary>E6: a signed batch that was fetched to be kept.</summary>
+    public void OnBatchToKeep(VerifiedBatch batch, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        ArgumentNullException.ThrowIfNull(effects);
+        if (batch.Statement.IsSigned && _succession.TakeOver.Wants(batch.Reference))
+        {
+            StreamFor(batch.Reference.Stream, effects).Witness.Keep(batch, _open, effects);
+        }
+    }
+
+    /// <summary>E8: a body that came with a certificate of an earlier epoch. It is taken only if that certificate was.</summary>
+    public void OnCoveredBatch(VerifiedBatch batch, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        if (_streams.Find(batch.Reference.Stream)?.Witness.IsCoveredBy(batch.Reference) == true)
+        {
+            OnBatch(batch, effects);
+        }
+    }
+
+    /// <summary>E8: tells whether a certificate counts now. If it does not, the peers are asked about its batch.</summary>
+    public bool Believes(VerifiedCertificate certificate, WitnessEffects effects)
+    {
+        ArgumentNullException.ThrowIfNull(certificate);
+        ArgumentNullException.ThrowIfNull(effects);
+        return _succession.Believes(certificate, effects);
+    }
+
+    /// <summary>E8: a peer says which batches it stores.</summary>
+    public void OnAnswer(WitnessIndex peer, BatchAnswer answer, WitnessEffects effects) => _succession.OnAnswer(peer, answer, effects);
+
+    internal bool IsBarred(StreamHeader header) => Committee.Epoch != Epoch.Zero && _incarnations.IsBarred(header);
+
+    private Skipping SkippingOf(KnownStream stream) => stream.Skipping ??=
+        new Skipping(_succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee], _roster.Self, stream.Witness);
+
+    private void FollowDecision(WitnessEffects effects)
+    {
+        if (_succession.Decided is { } next)
+        {
+            OnCommittee(next, effects);
+        }
+    }
+
+    /// <summary>E5: drops every ack that is on its way or being counted, and begins the take-over.</summary>
+    private void BeginEpoch(WitnessEffects effects)
+    {
+        foreach (CommitGroup group in _sealed.Select(commit => commit.Group).Append(_open))
+        {
+            group.Acks.Clear();
+        }
+
+        _signer.DropWithheld();
+        _unknownAcks = new UnknownAcks(Committee.IndexEnd, _limits.UnknownAcksMax);
+        _streams.IsClear = header => !_incarnations.IsBarred(header) && _succession.TakeOver.IsClear(header);
+        foreach (KnownStream stream in _streams.All)
+        {
+            stream.OnCommittee();
+            stream.Witness.CloseEpoch();
+            if (stream.Witness.IsWaitingForTakeOver)
+            {
+                _streams.Waiting.TryAdd(stream.Witness);
+            }
+        }
+
+        _succession.TakeOver.Begin(effects);
+    }
+
+    private void OnCommitteeTick(WitnessEffects effects)
+    {
+        _succession.OnTick(_open, effects);
+        FollowDecision(effects);
+        _fetches.IsHurried = IsMember && !_succession.TakeOver.IsDone;
+        if (_streams.Waiting.Count > 0)
+        {
+            ResumeWaiting(WaitingPerTickMax, effects);
+        }
+    }
+
+    private void ResumeWaiting(int streamsMax, WitnessEffects effects)
+    {
+        _waitingTurn = streamsMax < int.MaxValue && _waitingTurn < _streams.Waiting.Count ? _waitingTurn : 0;
+        StreamId[] waiting = [.. _streams.Waiting.From(_waitingTurn).Take(streamsMax).Select(stream => stream.Id)];
+        _waitingTurn += waiting.Length;
+        foreach (StreamId id in streamsMax < int.MaxValue ? waiting : waiting.Concat(_streams.HeldBytes.Some(streamsMax)))
+        {
+            ResumeWaiting(id, effects);
+        }
+    }
+
+    /// <summary>E7: a kept batch is acked as if its publisher had sent it, so its stream must be admitted first (W11).</summary>
+    private void ResumeWaiting(StreamId id, WitnessEffects effects)
+    {
+        KnownStream? stream = _streams.Find(id);
+        if (stream?.Witness is { ListedIn: null, Header: { } header, IsPublisherProven: false, HasKeptToAck: true } witness
+            && _recall.MayClaim(header) && MayPublish?.Invoke(header) == true && !IsBarred(header) && WhyNotLive(header, effects) is null)
+        {
+            _incarnations.Join(witness);
+        }
+
+        if (stream is not null)
+        {
+            Resume(stream, effects);
+        }
+
+        if (stream?.Witness.IsWaitingForTakeOver != true)
+        {
+            _streams.Waiting.Remove(id);
+        }
+    }
+}

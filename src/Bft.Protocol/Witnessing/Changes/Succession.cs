@@ -1,0 +1,142 @@
+using Bft.Protocol.Certifying;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Protocol.Witnessing;
+
+/// <summary>A witness's part in changes of committee: the vote, its inventory, the take-over, and old certificates.</summary>
+internal sealed class Succession
+{
+    private readonly Roster _roster;
+    private readonly KnownStreams _streams;
+    private readonly Recall _recall;
+    private readonly InventoryPages _pages;
+    private Ballot _ballot;
+    private Confirmations? _confirmations; // null until an old certificate is shown
+
+    public Succession(Roster roster, KnownStreams streams, Incarnations incarnations, Recall recall, NodeLimits limits)
+    {
+        (_roster, _streams, _recall) = (roster, streams, recall);
+        _pages = new InventoryPages(streams, incarnations, limits.InventoryEntriesMax);
+        _ballot = new Ballot(roster);
+        TakeOver = new TakeOver(roster, streams, incarnations, recall, limits);
+    }
+
+    public TakeOver TakeOver { get; }
+
+    /// <summary>The newest epoch for which the take-over is durable.</summary>
+    public Epoch DurableLevel { get; private set; }
+
+    /// <summary>The next committee, once a quorum has confirmed it.</summary>
+    public Committee? Decided => _ballot.Decision is { } proof ? Committee.After(proof) : null;
+
+    public CommitteeReport Report => new(Committee.Epoch, TakeOver.Level, TakeOver.Released, TakeOver.Read, TakeOver.PendingStreams, _ballot.Known);
+
+    private Committee Committee => _roster.Committee;
+
+    /// <summary>Returns the records for a checkpoint. The chain comes first, because the others belong to its last epoch.</summary>
+    public IEnumerable<WitnessRecord> Remembered() => Committee.Epoch == Epoch.Zero ? _ballot.Remembered() :
+    [
+        new ChainRecord(Committee),
+        new TakenOverRecord(TakeOver.Level),
+        .. _ballot.Remembered(),
+        .. _streams.All.SelectMany(stream => stream.Witness.KeptBatches).Select(batch => new KeptRecord(batch)),
+    ];
+
+    /// <summary>Adopts a later committee, at a change or in a replay.</summary>
+    public void MoveTo(Committee next)
+    {
+        _roster.MoveTo(next);
+        _recall.OnCommittee();
+        (_ballot, _confirmations) = (new Ballot(_roster), null);
+    }
+
+    public void RestoreVotes(Votes votes) => _ballot.Restore(votes);
+
+    public void RestoreTakenOver(Epoch epoch) => TakeOver.Level = DurableLevel = epoch;
+
+    /// <summary>E2: approves a proposal, or returns a sentence that says why not.</summary>
+    public string? Approve(Votes proposal, CommitGroup open, WitnessEffects effects)
+    {
+        bool hasTakenOver = TakeOver.IsDone;
+#if PLANTED
+        hasTakenOver |= Crypto.Planted.Is("vote-before-take-over");
+#endif
+        return proposal.Change.WhyNotAfter(Committee)
+            ?? (!_roster.IsMember ? "This witness is not a member of the present committee, so it has no vote."
+            : !hasTakenOver ? "This witness is still taking over from the previous committee. Try again when that has finished."
+            : _ballot.Approve(proposal, open, effects));
+    }
+
+    public void OnVotes(Votes votes, CommitGroup open, WitnessEffects effects)
+    {
+        if (_roster.IsMember && votes.Change.Epoch.Value == Committee.Epoch.Value + 1)
+        {
+            _ballot.OnVotes(votes, open, effects);
+        }
+    }
+
+    /// <summary>A commit is durable, so its votes count.</summary>
+    public void OnDurable(CommitGroup group, CommitGroup open, WitnessEffects effects)
+    {
+        DurableLevel = group.TakenOver ?? DurableLevel;
+        foreach (Votes own in group.Votes)
+        {
+            OnVotes(own, open, effects);
+        }
+    }
+
+    /// <summary>E5: returns a page, which may leave once everything that is recorded so far is durable.</summary>
+    public InventoryPage? PageFor(InventoryRequest request) => request.From.Epoch == Committee.Epoch && Committee.Epoch != Epoch.Zero
+        ? _pages.From(request.From, _recall.Run, TakeOver.Level, Committee.Cluster)
+        : null;
+
+    /// <summary>E8: tells whether a certificate counts. If it cannot be believed yet, the peers are asked.</summary>
+    public bool Believes(VerifiedCertificate certificate, WitnessEffects effects)
+    {
+        if (certificate.Epoch == Committee.Epoch || (TakeOver.TrustsPrevious && certificate.Epoch == Committee.Previous!.Epoch))
+        {
+            return true;
+        }
+
+        StreamWitness? stream = _streams.Find(certificate.Batch.Stream)?.Witness;
+        bool isKept = stream?.IsKeptChain(certificate.Batch) == true;
+#if PLANTED
+        isKept = Crypto.Planted.Is("witness-trusts-old-certificates") || (isKept && !Crypto.Planted.Is("late-certificate-refused"));
+#endif
+        if (isKept || stream?.RecordedTip?.Sequence >= certificate.Batch.Sequence)
+        {
+            return true;
+        }
+
+        bool isConfirmed = (_confirmations ??= new Confirmations(IncludesCorrect)).Await(certificate.Batch);
+        SendQuestions(effects);
+        return isConfirmed;
+    }
+
+    public void OnAnswer(WitnessIndex peer, BatchAnswer answer, WitnessEffects effects)
+    {
+        _confirmations?.OnAnswer(peer, answer);
+        SendQuestions(effects);
+    }
+
+    public void OnTick(CommitGroup open, WitnessEffects effects)
+    {
+        _ballot.OnTick(effects);
+        TakeOver.OnTick(open, effects);
+        _confirmations?.OnTick();
+        SendQuestions(effects);
+    }
+
+    private bool IncludesCorrect(WitnessSet witnesses) => Committee.CountIn(witnesses) >= Committee.Size.OneCorrect
+        || (TakeOver.TrustsPrevious && Committee.Previous!.CountIn(witnesses) >= Committee.Previous.Size.OneCorrect);
+
+    private void SendQuestions(WitnessEffects effects)
+    {
+        foreach (BatchQuestion question in _confirmations?.TakeQuestions() ?? [])
+        {
+            effects.CommitteeMessages.AddRange(_roster.Sources.Select(peer => ((WitnessIndex?)peer, (CommitteeMessage)question)));
+        }
+    }
+}
