@@ -90,7 +90,7 @@ internal sealed class Operators(SimulatedCluster cluster)
         }
 
         Votes[] known = [.. _reports.Values.SelectMany(report => report.Votes)];
-        CommitteeChange change = Attempts.Binding(known, Newest.Size) ?? cluster.Schedule.ChangeAfter(Newest, 0);
+        CommitteeChange change = Attempts.Binding(_reports.Values.Select(report => report.Votes), Newest.Size) ?? cluster.Schedule.ChangeAfter(Newest, 0);
         _proposals.Add(Votes.Propose(change, Attempts.Next(known, Newest.Size)));
         _proposeAt = cluster.Simulation.Now + AttemptNanoseconds;
         if (_proposals[^1].Attempt > 1)

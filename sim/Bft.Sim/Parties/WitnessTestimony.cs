@@ -83,7 +83,7 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
     /// <summary>W3: a second batch in a slot that the witness has acked proves its publisher faulty.</summary>
     public void OnHandled(BatchInput? input)
     {
-        if (input?.Batch is { } batch && witness.Role.Find(batch.Reference.Stream)?.AckedAt(batch.Sequence) is { } acked
+        if (input is { Use: BatchUse.Any, Batch: var batch } && witness.Role.Find(batch.Reference.Stream)?.AckedAt(batch.Sequence) is { } acked
             && acked.Digest != batch.Digest)
         {
             Checks.ForEach(check => check.OnProofShown(witness.Id, acked.Statement.Header.Publisher));

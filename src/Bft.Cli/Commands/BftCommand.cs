@@ -60,6 +60,7 @@ internal static class BftCommand
               bft witness init --address HOST:PORT --out DIR      each operator creates their own keys
               bft init --from a.yaml --from b.yaml ...            one of them assembles the public parts
               bft check cluster.yaml                              everybody compares the cluster id
+              bft committee --help                                later, change the witnesses or their keys
 
             In a source checkout:
               ./bft test            run the tests

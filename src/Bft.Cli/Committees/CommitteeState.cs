@@ -22,8 +22,7 @@ internal sealed class CommitteeState(ClusterFile cluster, CommitteeAnswer[] answ
     /// <summary>The verified votes on the next change, each kind, attempt and change once, the highest attempt first.</summary>
     public IReadOnlyList<Votes> Votes => field ??=
     [
-        .. Reports.SelectMany(report => report.Votes)
-            .Where(votes => votes.Signatures.Count > 0 && votes.TryVerify(Committee, RememberedSignatures.Instance, out _, out _))
+        .. Reports.SelectMany(VerifiedVotesOf)
             .GroupBy(votes => (votes.Attempt, votes.Change.Digest, votes.Kind))
             .OrderByDescending(same => same.Key)
             .Select(same => same.First() with
@@ -32,13 +31,16 @@ internal sealed class CommitteeState(ClusterFile cluster, CommitteeAnswer[] answ
             }),
     ];
 
+    /// <summary>The change that a new proposal must repeat, if any.</summary>
+    public CommitteeChange? Binding => Attempts.Binding(Reports.Select(VerifiedVotesOf), Committee.Size);
+
     /// <summary>The number of batches that f + 1 members store.</summary>
     public long StoredBatches => Committee.Size.HighestCredible(Reports.Select(report => report.StoredBatches));
 
     public int TakenOver => Reports.Count(report => report.TakenOver == Committee.Epoch);
 
     /// <summary>Whether no approved change is pending, the members that answer have taken over, and no leaver is needed.</summary>
-    public bool IsSettled => Attempts.Binding(Votes, Committee.Size) is null && TakenOver >= Committee.Size.Responsive
+    public bool IsSettled => Votes.All(votes => votes.Signatures.Count < Committee.Size.Quorum) && TakenOver >= Committee.Size.Responsive
         && Members.All(member => member.Report is null || member.Report.TakenOver == Committee.Epoch) && Leavers.All(MaySwitchOff);
 
     private IEnumerable<CommitteeReport> Reports =>
@@ -78,6 +80,9 @@ internal sealed class CommitteeState(ClusterFile cluster, CommitteeAnswer[] answ
 
     public static string ProblemOf(CommitteeAnswer answer) =>
         $"Witness {answer.Witness.Index} ({answer.Witness.Address.Authority}): {WitnessWatch.Sentence(answer.Problem ?? "no answer")}";
+
+    private IEnumerable<Votes> VerifiedVotesOf(CommitteeReport report) =>
+        report.Votes.Where(votes => votes.Signatures.Count > 0 && votes.TryVerify(Committee, RememberedSignatures.Instance, out _, out _));
 
     private IEnumerable<CommitteeAnswer> With(WitnessStanding standing) => answers.Where(answer => cluster.StandingOf(answer.Witness.Index) == standing);
 }

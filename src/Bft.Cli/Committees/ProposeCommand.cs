@@ -61,7 +61,7 @@ internal static class ProposeCommand
 
     private static CommitteeChange ChangeOf(Session session, CommitteeState state)
     {
-        CommitteeChange? binding = Attempts.Binding(state.Votes, state.Committee.Size);
+        CommitteeChange? binding = state.Binding;
         if (session.Get(Repeat))
         {
             return binding ?? throw new CommandException(ExitCode.Usage, "no change has a quorum of approvals, so there is nothing to repeat.");

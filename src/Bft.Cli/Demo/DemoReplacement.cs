@@ -24,7 +24,6 @@ internal sealed class DemoReplacement(DemoCluster demo, CancellationToken token)
         await BftAsync("committee", "propose", "--remove", Text(Leaver), "--add", entry, "--out", proposal, "--index", "0");
         await Task.WhenAll(Enumerable.Range(0, Leaver).Select(index => BftAsync("committee", "approve", proposal, "--index", Text(index), "--yes")));
 
-        // The last approval may not have reached the witnesses that status asks first.
         PublishedMessage message;
         long begun = Stopwatch.GetTimestamp();
         do

@@ -12,9 +12,9 @@ internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, To
 {
     public ILogger Log => log;
 
-    public required Action<Committee> CommitteeChanged { get; init; }
+    public Action<Committee>? CommitteeChanged { get; init; }
 
-    public void OnCommittee(Committee committee) => CommitteeChanged(committee);
+    public void OnCommittee(Committee committee) => CommitteeChanged?.Invoke(committee);
 
     public void ToPeer(WitnessIndex? peer, IExchangeRequest frame, int bytes) => peers.Post(peer, frame, bytes);
 

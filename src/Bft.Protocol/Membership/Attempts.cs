@@ -16,9 +16,15 @@ public static class Attempts
     }
 
     /// <summary>E3: returns the latest change that a quorum approved. Members may be bound to it, so a new proposal must repeat it.</summary>
-    /// <inheritdoc cref="Next"/>
-    public static CommitteeChange? Binding(IEnumerable<Votes> known, CommitteeSize size) =>
-        known.Where(votes => votes.Signatures.Count >= size.Quorum).MaxBy(votes => votes.Attempt)?.Change;
+    /// <param name="held">The verified votes that each member holds.</param>
+    /// <param name="size">The size of the committee that votes.</param>
+    /// <remarks>A faulty member could show a quorum that it hides from the others, so f + 1 members must hold one that late.</remarks>
+    public static CommitteeChange? Binding(IEnumerable<IEnumerable<Votes>> held, CommitteeSize size)
+    {
+        Votes[] latest = [.. held.Select(known => known.Where(votes => votes.Signatures.Count >= size.Quorum).MaxBy(votes => votes.Attempt)).OfType<Votes>()];
+        uint attempt = size.HighestCredible(latest.Select(votes => votes.Attempt));
+        return Array.Find(latest, votes => votes.Attempt == attempt)?.Change;
+    }
 
     /// <summary>Returns the highest attempt that f + 1 members have reached.</summary>
     internal static uint Common(IEnumerable<Votes> known, CommitteeSize size) => size.HighestCredible(

@@ -18,7 +18,7 @@ public sealed class DemoTests : IDisposable
 
         Assert.True(result.ExitCode == 0, result.ToString());
         JsonElement[] steps = [.. result.Events.Where(one => one.GetProperty("event").GetString() == "step")];
-        Assert.Equal(Enumerable.Range(1, 9), steps.Select(step => step.GetProperty("number").GetInt32()));
+        Assert.Equal(Enumerable.Range(1, 10), steps.Select(step => step.GetProperty("number").GetInt32()));
         Assert.Equal(12_000, result.Events[^1].GetProperty("messages").GetInt64());
         Assert.Equal("34891c1c110e1ea7f763fe601061539bdbcf0c81f575c9f15f233edf3cb0c0ac", result.Events[^1].GetProperty("sha256").GetString());
         Assert.Empty(Directory.EnumerateFileSystemEntries(_temporary.Root));

@@ -50,8 +50,8 @@ public sealed class PortableCommandTests(RunningCluster running)
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
             [
-                "check", "completion", "consume", "context", "cursors", "dashboard", "encryption-key", "evidence", "export", "gateway", "help",
-                "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe", "topics", "verify",
+                "check", "committee", "completion", "consume", "context", "cursors", "dashboard", "encryption-key", "evidence", "export", "gateway",
+                "help", "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe", "topics", "verify",
                 "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());

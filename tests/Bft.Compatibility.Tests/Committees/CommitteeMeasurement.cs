@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Bft.Client;
+using Bft.Cluster.Tests.Support;
 using Bft.Protocol.Bodies;
 
 namespace Bft.Compatibility.Tests;
@@ -36,7 +37,7 @@ public sealed class CommitteeMeasurement
 
         await MeasureAsync("a witness is replaced", [0, 1, 2]);
         await operators.KillAsync(3);
-        foreach (int member in new[] { 0, 1, 2 })
+        foreach (int member in new[] { 0, 1, 2, 4 })
         {
             await operators.ProposeAsync("change.bft", await operators.RotateAsync(member));
             await MeasureAsync("a key is rotated", [0, 1, 4]);

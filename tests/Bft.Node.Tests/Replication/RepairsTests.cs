@@ -1,7 +1,6 @@
 using System.Text;
 using Bft.Crypto;
 using Bft.Node.Tests.Support;
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
