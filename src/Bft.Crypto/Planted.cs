@@ -54,6 +54,7 @@ public static class Planted
         new("vote-twice", "a member approves two changes in one attempt"),
         new("vote-before-take-over", "a member approves a change before it has taken over from the last"),
         new("vote-unbound", "a member that has confirmed a change approves another"),
+        new("follower-acks", "a follower acts as if it were a member"),
         new("closing-forgotten", "a restart reopens a closed epoch"),
         new("acks-before-take-over", "a member acks in a stream that it has not taken over"),
         new("open-batches-not-kept", "a take-over ignores the batches that were acked and not certified"),

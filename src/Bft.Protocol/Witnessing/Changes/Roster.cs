@@ -39,6 +39,9 @@ internal sealed class Roster
         Signer = !committee.Set.Contains(Self) ? null
             : committee.KeyOf(Self) == _firstKey.PublicKey ? _firstKey
             : OtherKeys?.Invoke(committee.KeyOf(Self));
+#if PLANTED
+        Signer ??= Planted.Is("follower-acks") && !committee.HasUsed(Self) ? _firstKey : null;
+#endif
         FetchAlsoFrom(WitnessSet.Empty);
     }
 
