@@ -86,7 +86,7 @@ internal static class ExitCodes
         (ExitCode.NodeSettings, "node: invalid cluster.yaml or option"),
         (ExitCode.NodeKey, "node: a key or certificate is missing, accessible to others, or does not match cluster.yaml"),
         (ExitCode.NodePortTaken, "node: the port or Unix socket is already in use"),
-        (ExitCode.NodeForeignData, "node: the data directory belongs to another cluster or witness"),
+        (ExitCode.NodeForeignData, "node: the data directory, or the prefix in the object store, belongs to another cluster or witness"),
         (ExitCode.NodeJournalDamaged, "node: journal records are damaged or missing"),
         (ExitCode.NodeDisk, "node: a disk write failed, the disk is full, or the data directory disappeared"),
         (ExitCode.NodeCrypto, "node: the bundled libsodium could not be loaded or failed its self-test"),

@@ -29,6 +29,13 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
             "challenge_with_cluster", new ChallengeFrame(new Digest(Bytes(32, 1))) { Cluster = new ClusterId(new Digest(Bytes(32, 2))) }, 2,
             new V1.Challenge { Nonce = Of(32, 1), ClusterId = Of(32, 2) }),
         new("challenge_of_zeros", new ChallengeFrame(default), 2, new V1.Challenge { Nonce = ByteString.CopyFrom(new byte[32]) }),
+        new(
+            "challenge_with_chain", new ChallengeFrame(new Digest(Bytes(32, 1))) { Epoch = new Epoch(2), Chain = Bytes(5, 3) }, 2,
+            new V1.Challenge { Nonce = Of(32, 1), Epoch = 2, Chain = Of(5, 3) }),
+        new(
+            "hello_with_change", new HelloFrame(Key, new Signature(Bytes(64, 90))) { Epoch = new Epoch(2), NextChange = Bytes(5, 3) }, 1,
+            new V1.Hello { ClientKey = Of(32, 80), Signature = Of(64, 90), Epoch = 2, NextChange = Of(5, 3) }),
+        new("committee", new CommitteeFrame(Bytes(5, 3)), 24, new V1.CommitteeMessage { Message = Of(5, 3) }),
         new("welcome", WelcomeFrame.Instance, 3, new V1.Welcome()),
         new("batch", new BatchFrame(new SignedBatch(Statement.Bytes, Statement.Signature, Bytes(300, 2))), 4, new V1.Batch { Statement = Of(209, 40), Signature = Of(64, 50), Body = Of(300, 2) }),
         new("batch_without_body", new BatchFrame(new SignedBatch(Longest.Bytes, Longest.Signature, default)), 4, new V1.Batch { Statement = Of(463, 60), Signature = Of(64, 70) }),

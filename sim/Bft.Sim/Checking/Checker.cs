@@ -285,7 +285,10 @@ internal abstract class Checker
 internal readonly record struct CountedAck(VerifiedAck Ack, object Collector);
 
 /// <summary>What a witness holds in memory, for the checkers to read back.</summary>
-internal sealed record WitnessContents(WitnessRole Role, BatchStore Store);
+internal sealed record WitnessContents(WitnessRole Role, BatchStore Store)
+{
+    public uint Epoch => Role is { Committee: var newest } ? newest.Epoch.Value : 0;
+}
 
 /// <summary>What checkers may know of a run.</summary>
 internal abstract class RunFacts

@@ -108,7 +108,7 @@ internal sealed class DurableRecords(RunFacts facts)
             $"the evidence {evidence}",
         RunRecord { Run: var run } when remembered.OfType<RunRecord>().All(kept => kept.Run != run) => $"its run {run}",
         PeerRootRecord { Bundle.Root: var root }
-            when facts.HasSameKey(root.Witness.Value, root.Epoch.Value, contents.Role.Committee.Epoch.Value)
+            when facts.HasSameKey(root.Witness.Value, root.Epoch.Value, contents.Epoch)
             && !remembered.OfType<PeerRootRecord>().Any(kept => Reaches(kept, root)) =>
             $"the last root of witness {root.Witness} (W9)",
         LostMemoryRecord lost when !remembered.OfType<LostMemoryRecord>().Any(kept => kept.Until >= lost.Until) =>
@@ -116,7 +116,7 @@ internal sealed class DurableRecords(RunFacts facts)
         RetiredRecord { Header: var header } when !contents.Role.IsRetired(header) =>
             $"the retirement of {header.Id} (W11)",
         AckRecord { Statement.Reference: var batch } ack when !HasAck(contents, batch, ack.Base) => $"its ack of {batch} from base {ack.Base} (E7)",
-        ChainRecord { Committee.Epoch.Value: var epoch } when contents.Role.Committee.Epoch.Value < epoch => $"the change to epoch {epoch} (E5)",
+        ChainRecord { Committee: { Epoch.Value: var epoch } } when contents.Epoch < epoch => $"the change to epoch {epoch} (E5)",
         TakenOverRecord { Epoch.Value: var epoch } when contents.Role.Memory.TakenOver.Value < epoch => $"its take-over for epoch {epoch} (E6)",
         KeptRecord { Batch: var batch } when !contents.Store.IsStored(batch.Slot) && contents.Role.Find(batch.Stream)?.IsKept(batch) != true => $"the kept batch {batch} (E6)",
         BarredRecord { Header: var header } when !contents.Role.IsBarred(header) => $"the bar on {header.Id} (E6)",

@@ -193,7 +193,7 @@ internal sealed class TakeOvers : Checker
 
     private void CheckAck(int witness, BatchRef batch)
     {
-        uint epoch = Facts.ContentsOf(witness)?.Role.Committee.Epoch.Value ?? 0;
+        uint epoch = Facts.ContentsOf(witness)?.Epoch ?? 0;
         List<(uint Epoch, BatchRef Batch)> acked = _acked.GetValueOrDefault(batch.Stream) ?? [];
         CheckKept(witness, epoch, acked, $"acks {batch}");
         if (Facts.IsCorrect(witness) && acked.Exists(other => other.Epoch < epoch && other.Batch.Slot == batch.Slot && other.Batch != batch && MayBeCertified(other)))

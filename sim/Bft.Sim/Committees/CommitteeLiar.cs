@@ -22,8 +22,8 @@ internal sealed class CommitteeLiar(SimulatedCluster cluster, WitnessParty witne
 
     /// <summary>Sometimes returns a change that only the Byzantine members have confirmed.</summary>
     public ReadOnlyMemory<byte>? FalseChain(Committee known) =>
-        known.Epoch.Value < cluster.Plan.Changes && Lies(Ppm / 20, "shows a change that has no quorum", out _)
-            ? SignedByAll(new Votes(cluster.Schedule.ChangeAfter(known, FalseVariant), VoteKind.Confirmation, 1, [])).Encode()
+        known.Epoch.Value < cluster.Plan.Changes && Lies(Ppm / 20, "shows a change that has no quorum", out Lot lot)
+            ? Padded(SignedByAll(new Votes(cluster.Schedule.ChangeAfter(known, FalseVariant), VoteKind.Confirmation, 1, [])), ref lot).Encode()
             : default(ReadOnlyMemory<byte>?);
 
     /// <summary>Returns the frame that leaves in place of this one, or null if none does.</summary>
@@ -51,7 +51,7 @@ internal sealed class CommitteeLiar(SimulatedCluster cluster, WitnessParty witne
         {
             Votes proposal = proposals[^(1 + lot.Below(Math.Min(6, proposals.Count)))];
             Votes vote = proposal with { Kind = lot.Below(3) == 0 ? VoteKind.Confirmation : VoteKind.Approval, Attempt = lot.Below(10) == 0 ? uint.MaxValue : proposal.Attempt };
-            CommitteeFrame frame = CommitteeFrame.From(new VotesMessage([SignedByAll(vote)]));
+            CommitteeFrame frame = CommitteeFrame.From(new VotesMessage([Padded(SignedByAll(vote), ref lot)]));
             foreach (Connection call in calls.Where(call => call.Kind == ChannelKind.Exchange))
             {
                 if (lot.Below(2) == 0)
@@ -88,6 +88,19 @@ internal sealed class CommitteeLiar(SimulatedCluster cluster, WitnessParty witne
             .Select(member => what.SignedBy(new WitnessIndex(member), cluster.Schedule.SignerOf(member, epoch)));
         IEnumerable<Votes> seen = witness.Role.Report.Votes.Where(votes => (votes.Kind, votes.Attempt, votes.Change.Digest) == (what.Kind, what.Attempt, what.Change.Digest));
         return what with { Signatures = [.. own.Concat(seen).SelectMany(votes => votes.Signatures).DistinctBy(vote => vote.Witness).OrderBy(vote => vote.Witness)] };
+    }
+
+    /// <summary>Sometimes forges the missing votes: with its own key, or from genuine votes of another kind or attempt.</summary>
+    private Votes Padded(Votes votes, ref Lot lot)
+    {
+        int flaw = lot.Below(6);
+        IEnumerable<(WitnessIndex Witness, Signature Signature)> forged = flaw switch
+        {
+            0 => cluster.MembersOf(votes.Change.Epoch.Value - 1)!.Members.SelectMany(member => votes.SignedBy(new WitnessIndex(member), witness.Signer).Signatures),
+            1 => witness.Role.Report.Votes.SelectMany(other => other.Signatures),
+            _ => [],
+        };
+        return votes with { Signatures = [.. votes.Signatures.Concat(forged).DistinctBy(vote => vote.Witness).OrderBy(vote => vote.Witness)] };
     }
 
     private bool Lies(int ppm, string what, out Lot lot)

@@ -160,7 +160,10 @@ public sealed partial class WitnessRole
             return;
         }
 
-        RefusalReason? whyNotLive = IsBarred(statement.Header) && known?.IsCertified(batch.Sequence) != true ? RefusalReason.Retired
+        // E6: a barred stream takes what is certified, and a second batch for an acked slot still proves its publisher faulty (W3).
+        bool isBarred = IsBarred(statement.Header) && known?.IsCertified(batch.Sequence) != true
+            && (known?.AckedAt(batch.Sequence)?.Digest ?? batch.Digest) == batch.Digest;
+        RefusalReason? whyNotLive = isBarred ? RefusalReason.Retired
             : isFresh ? WhyNotLive(statement.Header, effects)
             : null;
         if (whyNotLive is { } notLive)

@@ -199,6 +199,15 @@ public sealed class WitnessJournal : IDisposable
             _mended.Enqueue((Journal.NextMark, Mend)); // a part of what it covered
         }
 
+        // It also replaces the certificates of other ranges that it covers, which would be fetched for ever if they stayed marked.
+        for (Sequence slot = from; slot <= certificate.Batch.Sequence; slot = slot.Following)
+        {
+            if (new DamagedPart(log.Header.Id, slot, IsCertificate: true) is var replaced && _store.Damages.Contains(replaced))
+            {
+                OnMended(replaced, () => { });
+            }
+        }
+
         void Mend() => log.Mend(from, certificate.Batch.Sequence, at);
     }
 

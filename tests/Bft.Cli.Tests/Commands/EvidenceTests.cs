@@ -13,7 +13,9 @@ public sealed class EvidenceTests
         BftResult shown = await demo.EndAsync();
         Assert.True(shown.ExitCode == 0, shown.ToString());
         string yaml = Path.Combine(shown.Events[^1].GetProperty("folder").GetString()!, "cluster.yaml");
-        BftProcess[] witnesses = [.. Enumerable.Range(0, 4).Select(index => BftProcess.Start("node", "--cluster", yaml, "--index", $"{index}", "--stop-with-input"))];
+
+        // The demo has replaced witness 3.
+        BftProcess[] witnesses = [.. Enumerable.Range(0, 5).Except([3]).Select(index => BftProcess.Start("node", "--cluster", yaml, "--index", $"{index}", "--stop-with-input"))];
         try
         {
             await Task.WhenAll(witnesses.Select(witness => witness.SeenAsync(" ready ")));

@@ -32,6 +32,7 @@ public sealed class StatusViewTests
             StreamCount = 6,
             DamagedCount = 7,
             RepairedCount = 8,
+            Epoch = new Epoch(18),
             Work = new WorkCounts(9, 10, 11, 12, 13),
             Peers = [new PeerStatus(new WitnessIndex(1), IsConnected: true, 14)],
             Streams = [new StreamStatus(stream, new Topic("news"), publisher, new Incarnation(20, 21), new Sequence(15), new Sequence(16))],
@@ -43,8 +44,8 @@ public sealed class StatusViewTests
 
         Assert.Equal(
             $$"""
-            {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","text":"why","reloadFailed":true,"run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"behindBatches":0,"queueLength":0,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
-            {"event":"cluster","cluster":"{{file.Genesis.Cluster}}","name":"test","witnesses":1,"answering":1,"serving":0,"quorum":3}
+            {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","epoch":18,"text":"why","reloadFailed":true,"run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"behindBatches":0,"queueLength":0,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
+            {"event":"cluster","cluster":"{{file.Genesis.Cluster}}","name":"test","witnesses":1,"answering":1,"serving":0,"quorum":3,"epoch":0}
 
             """,
             Encoding.UTF8.GetString(output.ToArray()));

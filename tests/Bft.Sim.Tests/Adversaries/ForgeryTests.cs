@@ -11,6 +11,9 @@ public sealed class ForgeryTests
     /// <summary>A statement counts with the signature beside it, as one original.</summary>
     private static readonly string[] PartsOfOtherFields = ["BatchFrame.Batch.Statement"];
 
+    /// <summary>These hold votes, which <see cref="CommitteeLiar"/> forges in runs that change the committee.</summary>
+    private static readonly string[] Votes = ["ChallengeFrame.Chain", "CommitteeFrame.Message", "HelloFrame.NextChange"];
+
     private static IEnumerable<(SignedField Field, Flaw Flaw)> AllForgeries =>
         SignedFields.All.SelectMany(one => SignedFields.FlawsOf(one.Credential).Select(flaw => (one, flaw)));
 
@@ -23,7 +26,7 @@ public sealed class ForgeryTests
             .SelectMany(frame => SignedParts(frame, frame.Name, depth: 0));
 
         Assert.Equal(
-            fields.Except(PartsOfOtherFields, StringComparer.Ordinal).Order(StringComparer.Ordinal),
+            fields.Except([.. PartsOfOtherFields, .. Votes], StringComparer.Ordinal).Order(StringComparer.Ordinal),
             SignedFields.All.Select(one => one.Name).Order(StringComparer.Ordinal),
             StringComparer.Ordinal);
     }

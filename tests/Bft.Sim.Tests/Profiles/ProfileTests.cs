@@ -44,9 +44,11 @@ public sealed class ProfileTests
     {
         RunPlan[] plans = [.. Plans("swarm")];
 
-        Assert.All(PlanKeys.All.Where(key => key.IsWeight), key =>
+        Assert.All(PlanKeys.All.Where(key => key.IsWeight && key.Property != nameof(RunPlan.ObjectFaultPpm)), key =>
         {
-            int on = plans.Count(plan => key.Get(plan) > 0);
+            // Object stores and changes of committee have profiles of their own.
+            IEnumerable<RunPlan> drawn = key.Property is nameof(RunPlan.SplitVotePpm) or nameof(RunPlan.TheftPpm) ? Plans("committee") : plans;
+            int on = drawn.Count(plan => key.Get(plan) > 0);
             Assert.True(on > Seeds / 10 && on < Seeds * 19 / 20, $"{key.Name} is on in {on} of {Seeds} seeds.");
         });
         Assert.True(plans.Max(plan => plan.LossPpm) > 200_000 && plans.Max(plan => plan.DuplicatePpm) > 400_000);

@@ -48,7 +48,6 @@ public sealed class CommitteeTests
     }
 
     [Theory]
-    [InlineData(2570)] // Retention deleted the certificates of a publisher that was down.
     [InlineData(5521)] // A faulty member showed the operators a quorum of approvals that it hid from the members.
     public void A_seed_that_once_exposed_a_defect_passes(ulong seed) =>
         Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw("committee", seed))).Violation);

@@ -30,6 +30,25 @@ public sealed class ScrubTests : IDisposable
     }
 
     [Fact]
+    public void A_certificate_that_replaces_several_damaged_ones_leaves_none_of_them_to_repair()
+    {
+        using StoringWitness witness = Filled();
+        StreamLog log = witness.Log(_stream);
+        for (int row = 0; row < 3; row++)
+        {
+            Damage(log.Index.Certificates[row].Position);
+            log.Check(new DamagedPart(log.Header.Id, new Sequence(log.Index.Certificates[row].Top), IsCertificate: true));
+        }
+
+        Assert.Equal(3, witness.Store.Damages.Count);
+        witness.Journal.AppendMended(_cluster.Certify(_stream[(int)log.Index.Certificates[2].Top].Reference, from: 0), Sequence.Zero);
+        witness.Pass(1);
+
+        Assert.Equal(0, witness.Store.Damages.Count);
+        CheckReads(witness);
+    }
+
+    [Fact]
     public void A_round_goes_on_where_the_last_process_was()
     {
         using StoringWitness witness = Filled();
