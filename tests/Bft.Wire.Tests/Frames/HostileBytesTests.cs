@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
@@ -45,7 +46,18 @@ public class HostileBytesTests
                 }
 
                 taken++;
-                IMessage generated = envelope.Parse(bytes);
+                IMessage generated;
+                try
+                {
+                    generated = envelope.Parse(bytes);
+                }
+                catch (InvalidProtocolBufferException e) when (e.InnerException is DecoderFallbackException)
+                {
+                    // The generated parser also checks a text that a later one replaces. No such bytes may reach the frame as replacement characters.
+                    Assert.DoesNotContain('\uFFFD', envelope.Parse((sample with { Frame = frame }).Encoded).ToString()!);
+                    continue;
+                }
+
                 if (frame is RefusalFrame { Reason: RefusalReason.Unknown })
                 {
                     V1.PublishReply reply = (V1.PublishReply)generated;
