@@ -27,7 +27,7 @@ internal sealed class UnconfirmedInputs(Predicate<VerifiedCertificate> believes)
             return true;
         }
 
-        if (isUnconfirmed && input is CertificateInput { IsPeersTip: true } tip)
+        if (isUnconfirmed && input is CertificateInput { TipOf: not null } tip)
         {
             _tips.Enqueue((tip, _tick));
             return true;

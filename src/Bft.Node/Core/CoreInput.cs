@@ -84,10 +84,23 @@ internal sealed class CertificateInput(VerifiedCertificate certificate, IReadOnl
 
     public Slot Slot => certificate.Batch.Slot;
 
-    /// <summary>A peer sent it on its exchange call.</summary>
-    public bool IsPeersTip { get; init; }
+    /// <summary>The peer that sent it as its tip, on its exchange call.</summary>
+    public WitnessIndex? TipOf { get; init; }
 
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnCertificate(certificate, statements, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects)
+    {
+        role.OnCertificate(certificate, statements, effects);
+        if (TipOf is { } peer)
+        {
+            role.OnPeerTip(peer, Slot);
+        }
+    }
+}
+
+/// <summary>S2: tips of a peer, in slots that are stored here.</summary>
+internal sealed class PeerTipsInput(WitnessIndex peer, Slot[] tips) : CoreInput
+{
+    public override void Apply(WitnessRole role, WitnessEffects effects) => Array.ForEach(tips, tip => role.OnPeerTip(peer, tip));
 }
 
 internal sealed class PeerConnectedInput(WitnessIndex peer) : CoreInput
@@ -119,8 +132,12 @@ internal sealed class EvidenceInput(VerifiedEvidence evidence) : CoreInput
 /// <param name="late">Acks of slots that were certified when they came: their root still counts as the peer's highest (W9).</param>
 internal sealed class HeartbeatInput(WitnessIndex peer, Digest? tips, Digest? offenders, VerifiedAck[] late) : CoreInput
 {
+    /// <summary>The tips that the peer has shown since the last of them were passed on.</summary>
+    public PeerTipsInput? Tips { get; init; }
+
     public override void Apply(WitnessRole role, WitnessEffects effects)
     {
+        Tips?.Apply(role, effects);
         role.OnAcks(late, effects);
         role.OnHeartbeat(peer, tips, offenders, effects);
     }

@@ -23,6 +23,7 @@ internal sealed class WitnessDriver
     private readonly Repairs _repairs;
     private readonly HeldAcks _heldAcks;
     private readonly UnconfirmedInputs _unconfirmed;
+    private readonly Func<StreamId, Sequence> _replicatedEnd;
     private readonly PublisherTips _publisherTips = new();
     private CommitBodies _open = new();
     private CommitBodies _sealed = new();
@@ -41,6 +42,7 @@ internal sealed class WitnessDriver
         _repairs = new Repairs(journal, store, outputs, () => role.Sources);
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         _heldAcks = new HeldAcks(store);
+        _replicatedEnd = role.ReplicatedEnd;
         _role = role;
         _journal = journal;
         _store = store;
@@ -187,7 +189,7 @@ internal sealed class WitnessDriver
         _unconfirmed.OnTick();
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
-        _journal.OnTick(nowMs);
+        _journal.OnTick(nowMs, _replicatedEnd);
         _repairs.OnTick();
         CheckpointIfDue();
     }

@@ -2,6 +2,7 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
 using Bft.Wire.Frames;
@@ -22,12 +23,15 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 {
     private const long PageCost = 1000; // microseconds of the core's time
     private const int AckBytes = 4; // in memory, for each byte on the wire
+    private const int TipsMax = 256;
+    private const int TipBytes = 40;
 
     private readonly AckVerifier _acks = new(committee, signatures, NodeLimits.Default.RememberedRootsMax);
     private readonly EvidenceVerifier _evidence = new(committee, signatures);
     private readonly RangeVerifier _ranges = new(
         new AckVerifier(committee, signatures, NodeLimits.Default.RememberedRootsMax), new BatchVerifier(committee.Cluster, committee.Limits, signatures));
 
+    private readonly List<Slot> _tips = []; // bound: TipsMax
     private AckBundle? _late;
 
     /// <summary>Whether this witness's cluster.yaml lists a key under clients.</summary>
@@ -167,7 +171,22 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         }
 
         _late = null;
-        return new HeartbeatInput(peer, frame.TipsDigest, frame.OffendersDigest, late ?? []);
+        PeerTipsInput? tips = TakeTips();
+        return new HeartbeatInput(peer, frame.TipsDigest, frame.OffendersDigest, late ?? []) { Tips = tips, Bytes = tips?.Bytes ?? 0 };
+    }
+
+    /// <summary>S2: only retention needs a tip that is stored here, so such tips reach the core in groups, at the latest with a heartbeat.</summary>
+    private PeerTipsInput? Collect(Slot tip)
+    {
+        _tips.Add(tip);
+        return _tips.Count < TipsMax ? null : TakeTips();
+    }
+
+    private PeerTipsInput? TakeTips()
+    {
+        PeerTipsInput? input = _tips.Count == 0 ? null : new(peer, [.. _tips]) { Bytes = TipBytes * _tips.Count };
+        _tips.Clear();
+        return input;
     }
 
     private CoreInput? OnTip(TipFrame frame, out RejectReason reason)
@@ -180,11 +199,11 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
         if (store.IsStored(certificate.Batch.Slot))
         {
-            return StoredForks.Find(store, _ranges, certificate, out reason);
+            return StoredForks.Find(store, _ranges, certificate, out reason) ?? (CoreInput?)Collect(certificate.Batch.Slot);
         }
 
         return _acks.TryVerify(certificate, out VerifiedCertificate? verified, out reason)
-            ? new CertificateInput(verified, []) { Bytes = AckBytes * frame.Certificate.Length, IsPeersTip = true }
+            ? new CertificateInput(verified, []) { Bytes = AckBytes * frame.Certificate.Length, TipOf = peer }
             : null;
     }
 

@@ -264,6 +264,12 @@ public sealed partial class WitnessRole
         }
     }
 
+    /// <summary>S2: a peer says that it stores a stream up to this slot.</summary>
+    public void OnPeerTip(WitnessIndex peer, Slot tip) => _streams.Find(tip.Stream)?.OnPeerTip(_roster, peer, tip.Sequence);
+
+    /// <summary>S2: returns the slot from which retention must keep statements and certificates, because other witnesses may still need them.</summary>
+    public Sequence ReplicatedEnd(StreamId stream) => _streams.Find(stream)?.ReplicatedEnd ?? default;
+
     /// <summary>All records emitted so far are in this commit or an earlier one.</summary>
     public void OnSealed(Mark mark)
     {

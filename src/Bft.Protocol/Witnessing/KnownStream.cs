@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Bft.Protocol.Certifying;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -11,6 +12,7 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
     private AckCollector? _collector; // null while nothing is collected: most streams are idle
     private SortedDictionary<(Sequence Sequence, Crypto.Digest Digest), VerifiedStatement>? _shown; // bound: four windows; null while nothing is divergent
     private StrongBox<StreamId>? _awaited;
+    private PeerCopies _copies;
 
     public StreamWitness Witness { get; } = witness;
 
@@ -49,8 +51,21 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
     /// <summary>The next batch is waited for so many times as long before it is fetched; see <see cref="Fetches.OnBatch"/>.</summary>
     public byte FetchPatience { get; set; }
 
-    /// <summary>E5: acks and floors are counted within one committee, so those of the old one are dropped.</summary>
-    public void OnCommittee() => (_collector, Skipping) = (null, null);
+    /// <summary>S2: f + 1 correct witnesses store every slot below this one that this witness stores.</summary>
+    public Sequence ReplicatedEnd
+    {
+        get
+        {
+            // W4: a witness acks at most two windows above its stored tip, so the tip's certificate proves it for the slots below those.
+            ulong unproven = 2 * (ulong)Witness.Committee.Limits.WindowSlots;
+            return new Sequence(Math.Max(_copies.End.Value, Witness.StoredEnd.Value - Math.Min(unproven, Witness.StoredEnd.Value)));
+        }
+    }
+
+    public void OnPeerTip(Roster roster, WitnessIndex peer, Sequence tip) => _copies.OnTip(roster, peer, tip);
+
+    /// <summary>E5: acks, floors and tips are counted within one committee, so those of the old one are dropped.</summary>
+    public void OnCommittee() => (_collector, Skipping, _copies) = (null, null, default);
 
     /// <summary>The stored tip rose: acks at and below it are not needed any more.</summary>
     public void OnRisen()

@@ -20,6 +20,9 @@ internal sealed class Cutting(StreamLog log)
     /// <summary>The same of the lowest range without bodies; but the one right below the floor keeps statements and certificate, whatever their age: they prove the floor.</summary>
     public long? HistoryAt => _lowest < _index.Certificates.Count && EndOf(_lowest) < _floor ? _index.Certificates[_lowest].StoredAt : null;
 
+    /// <summary>The slot above the range that <see cref="CutHistory"/> would delete.</summary>
+    public Sequence HistoryEnd => EndOf(_lowest);
+
     /// <summary>What was decided.</summary>
     public Cut Cut
     {

@@ -35,27 +35,28 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     }
 
     /// <param name="now">The steady clock that certificates were stored by: a jump of the host's clock cuts nothing.</param>
+    /// <param name="replicatedEnd">The slot of a stream from which statements and certificates stay, whatever their age.</param>
     /// <returns>To be planned before the next look.</returns>
-    public List<Cut> Decide(long now)
+    public List<Cut> Decide(long now, Func<StreamId, Sequence> replicatedEnd)
     {
         List<Cut> cuts = [];
         _looks++;
         ShortestRunningAge = null;
         foreach (TopicStreams topic in store.TakeTouched())
         {
-            Decide(topic, now, cuts);
+            Decide(topic, now, replicatedEnd, cuts);
         }
 
         for (int i = Math.Min(TopicsInTurn, store.Topics.Count); i > 0; i--)
         {
             _turn = (_turn + 1) % store.Topics.Count;
-            Decide(store.Topics[_turn], now, cuts);
+            Decide(store.Topics[_turn], now, replicatedEnd, cuts);
         }
 
         return cuts;
     }
 
-    private void Decide(TopicStreams topic, long now, List<Cut> cuts)
+    private void Decide(TopicStreams topic, long now, Func<StreamId, Sequence> replicatedEnd, List<Cut> cuts)
     {
         // Twice in one look would cut twice: nothing is planned yet.
         if (topic.Look == _looks || policyOf(topic.Topic) is not { } policy || policy == RetentionPolicy.KeepAll)
@@ -85,12 +86,15 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         while (topic.History!.Oldest is var (log, at) && IsOver(LateHistoryAge(policy), at, now))
         {
             Cutting stream = CuttingOf(log, streams);
-            while (stream.HistoryAt is { } historyAt && IsOver(policy.HistoryAge, historyAt, now))
+            Sequence end = replicatedEnd(log.Header.Id);
+            while (IsOver(policy.HistoryAge, stream.HistoryAt, now) && stream.HistoryEnd <= end)
             {
                 stream.CutHistory();
             }
 
-            topic.History.MoveOldest(stream.HistoryAt);
+            // A stream that waits for the peers comes up again after a sixteenth of the age.
+            bool isWaiting = IsOver(policy.HistoryAge, stream.HistoryAt, now);
+            topic.History.MoveOldest(isWaiting ? now - (long)policy.HistoryAge!.Value.TotalMilliseconds : stream.HistoryAt);
         }
 
         topic.Settle();

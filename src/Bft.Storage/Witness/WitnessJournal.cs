@@ -229,7 +229,12 @@ public sealed class WitnessJournal : IDisposable
 
     /// <summary>Time passed: floors that are durable come into force, and retention decides on new ones, whose records wait for the next commit (S2).</summary>
     /// <param name="now">The clock. Unit: milliseconds since 1970.</param>
-    public void OnTick(long now)
+    public void OnTick(long now) => OnTick(now, static _ => new Sequence(Sequence.MaxValue));
+
+    /// <summary>The same for a witness that has peers: retention keeps the statements and certificates that they may still need (S2).</summary>
+    /// <param name="now">The clock. Unit: milliseconds since 1970.</param>
+    /// <param name="replicatedEnd">See <see cref="WitnessRole.ReplicatedEnd"/>.</param>
+    public void OnTick(long now, Func<StreamId, Sequence> replicatedEnd)
     {
         _clock.OnTick(now);
         CutWhatIsDurable();
@@ -247,7 +252,7 @@ public sealed class WitnessJournal : IDisposable
 
         _looked = _clock.Elapsed;
         _storedSinceLook = 0;
-        foreach (Cut cut in _retention.Decide(_clock.Elapsed))
+        foreach (Cut cut in _retention.Decide(_clock.Elapsed, replicatedEnd))
         {
             StreamLog log = cut.Log;
             for (Sequence sequence = log.Planned.Floor; sequence < cut.Floor; sequence = sequence.Following)

@@ -49,6 +49,7 @@ public sealed class CommitteeTests
 
     [Theory]
     [InlineData(5521)] // A faulty member showed the operators a quorum of approvals that it hid from the members.
+    [InlineData(8053)] // Retention deleted certificates that no other witness had yet.
     public void A_seed_that_once_exposed_a_defect_passes(ulong seed) =>
         Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw("committee", seed))).Violation);
 

@@ -22,10 +22,10 @@ public sealed class RetentionLookTests : IDisposable
         BatchStore store = IdleStreams(20_000, topics: 1);
         Retention retention = new(store, _ => new RetentionPolicy { Bytes = long.MaxValue, Age = TimeSpan.FromDays(1) });
         retention.Start();
-        Assert.Empty(retention.Decide(2000));
+        Assert.Empty(retention.Decide(2000, AllReplicated));
 
         long before = GC.GetAllocatedBytesForCurrentThread();
-        Assert.Empty(retention.Decide(3000));
+        Assert.Empty(retention.Decide(3000, AllReplicated));
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 20_000); // less than a byte of each
     }
 
@@ -59,10 +59,10 @@ public sealed class RetentionLookTests : IDisposable
         BatchStore store = IdleStreams(3 * Retention.TopicsInTurn, topics: 3 * Retention.TopicsInTurn);
         RetentionPolicy policy = RetentionPolicy.KeepAll;
         Retention retention = new(store, _ => policy);
-        Assert.Empty(retention.Decide(2000));
+        Assert.Empty(retention.Decide(2000, AllReplicated));
         policy = new RetentionPolicy { Bytes = 0 };
 
-        List<Cut> cuts = [.. retention.Decide(3000), .. retention.Decide(4000), .. retention.Decide(5000)];
+        List<Cut> cuts = [.. retention.Decide(3000, AllReplicated), .. retention.Decide(4000, AllReplicated), .. retention.Decide(5000, AllReplicated)];
         Assert.Equal(3 * Retention.TopicsInTurn, cuts.Select(cut => cut.Log).Distinct().Count());
         Assert.All(cuts, cut => Assert.Equal(new Sequence(1), cut.Floor));
     }
@@ -103,6 +103,8 @@ public sealed class RetentionLookTests : IDisposable
 
         Assert.NotEmpty(gone);
     }
+
+    private static Sequence AllReplicated(StreamId stream) => new(Sequence.MaxValue);
 
     private static void Check(StreamLog[] topic, RetentionPolicy policy, Dictionary<(StreamId Stream, ulong Top), long> stored, HashSet<(StreamId Stream, ulong Top)> gone)
     {

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Bft.Crypto;
 using Bft.Protocol;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
@@ -198,6 +199,37 @@ public sealed class RetentionTests : IDisposable
 
         Store(witness, stream, 500);
         Assert.Equal(new Sequence(4), witness.Log(stream).End);
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(12)] // So many streams are kept in the order of their age.
+    public void S2_certificates_stay_until_a_quorum_stores_their_slots_and_delay_no_other_stream(int count)
+    {
+        RetentionPolicy policy = new() { Age = TimeSpan.FromMinutes(1), HistoryAge = TimeSpan.FromMinutes(3) };
+        using StoringWitness witness = new(_cluster, _disk, policy) { HasPeers = true };
+        TestStream[] streams = [.. Enumerable.Range(1, count).Select(counter => _cluster.Stream(incarnation: (ulong)counter))];
+        foreach (TestStream stream in streams.SelectMany(stream => Enumerable.Repeat(stream, 3)))
+        {
+            Store(witness, stream, 500);
+            witness.Pass(2_000);
+        }
+
+        Array.ForEach(streams[1..], stream => ShowTips(stream, 2));
+        witness.Pass(600_000);
+        Assert.All(streams, stream => Assert.Equal(new Sequence(3), witness.Log(stream).Floor));
+        Assert.Equal(Sequence.Zero, witness.Log(streams[0]).FirstKept);
+        Assert.All(streams[1..], stream => Assert.Equal(new Sequence(2), witness.Log(stream).FirstKept));
+
+        ShowTips(streams[0], 0);
+        witness.Pass(20_000);
+        Assert.Equal(new Sequence(1), witness.Log(streams[0]).FirstKept);
+
+        void ShowTips(TestStream stream, int slot)
+        {
+            witness.Role.OnPeerTip(new WitnessIndex(1), stream[slot].Reference.Slot);
+            witness.Role.OnPeerTip(new WitnessIndex(2), stream[slot].Reference.Slot);
+        }
     }
 
     [Fact]

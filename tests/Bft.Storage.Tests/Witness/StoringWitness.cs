@@ -52,6 +52,9 @@ internal sealed class StoringWitness : IDisposable
     /// <summary>Called after each flush.</summary>
     public Action<StoringWitness>? Flushed { get; set; }
 
+    /// <summary>Whether retention waits for the tips of the peers, as it does in a node.</summary>
+    public bool HasPeers { get; init; }
+
     public void Dispose() => Journal.Dispose();
 
     public StreamLog Log(TestStream stream) => Store.TryFind(stream.Id, out StreamLog? log) ? log : throw new InvalidOperationException("No such stream.");
@@ -68,9 +71,9 @@ internal sealed class StoringWitness : IDisposable
         {
             _now = Math.Min(_now + 5000, end);
             Do((role, effects) => role.OnTick(_now, effects));
-            Journal.OnTick(_now);
+            TickJournal();
             Flush();
-            Journal.OnTick(_now);
+            TickJournal();
             if (Journal.IsCheckpointDue)
             {
                 Journal.Checkpoint(Role);
@@ -92,6 +95,18 @@ internal sealed class StoringWitness : IDisposable
         input(Role, _effects);
         Absorb();
         Flush();
+    }
+
+    private void TickJournal()
+    {
+        if (HasPeers)
+        {
+            Journal.OnTick(_now, Role.ReplicatedEnd);
+        }
+        else
+        {
+            Journal.OnTick(_now);
+        }
     }
 
     private void Flush()
