@@ -50,6 +50,9 @@ internal sealed class Cutting(StreamLog log)
         }
     }
 
+    /// <summary>A peer can neither copy a damaged range nor skip it while it is kept, so such history does not wait for the peers.</summary>
+    public bool IsHistoryDamaged(StoreDamages damages) => damages.IsAnyIn(log.Header.Id, _first, _floor.Preceding);
+
     /// <returns>Bytes of the bodies.</returns>
     public long CutRange()
     {

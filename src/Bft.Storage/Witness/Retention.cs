@@ -87,7 +87,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         {
             Cutting stream = CuttingOf(log, streams);
             Sequence end = replicatedEnd(log.Header.Id);
-            while (IsOver(policy.HistoryAge, stream.HistoryAt, now) && stream.HistoryEnd <= end)
+            while (IsOver(policy.HistoryAge, stream.HistoryAt, now) && (stream.HistoryEnd <= end || stream.IsHistoryDamaged(store.Damages)))
             {
                 stream.CutHistory();
             }

@@ -82,6 +82,17 @@ public sealed class StoreDamages
         }
     }
 
+    /// <summary>Tells whether a part of a stream is damaged in the slots from <paramref name="first"/> to <paramref name="last"/>.</summary>
+    internal bool IsAnyIn(StreamId stream, Sequence first, Sequence last)
+    {
+        lock (_lock)
+        {
+            return IsAny(isCertificate: false) || IsAny(isCertificate: true);
+        }
+
+        bool IsAny(bool isCertificate) => _parts.GetViewBetween(new(stream, first, isCertificate), new(stream, last, isCertificate)).Count > 0;
+    }
+
     internal void Add(DamagedPart part)
     {
         lock (_lock)

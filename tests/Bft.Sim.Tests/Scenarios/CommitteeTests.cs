@@ -48,6 +48,7 @@ public sealed class CommitteeTests
     }
 
     [Theory]
+    [InlineData(4544)] // Retention kept a damaged record for a newcomer, which could then not skip the slot.
     [InlineData(5521)] // A faulty member showed the operators a quorum of approvals that it hid from the members.
     [InlineData(8053)] // Retention deleted certificates that no other witness had yet.
     public void A_seed_that_once_exposed_a_defect_passes(ulong seed) =>

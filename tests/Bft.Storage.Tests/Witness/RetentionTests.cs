@@ -204,7 +204,7 @@ public sealed class RetentionTests : IDisposable
     [Theory]
     [InlineData(2)]
     [InlineData(12)] // So many streams are kept in the order of their age.
-    public void S2_certificates_stay_until_a_quorum_stores_their_slots_and_delay_no_other_stream(int count)
+    public void S2_intact_certificates_stay_until_a_quorum_stores_their_slots_and_delay_no_other_stream(int count)
     {
         RetentionPolicy policy = new() { Age = TimeSpan.FromMinutes(1), HistoryAge = TimeSpan.FromMinutes(3) };
         using StoringWitness witness = new(_cluster, _disk, policy) { HasPeers = true };
@@ -224,6 +224,10 @@ public sealed class RetentionTests : IDisposable
         ShowTips(streams[0], 0);
         witness.Pass(20_000);
         Assert.Equal(new Sequence(1), witness.Log(streams[0]).FirstKept);
+
+        witness.Store.Damages.Add(new DamagedPart(streams[0].Id, new Sequence(1), IsCertificate: true));
+        witness.Pass(20_000);
+        Assert.Equal(new Sequence(2), witness.Log(streams[0]).FirstKept);
 
         void ShowTips(TestStream stream, int slot)
         {
