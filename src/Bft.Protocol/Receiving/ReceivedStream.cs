@@ -304,13 +304,14 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
         _lastRange = taken.Range;
     }
 
-    /// <summary>Skips what lies below an accepted floor and returns the body bytes that go with it.</summary>
-    public long SkipTo(Sequence floor)
+    /// <summary>Skips what lies below an accepted floor and returns the bodies that go with it.</summary>
+    public (long Bytes, int Batches) SkipTo(Sequence floor)
     {
-        long bytes = 0;
+        (long bytes, int batches) = (0, 0);
         while (Head is { } head && Next < floor)
         {
             bytes += head.Batch?.Body.Length ?? 0;
+            batches += head.Batch is null ? 0 : 1;
             Take();
         }
 
@@ -321,7 +322,7 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
             _lastRange = null;
         }
 
-        return bytes;
+        return (bytes, batches);
     }
 
     private void BeginTurn(long now)

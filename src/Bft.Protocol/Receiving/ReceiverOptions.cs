@@ -8,6 +8,9 @@ public sealed record ReceiverOptions
     /// <summary>R3: bodies that wait for delivery, over all streams of the topic; beyond it only a body that its stream delivers next is taken. Unit: bytes. <value>Default 64 MiB, at least 0.</value></summary>
     public long BufferedBytesMax { get; init; } = 64L * 1024 * 1024;
 
+    /// <summary>R3: what each waiting batch counts against <see cref="BufferedBytesMax"/> beside its body. Unit: bytes. <value>Default 0, at least 0.</value></summary>
+    public int BatchOverheadBytes { get; init; }
+
     /// <summary>
     /// Streams of one topic that are followed. Only what a quorum certified counts, so the publishers that the topic's policy names, times their live
     /// incarnations (W11) and what retention still keeps of older ones, is what a topic can have. Beyond it nothing new is followed: the host is to say so. <value>Default 524,288 (about 1 KiB each), twice what a witness begins (<see cref="NodeLimits.StreamsMax"/>); at least 1.</value>
@@ -35,6 +38,7 @@ public sealed record ReceiverOptions
     /// <summary>What is wrong with these options, as a sentence that names the option; null when they are legal.</summary>
     public string? WhyIllegal() =>
         BufferedBytesMax < 0 ? "bufferedBytesMax is at least 0."
+        : BatchOverheadBytes < 0 ? "batchOverheadBytes is at least 0."
         : HandOverBytesMax < 0 ? "handOverBytesMax is at least 0."
         : StreamsMax < 1 ? "streamsMax is at least 1."
         : HandOverTicks < 1 ? "handOverTicks is at least 1."

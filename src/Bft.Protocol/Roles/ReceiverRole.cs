@@ -20,6 +20,7 @@ public sealed class ReceiverRole
     private readonly HandOverDesk _handOvers;
     private readonly List<ReceivedStream> _cut = []; // those of which somebody named a floor
     private long _bufferedBytes;
+    private long _bufferedBatches;
     private bool _isStopped;
     private long _now;
 
@@ -203,6 +204,7 @@ public sealed class ReceiverRole
         buffered.Batch = batch;
         received.OnServed(_now);
         _bufferedBytes += body.Length;
+        _bufferedBatches++;
         Deliver(received, effects);
         return true;
     }
@@ -225,7 +227,9 @@ public sealed class ReceiverRole
         }
 
         effects.Skipped.Add(new Skipped(stream, received.Next, floor));
-        _bufferedBytes -= received.SkipTo(floor);
+        (long bytes, int batches) = received.SkipTo(floor);
+        _bufferedBytes -= bytes;
+        _bufferedBatches -= batches;
         Deliver(received, effects);
     }
 
@@ -436,7 +440,8 @@ public sealed class ReceiverRole
             return ReceiverIgnored.AlreadyKnown;
         }
 
-        if (sequence != received.Next && _bufferedBytes + length > _options.BufferedBytesMax)
+        long overhead = (_bufferedBatches + 1) * _options.BatchOverheadBytes;
+        if (sequence != received.Next && _bufferedBytes + length + overhead > _options.BufferedBytesMax)
         {
             received.Starved ??= WantedReason.Dropped;
             return ReceiverIgnored.NoRoom;
@@ -468,6 +473,7 @@ public sealed class ReceiverRole
                 stream.Take();
                 stream.OnProgress(_now);
                 _bufferedBytes -= batch.Body.Length;
+                _bufferedBatches--;
                 effects.Deliveries.Add(new ReceivedBatch(batch, head.Range));
             }
 

@@ -294,6 +294,20 @@ public sealed class ReceiverDeliveryTests : ReceiverFixture
     }
 
     [Fact]
+    public void R3_each_waiting_batch_counts_with_its_overhead_until_it_is_delivered()
+    {
+        VerifiedBatch[] batches = Cluster.Stream().AppendMany(3);
+        Role = NewRole(new Cursor(new Topic("orders")), Patience with { BufferedBytesMax = 2500, BatchOverheadBytes = 1000 });
+        ServeStatements(W(0), Cluster.Certify(batches[2].Reference, from: 0), Statements(batches));
+
+        Assert.Equal([true, true, false], batches.Select(batch => Body(0, batch)));
+
+        Tip(1, batches[2]);
+        Assert.True(Body(0, batches[2]));
+        Assert.Equal(Refs(batches), Delivered());
+    }
+
+    [Fact]
     public void R3_streams_are_bounded()
     {
         Role = NewRole(new Cursor(new Topic("orders")), Patience with { StreamsMax = 2 });

@@ -42,6 +42,7 @@ internal sealed class PublisherDriver
     private long _nowMs;
     private long _ticks;
     private long _newNotBefore;
+    private int _fullWaitTicks; // 0 unless "full" has caused a new incarnation since the last covered batch
     private long _sayAt;
     private ulong _durableEnd; // of the current stream, in the journal
     private volatile Progress? _progress;
@@ -451,6 +452,7 @@ internal sealed class PublisherDriver
         }
 
         _covered = covered[^1].Certificate;
+        _fullWaitTicks = 0;
     }
 
     private void Abandon(PublishException reason)
@@ -479,7 +481,7 @@ internal sealed class PublisherDriver
         PublisherRole old = Role;
         (VerifiedBatch Batch, object? Ticket)[] again = [.. _inFlight];
         _callForNew = null;
-        _newNotBefore = _ticks + _patience.RetiredTicks;
+        _newNotBefore = _ticks + Math.Max(_patience.RetiredTicks, reason == RefusalReason.Full ? NextFullWait() : 0);
         foreach ((VerifiedBatch batch, _) in again)
         {
             ((SharedBody)batch.BodyOwner!).Share();
@@ -494,6 +496,13 @@ internal sealed class PublisherDriver
             _inFlight.Dequeue();
         }
     }
+
+    /// <summary>
+    /// W11: full witnesses make room at different moments within 30 s. A publisher with a shorter timeout could get each
+    /// witness's acks in another incarnation for ever, so its wait doubles up to the default.
+    /// </summary>
+    private int NextFullWait() =>
+        _fullWaitTicks = Math.Min(Math.Max(2 * _fullWaitTicks, _patience.RetiredTicks), PublisherPatience.Default.RetiredTicks);
 
     private void PublishAgain(VerifiedBatch batch, object? ticket)
     {

@@ -39,7 +39,11 @@ internal sealed partial class ReceiverDriver
     private void Begin(Cursor start)
     {
         BatchVerifier batches = new(_committee.Cluster, _committee.Limits, _scheme);
-        _role = new ReceiverRole(_committee, batches, start, ReceiverOptions.Default with { BufferedBytesMax = (2 * _options.QueueBytesMax) + _committee.Limits.BatchBytesMax });
+        _role = new ReceiverRole(_committee, batches, start, ReceiverOptions.Default with
+        {
+            BufferedBytesMax = (2 * _options.QueueBytesMax) + _committee.Limits.BatchBytesMax,
+            BatchOverheadBytes = BatchOverhead,
+        });
     }
 
     private StartFrame StartOf(Cursor cursor)
