@@ -145,7 +145,7 @@ internal sealed class Operators(SimulatedCluster cluster)
         }
     }
 
-    /// <summary>A client that can reach no witness that it knows is given the exported chain.</summary>
+    /// <summary>A party that cannot learn the change from the witnesses is given the exported chain.</summary>
     private void ShipChain()
     {
         foreach (Party client in cluster.All.Where(party => party is not WitnessParty && party.IsUp && party.Known?.Epoch.Value < Epoch))
@@ -154,6 +154,13 @@ internal sealed class Operators(SimulatedCluster cluster)
             {
                 client.Act(client.Life, () => client.Adopt(Newest));
             }
+        }
+
+        // The only witness that knows of the change may be cut off from all but its own operator.
+        WitnessParty[] reliable = [.. cluster.Witnesses.Where(witness => witness.IsUp && cluster.IsReliable(witness.Id))];
+        if (cluster.IsHealed && Array.TrueForAll(reliable, witness => witness.Known.Epoch.Value < Epoch) && reliable.FirstOrDefault() is { } first)
+        {
+            first.Act(first.Life, () => first.Adopt(Newest));
         }
     }
 }

@@ -15,8 +15,10 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
 
     private readonly SortedDictionary<int, SimulatedDisk> _earlier = [];
     private readonly SortedSet<int> _corrupted = [];
-    private int? _rotting; // the one witness whose store rots: what it lacks the others have
     private bool _isHealed;
+
+    /// <summary>The one witness whose store rots. The others have what it lacks.</summary>
+    public int? Rotting { get; private set; }
 
     private Choices Choices => cluster.Simulation.Choices;
 
@@ -72,10 +74,10 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
             witness.WantCheckpoint();
         }
 
-        if (Plan.StoreRotPpm > 0 && party is WitnessParty { IsByzantine: false } store && (_rotting ?? party.Id) == party.Id
+        if (Plan.StoreRotPpm > 0 && party is WitnessParty { IsByzantine: false } store && (Rotting ?? party.Id) == party.Id
             && Choices.Fault(ChoiceStream.Disk, RotEntity + party.Id, Plan.StoreRotPpm, out Lot rot) && store.Rot(ref rot))
         {
-            _rotting = party.Id;
+            Rotting = party.Id;
             Choices.Record(rot.Id, $"what {party.Name} stores rots");
             cluster.Simulation.Note(TraceKind.DiskFault, party.Id, "a stored record rots");
         }

@@ -27,13 +27,16 @@ internal sealed partial class SimulatedCluster
 
     /// <summary>Tells whether every committee of a witness can bear its fault, beside those that it has.</summary>
     public bool MayFail(Party witness) => Schedule.Committees.All(members =>
-        !members.Contains(witness.Identity) || members.Members.Count(member => !IsReliable(member)) < members.FaultyMax);
+        !members.Contains(witness.Identity) || members.Members.Count(member => !IsReliable(member) || LeavesDamaged(member)) < members.FaultyMax);
 
     public void OnAdopted(Party party, Committee committee)
     {
         Simulation.Note(TraceKind.Note, party.Id, $"epoch {committee.Epoch.Value}: {string.Join(' ', committee.Members.Select(member => $"W{member}"))}");
         ChecksOf(party).ForEach(check => check.OnAdopted(party.Id, committee));
     }
+
+    /// <summary>A leaver repairs nothing any more, so its damaged records are a fault of its committee.</summary>
+    private bool LeavesDamaged(int witness) => Faults.Rotting == witness && !Schedule.Committees[^1].Contains(witness);
 
     private ISigner NewKeyOf(int witness)
     {
