@@ -58,6 +58,7 @@ public sealed record ClusterLimits
 }
 
 /// <summary>Limits of the formats, the same for every cluster.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FormatLimits
 {
     /// <summary>Chunks are cut greedily at message boundaries at this size; a larger message has its own chunk. Unit: bytes.</summary>
@@ -86,6 +87,7 @@ public static class FormatLimits
 }
 
 /// <summary>A node's own limits: they bound its memory and never decide what is true, so witnesses may differ in them.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record NodeLimits
 {
     public static NodeLimits Default { get; } = new();
@@ -105,7 +107,11 @@ public sealed record NodeLimits
     /// <summary>W11: K, the most live incarnations of one publisher in one topic. <value>Default 128, as a key has so many calls at a witness and each publisher takes one; at least 2.</value></summary>
     public int LiveIncarnationsMax { get; init; } = 128;
 
-    /// <summary>W11: most retired incarnations of one publisher and topic, of which nothing is certified, whose acks are kept and exchanged. <value>Default 32.</value></summary>
+    /// <summary>
+    /// W11: the number of retired incarnations without a certificate that releases before 0.3.0 kept for each publisher and topic.
+    /// It tells whether one of their checkpoints may have forgotten acks. A witness now keeps them all.
+    /// </summary>
+    /// <value>The default is 32.</value>
     public int RetiredIncarnationsMax { get; init; } = 32;
 
     /// <summary>C3: most streams of one publisher, idle ones included, before its batches begin no other. <value>Default 65,536 (about 100 MiB).</value></summary>
@@ -134,4 +140,7 @@ public sealed record NodeLimits
 
     /// <summary>E5: the most entries in each list of an inventory's page. The simulator makes it small.</summary>
     internal int InventoryEntriesMax { get; init; } = Membership.InventoryPage.EntriesMax;
+
+    /// <summary>E6: the reading of an inventory pauses while so many of its entries are not absorbed. The simulator makes it small.</summary>
+    internal int InventoryPendingMax { get; init; } = 65_536;
 }

@@ -10,6 +10,7 @@ namespace Bft.Protocol.Bodies;
 /// The proof is the chunk table, which names the subject of every chunk and is covered by the body's root like the
 /// chunks. docs/wire.md describes the encoding.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BodySelection
 {
     private const int ChunkFixedLength = 4 + 1;
@@ -85,6 +86,12 @@ public sealed class BodySelection
         List<Range> ranges = [];
         foreach (int leaf in LeavesOf(table, filter))
         {
+#if PLANTED
+            if (Planted.Is("selection-may-stop-short") && reader.IsComplete)
+            {
+                break;
+            }
+#endif
             if (Read(ref reader, bytes, leaf, out Range range) is not { } chunk)
             {
                 return false;
@@ -98,6 +105,12 @@ public sealed class BodySelection
         Merkle.LeafHashes(bytes.Span, [.. ranges], hashes);
         for (int i = 0; i < hashes.Length; i++)
         {
+#if PLANTED
+            if (Planted.Is("selection-chunk-unproven"))
+            {
+                continue;
+            }
+#endif
             if (!IsProven(chunks[i], hashes[i], body))
             {
                 return false;

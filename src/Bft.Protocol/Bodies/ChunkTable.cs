@@ -8,6 +8,7 @@ namespace Bft.Protocol.Bodies;
 /// <summary>Consecutive positions in a batch.</summary>
 /// <param name="First">Position of the first message, from 0.</param>
 /// <param name="Count">How many follow each other; at least 1.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct PositionRun(int First, int Count);
 
 /// <summary>What a body's table says about one of its other chunks.</summary>
@@ -16,9 +17,11 @@ public readonly record struct PositionRun(int First, int Count);
 /// <param name="Length">Length as stored. Unit: bytes.</param>
 /// <param name="MessageCount">Messages in it; at least 1.</param>
 /// <param name="Runs">Where in the batch they stand, in the order of the chunk.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ChunkEntry(string Subject, int Offset, int Length, int MessageCount, ArraySegment<PositionRun> Runs);
 
 /// <summary>Chunk 0 of a body: lists exactly the other chunks. Begins with its own length, so that a body can be cut without more.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ChunkTable
 {
     internal const int HeaderLength = 8;
@@ -40,7 +43,7 @@ public sealed class ChunkTable
     public IReadOnlyList<ChunkEntry> Entries => _entries;
 
     /// <summary>Reads the table at the start of a body, or of bytes that begin with one. Total: any bytes may be given.</summary>
-    /// <remarks>Checks that the entries are each a permutation's part (docs/protocol.md, Statements): all positions from 0 to count − 1, each once.</remarks>
+    /// <remarks>Checks that the entries are each a permutation's part (docs/wire.md): all positions from 0 to count − 1, each once.</remarks>
     public static bool TryRead(ReadOnlySpan<byte> body, int messageCount, int tableBytesMax, [NotNullWhen(true)] out ChunkTable? table)
     {
         table = null;

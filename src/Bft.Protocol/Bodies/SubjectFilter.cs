@@ -9,6 +9,7 @@ namespace Bft.Protocol.Bodies;
 /// rest, which may be nothing: <c>fx/#</c> matches <c>fx</c> and <c>fx/eur/usd</c>. A message without a subject has one
 /// empty level.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SubjectFilter
 {
     /// <summary>The maximum number of patterns in a filter.</summary>
@@ -94,6 +95,12 @@ public sealed class SubjectFilter
             }
         }
 
+#if PLANTED
+        if (Crypto.Planted.Is("filter-matches-prefix"))
+        {
+            return true;
+        }
+#endif
         return !levels.MoveNext();
     }
 }

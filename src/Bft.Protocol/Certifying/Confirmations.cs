@@ -6,38 +6,44 @@ namespace Bft.Protocol.Certifying;
 /// <summary>E8: asks witnesses whether they store the batches of certificates from earlier epochs, and counts the answers.</summary>
 /// <remarks>The keys of an earlier epoch may have been stolen since, so its certificates prove nothing by themselves.</remarks>
 /// <param name="isEnough">Tells whether a set of witnesses includes a correct one.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Confirmations(Predicate<WitnessSet> isEnough)
 {
     private const int BatchesMax = 32 * 1024;
+    private const int WantedMax = 1024;
     private const int KeepTicks = 500;
     private const int RetryFirstTicks = 5;
     private const int RetryMaxTicks = 50;
+
+    /// <summary>A batch that too few have confirmed after so long is confirmed by its descendants instead.</summary>
+    private const int WalkAfterTicks = 15;
 
     private readonly Dictionary<BatchRef, WitnessSet> _answers = []; // bound: BatchesMax
     private readonly Queue<(BatchRef Batch, long Since)> _order = new(); // bound: BatchesMax
     private readonly List<BatchRef> _unasked = []; // bound: what is awaited in one tick
     private readonly List<BatchRef> _asked = []; // bound: BatchesMax
+    private readonly OrderedDictionary<BatchRef, long> _wanted = []; // since when; bound: WantedMax
     private BackOff _retry = new(RetryFirstTicks, RetryMaxTicks);
     private long _tick;
     private bool _isDue;
+    private AncestryWalks? _walks; // null until a batch needs one
+    private int _walkTurn;
 
     /// <summary>Tells whether a batch is confirmed. If it is not, a question about it is sent.</summary>
     public bool Await(BatchRef batch)
     {
-        if (_answers.TryGetValue(batch, out WitnessSet answers))
+        if (_walks?.Await(batch) == true)
         {
-            return isEnough(answers);
+            return true;
         }
 
-        if (_order.Count == BatchesMax)
+        bool isConfirmed = Ask(batch);
+        if (!isConfirmed && _wanted.Count < WantedMax)
         {
-            _answers.Remove(_order.Dequeue().Batch);
+            _wanted.TryAdd(batch, _tick);
         }
 
-        _answers.Add(batch, WitnessSet.Empty);
-        _order.Enqueue((batch, _tick));
-        _unasked.Add(batch);
-        return false;
+        return isConfirmed;
     }
 
     public void OnAnswer(WitnessIndex from, BatchAnswer answer)
@@ -92,5 +98,74 @@ public sealed class Confirmations(Predicate<WitnessSet> isEnough)
         return questions;
     }
 
-    private bool IsSettled(BatchRef batch) => !_answers.TryGetValue(batch, out WitnessSet answers) || isEnough(answers);
+    /// <summary>A witness shows the statements that follow a batch.</summary>
+    internal void OnStatements(WitnessIndex from, StatementsAnswer answer) => _walks?.OnStatements(from, answer.Statements);
+
+    /// <summary>Returns the questions for single witnesses, about the batches that too few confirm. Call it once in a tick.</summary>
+    internal List<(WitnessIndex Witness, BatchQuestion Question)> TakeWalkQuestions()
+    {
+#if PLANTED
+        if (Crypto.Planted.Is("deleted-history-unconfirmed"))
+        {
+            return [];
+        }
+#endif
+        for (int place = _wanted.Count - 1; place >= 0; place--)
+        {
+            if (IsSettled(_wanted.GetAt(place).Key))
+            {
+                _wanted.RemoveAt(place);
+            }
+        }
+
+        // The batches take turns, so that one whose walk leads nowhere delays the others only once.
+        for (int left = _wanted.Count, place = _walkTurn; left > 0; left--, place++)
+        {
+            (BatchRef batch, long since) = _wanted.GetAt(place % _wanted.Count);
+            if (_tick - since > WalkAfterTicks && TryBeginWalks(batch))
+            {
+                _walkTurn = (place + 1) % _wanted.Count;
+            }
+        }
+
+        return _walks?.OnTick() ?? [];
+    }
+
+    private bool TryBeginWalks(BatchRef batch)
+    {
+        bool isBegun = false;
+        for (ulong left = _answers[batch].Bits; left != 0; left &= left - 1)
+        {
+            WitnessIndex holder = new(System.Numerics.BitOperations.TrailingZeroCount(left));
+            _walks ??= new AncestryWalks(head => _walks!.IsConfirmed(head) || Ask(head));
+            if (!_walks.IsWalking(holder))
+            {
+                _walks.Begin(holder, batch);
+                isBegun = true;
+            }
+        }
+
+        return isBegun;
+    }
+
+    private bool Ask(BatchRef batch)
+    {
+        if (_answers.TryGetValue(batch, out WitnessSet answers))
+        {
+            return isEnough(answers);
+        }
+
+        if (_order.Count == BatchesMax)
+        {
+            _answers.Remove(_order.Dequeue().Batch);
+        }
+
+        _answers.Add(batch, WitnessSet.Empty);
+        _order.Enqueue((batch, _tick));
+        _unasked.Add(batch);
+        return false;
+    }
+
+    private bool IsSettled(BatchRef batch) =>
+        !_answers.TryGetValue(batch, out WitnessSet answers) || isEnough(answers) || _walks?.IsConfirmed(batch) == true;
 }

@@ -8,8 +8,8 @@ namespace Bft.Protocol.Membership;
 /// <summary>A member as a change names it.</summary>
 /// <param name="Index">The index, which belongs to one witness for the life of the cluster.</param>
 /// <param name="Key">The key that it signs with in the new epoch.</param>
-/// <param name="Address">Its address, as https://host:port. cluster.yaml may override it.</param>
-/// <param name="Pin">The pin of its TLS key. cluster.yaml may override it.</param>
+/// <param name="Address">Its address, as https://host:port. It applies only where cluster.yaml has no entry for the witness.</param>
+/// <param name="Pin">The pin of its TLS key. The same holds for it.</param>
 public sealed record CommitteeMember(WitnessIndex Index, PublicKey Key, string Address, Digest Pin);
 
 /// <summary>The members of the next epoch. A change takes effect once a quorum of the present members confirm it.</summary>

@@ -7,6 +7,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Membership;
 
 /// <summary>A message about a change of committee. docs/wire.md describes the layouts.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record CommitteeMessage
 {
     private protected const int BatchLength = (2 * Digest.Length) + 8;
@@ -18,9 +19,12 @@ public abstract record CommitteeMessage
         InventoryPage = 3,
         BatchQuestion = 4,
         BatchAnswer = 5,
+        Statements = 16,
         ReportRequest = 6,
         ApprovalRequest = 7,
         Report = 8,
+        CancelRequest = 9,
+        ReadinessAnswer = 10,
     }
 
     /// <summary>Parses a message without verifying it. Returns false if it is malformed.</summary>
@@ -32,14 +36,38 @@ public abstract record CommitteeMessage
             Type.Votes => new VotesMessage(ReadVotes(ref reader, VotesMessage.CountMax)),
             Type.InventoryRequest => new InventoryRequest(InventoryCursor.Read(ref reader)),
             Type.InventoryPage => InventoryPage.Read(cluster, ref reader),
+            Type.Statements => StatementsAnswer.Read(cluster, ref reader),
             Type.BatchQuestion => new BatchQuestion(ReadBatches(ref reader, BatchQuestion.CountMax)),
             Type.BatchAnswer => new BatchAnswer(ReadBatches(ref reader, BatchQuestion.CountMax)),
             Type.ReportRequest => new ReportRequest(ReadVotes(ref reader, 1) is [var proposal] ? proposal : null),
             Type.ApprovalRequest => ReadVotes(ref reader, 1) is [var proposal] ? new ApprovalRequest(proposal) : null,
             Type.Report => CommitteeReport.Read(ref reader),
+            Type.CancelRequest => ReadVotes(ref reader, 1) is [var proposal] ? new CancelRequest(proposal) : null,
+            Type.ReadinessAnswer => ReadinessAnswer.Read(ref reader),
             _ => null,
         };
         message = reader.IsComplete ? message : null;
+        return message is not null;
+    }
+
+    /// <summary>Parses a message with its extension. Votes and reports count even if their extension is malformed.</summary>
+    public static bool TryParse(ClusterId cluster, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> extension, [NotNullWhen(true)] out CommitteeMessage? message)
+    {
+        if (!TryParse(cluster, bytes, out message) || extension.IsEmpty)
+        {
+            return message is not null;
+        }
+
+        StatementReader reader = new(extension);
+        CommitteeMessage? extended = message switch
+        {
+            VotesMessage votes => votes with { Voter = VoterState.Read(ref reader) },
+            CommitteeReport report => report with { Voter = VoterState.Read(ref reader) },
+            ApprovalRequest request => request with { Terms = ApprovalTerms.Read(ref reader) },
+            BatchQuestion { Batches: [] } => ReadinessQuestion.Read(ref reader),
+            _ => message,
+        };
+        message = reader.IsComplete ? extended : message is ApprovalRequest ? null : message;
         return message is not null;
     }
 
@@ -47,6 +75,16 @@ public abstract record CommitteeMessage
     public static bool IsRequest(ReadOnlySpan<byte> bytes) => bytes is [(byte)Type.InventoryRequest or (byte)Type.BatchQuestion, ..];
 
     public abstract byte[] Encode();
+
+    /// <summary>Returns the part that travels beside <see cref="Encode"/>, because a witness of 0.2.0 would refuse it. It may be empty.</summary>
+    public virtual byte[] EncodeExtension() => [];
+
+    private protected static byte[] BytesOf(long number)
+    {
+        byte[] bytes = new byte[8];
+        new StatementWriter(bytes).U64(unchecked((ulong)number));
+        return bytes;
+    }
 
     private protected static byte[] BytesOf(IEnumerable<Votes> votes) => [.. votes.SelectMany(each => each.Encode())];
 
@@ -83,15 +121,22 @@ public abstract record CommitteeMessage
 }
 
 /// <summary>E2, E3: the votes that a member holds.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record VotesMessage(IReadOnlyList<Votes> Votes) : CommitteeMessage
 {
     /// <summary>Each member has one approval and one confirmation, and one quorum of approvals is kept beside them.</summary>
     internal const int CountMax = (2 * CommitteeSize.Max) + 1;
 
+    /// <summary>The sender's own part in the vote. A witness of 0.2.0 sends none.</summary>
+    public VoterState? Voter { get; init; }
+
     public override byte[] Encode() => [(byte)Type.Votes, .. BytesOf(Votes)];
+
+    public override byte[] EncodeExtension() => Voter?.Encode() ?? [];
 }
 
 /// <summary>E8: asks a witness which of these batches it stores as certified.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record BatchQuestion(IReadOnlyList<BatchRef> Batches) : CommitteeMessage
 {
     /// <summary>The most batches in one question.</summary>
@@ -101,6 +146,7 @@ public sealed record BatchQuestion(IReadOnlyList<BatchRef> Batches) : CommitteeM
 }
 
 /// <summary>E8: the batches of a question that the witness stores as certified.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record BatchAnswer(IReadOnlyList<BatchRef> Batches) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.BatchAnswer, .. BytesOf(Batches)];
@@ -108,15 +154,35 @@ public sealed record BatchAnswer(IReadOnlyList<BatchRef> Batches) : CommitteeMes
 
 /// <summary>Asks a witness for a <see cref="CommitteeReport"/>.</summary>
 /// <param name="Proposal">If it names a key that the witness has, the report proves that (E4).</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReportRequest(Votes? Proposal = null) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.ReportRequest, .. Proposal?.Encode() ?? []];
 }
 
 /// <summary>E2: an operator tells its own witness to approve a proposal. The answer is a <see cref="CommitteeReport"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ApprovalRequest(Votes Proposal) : CommitteeMessage
 {
+    /// <summary>Without terms, the approval lasts one day and is not urgent. A witness of 0.2.0 ignores them.</summary>
+    public ApprovalTerms? Terms { get; init; }
+
     public override byte[] Encode() => [(byte)Type.ApprovalRequest, .. Proposal.Encode()];
+
+    public override byte[] EncodeExtension()
+    {
+        byte[] bytes = new byte[Terms is null ? 0 : ApprovalTerms.Length];
+        StatementWriter writer = new(bytes);
+        Terms?.Write(ref writer);
+        return bytes;
+    }
+}
+
+/// <summary>E2: an operator tells its own witness to end a proposal's attempt. The answer is a <see cref="CommitteeReport"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed record CancelRequest(Votes Proposal) : CommitteeMessage
+{
+    public override byte[] Encode() => [(byte)Type.CancelRequest, .. Proposal.Encode()];
 }
 
 /// <summary>What one witness says about its part in a change of committee.</summary>
@@ -134,8 +200,13 @@ public sealed record CommitteeReport(
     /// <summary>The sum of the stored tips over all streams, which shows how far a follower has come.</summary>
     public long StoredBatches { get; init; }
 
-    /// <summary>Why the witness refused to approve, or an empty text.</summary>
+    /// <summary>Why the witness refused to approve or to cancel, or an empty text.</summary>
     public string Refusal { get; init; } = "";
+
+    /// <summary>The witness's own part in the vote. A witness of 0.2.0 sends none.</summary>
+    public VoterState? Voter { get; init; }
+
+    public override byte[] EncodeExtension() => Voter?.Encode() ?? [];
 
     public override byte[] Encode()
     {

@@ -5,6 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Membership;
 
 /// <summary>What a member says about a change. The numeric values are part of what it signs.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum VoteKind : byte
 {
     /// <summary>The member's operator agrees to the change (E2).</summary>
@@ -63,6 +64,34 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
         return verified is not null;
     }
 
+    /// <summary>E2: returns the genuine votes among these, or null if there are none. A forged vote spoils no other.</summary>
+    /// <param name="committee">The committee that votes.</param>
+    /// <param name="scheme">Verifies the signatures.</param>
+    /// <param name="reason">Why something was left out, or <see cref="RejectReason.None"/>.</param>
+    public VerifiedVotes? KeepValid(Committee committee, ISignatureScheme scheme, out RejectReason reason)
+    {
+        if (!(this with { Signatures = [] }).TryVerify(committee, scheme, out _, out reason))
+        {
+            return null;
+        }
+
+        Votes valid = this with
+        {
+            Signatures = [.. Signatures.Where(vote => committee.Set.Contains(vote.Witness)
+                && scheme.Verify(committee.KeyOf(vote.Witness), StatementOf(vote.Witness), vote.Signature)).DistinctBy(vote => vote.Witness)],
+        };
+        reason = valid.Signatures.Count < Signatures.Count ? RejectReason.BadSignature : RejectReason.None;
+#if PLANTED
+        valid = reason != RejectReason.None && Planted.Is("forged-vote-spoils-others") ? valid with { Signatures = [] } : valid;
+#endif
+        return valid.Signatures.Count > 0 ? new VerifiedVotes(valid) : null;
+    }
+
+    /// <summary>E4: tells whether the signatures hold a witness's proof that it has the key which the change gives it.</summary>
+    public bool ProvesPossession(WitnessIndex witness, ISignatureScheme scheme) =>
+        Change.Members.FirstOrDefault(member => member.Index == witness) is { } proposed
+        && (this with { Kind = VoteKind.Possession }).IsSignedBy(witness, proposed.Key, scheme);
+
     public byte[] Encode()
     {
         byte[] bytes = new byte[LengthOf(Change, Signatures.Count)];
@@ -78,6 +107,16 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
         }
 
         return bytes;
+    }
+
+    /// <summary>E4: returns a witness's proof of possession, which has no signature if the witness lacks the proposed key.</summary>
+    public Votes WithPossession(WitnessIndex witness, Func<PublicKey, ISigner?> signerOf)
+    {
+        ArgumentNullException.ThrowIfNull(signerOf);
+        Votes unsigned = this with { Kind = VoteKind.Possession, Signatures = [] };
+        return Change.Members.FirstOrDefault(member => member.Index == witness) is { } proposed && signerOf(proposed.Key) is { } signer
+            ? unsigned.SignedBy(witness, signer)
+            : unsigned;
     }
 
     internal static int LengthOf(CommitteeChange change, int signatures) => change.Bytes.Length + 1 + 4 + 1 + (signatures * (1 + Signature.Length));
@@ -120,7 +159,8 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
     }
 }
 
-/// <summary>Votes whose signatures were verified. Only <see cref="Votes.TryVerify"/> creates them.</summary>
+/// <summary>Votes whose signatures were verified. Only <see cref="Membership.Votes"/> creates them.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class VerifiedVotes
 {
     internal VerifiedVotes(Votes votes) => Votes = votes;

@@ -60,6 +60,7 @@ public enum RefusalReason : byte
 }
 
 /// <summary>What a publisher makes of a reason.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RefusalReasons
 {
     /// <summary>Waiting does not help: when f + 1 witnesses say so, one of them is correct and the publish has failed.</summary>

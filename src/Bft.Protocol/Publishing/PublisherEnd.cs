@@ -4,6 +4,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>Why a stream takes no more batches, for good.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record PublisherEnd;
 
 /// <summary>
@@ -14,6 +15,7 @@ public abstract record PublisherEnd;
 /// <param name="Ours">What we signed there; null when we signed nothing there.</param>
 /// <param name="Shown">What was shown, under our own signature; null when a certificate is the proof.</param>
 /// <param name="Certificate">A quorum's word for what was shown; null when an original is the proof.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record JournalLost(Slot Slot, VerifiedStatement? Ours, VerifiedStatement? Shown, VerifiedCertificate? Certificate) : PublisherEnd;
 
 /// <summary>
@@ -21,4 +23,5 @@ public sealed record JournalLost(Slot Slot, VerifiedStatement? Ours, VerifiedSta
 /// published again in a new incarnation, marked as a possible repeat.
 /// </summary>
 /// <param name="Reason">Retired or full.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record NewIncarnationNeeded(RefusalReason Reason) : PublisherEnd;

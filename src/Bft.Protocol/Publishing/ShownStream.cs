@@ -5,6 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>P7: one incarnation of ours as witnesses show it, and our journal if it holds something of it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ShownStream(StreamHeader header)
 {
     private readonly SortedDictionary<Sequence, VerifiedStatement> _originals = []; // bound: what a committee's answers hold
@@ -28,6 +29,9 @@ public sealed class ShownStream(StreamHeader header)
             return _originals.Count > 0 && _originals.Keys.Last() is var last && last >= end ? last.Following : end;
         }
     }
+
+    /// <summary>Tells whether an original or a certificate has been shown for a slot.</summary>
+    internal bool Has(Sequence slot) => Certificate?.Batch.Sequence >= slot || _originals.ContainsKey(slot);
 
     public void Add(VerifiedStatement original)
     {

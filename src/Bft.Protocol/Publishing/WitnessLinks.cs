@@ -17,6 +17,8 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
     /// <summary>n − f witnesses show all that is certified.</summary>
     public bool IsAllShown => _handOvers.IsEmpty;
 
+    public Sequence? TipOf(WitnessIndex witness) => LinkOf(witness).Tip;
+
     /// <summary>P6: a stream that ended with a lost journal would only help to prove that its own publisher is faulty.</summary>
     public void Silence() => _isSilent = true;
 

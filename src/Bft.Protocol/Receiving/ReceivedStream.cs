@@ -18,7 +18,7 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
     private Sequence? _goal;
     private long _turnEnd;
     private bool _isOfTopic = start.Next > Sequence.Zero;
-    private Sequence? _linked; // the highest slot that a covered link leads to
+    private Sequence? _linked; // the highest slot that a covered link or a known end leads to
     private bool _isWanted; // it was asked for, and nothing came of that yet
     private Digest? _last = start.Last == default ? null : start.Last;
 
@@ -122,9 +122,15 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
     {
         follower.LinkTarget = (this, target);
         _followers.Add(follower);
+        OnKnownStored(target);
+    }
+
+    /// <summary>Something other than the present tips proves that a correct witness stores this slot of the topic.</summary>
+    public void OnKnownStored(Sequence slot)
+    {
         _isOfTopic = true;
-        _linked = _linked > target ? _linked : target;
-        OnCertified(target);
+        _linked = _linked > slot ? _linked : slot;
+        OnCertified(slot);
     }
 
     /// <summary>The streams whose links are delivered by now.</summary>

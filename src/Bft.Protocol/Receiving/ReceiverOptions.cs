@@ -1,6 +1,7 @@
 namespace Bft.Protocol.Receiving;
 
 /// <summary>How much a receiver buffers, and how patient it is.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReceiverOptions
 {
     public static ReceiverOptions Default { get; } = new();

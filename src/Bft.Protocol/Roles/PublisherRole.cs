@@ -9,6 +9,7 @@ namespace Bft.Protocol.Roles;
 
 /// <summary>A publisher's side of one stream. Implements rules P1 to P6 of docs/protocol.md; a new incarnation is a new role.</summary>
 /// <remarks>What its outputs promise is said by <see cref="PublisherEffects"/>. Not thread-safe: one thread at a time owns it.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PublisherRole
 {
     private readonly ISigner _signer;
@@ -79,6 +80,12 @@ public sealed class PublisherRole
 
     /// <summary>Why the stream takes no more batches; null while it does.</summary>
     public PublisherEnd? End { get; private set; }
+
+    /// <summary>A batch in the window with its answers, for the simulator's checkers.</summary>
+    internal SentBatch? Find(Sequence sequence) => _window.Find(sequence);
+
+    /// <summary>The highest tip that a member has shown, for the simulator's checkers.</summary>
+    internal Sequence? TipOf(WitnessIndex witness) => _links.TipOf(witness);
 
     /// <summary>A batch from the journal, below its durable mark at start, in sequence order. The first one may follow a restored certificate.</summary>
     /// <exception cref="InvalidOperationException">The journal does not hold this stream without gaps; continuing it would break P1 or P2.</exception>
@@ -245,6 +252,12 @@ public sealed class PublisherRole
             if (WhyIgnored(ack) is { } reason)
             {
                 effects.Ignored.Add(reason);
+#if PLANTED
+                if (Planted.Is("bad-ack-ends-bundle"))
+                {
+                    break;
+                }
+#endif
                 continue;
             }
 

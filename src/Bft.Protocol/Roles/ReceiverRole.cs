@@ -9,6 +9,7 @@ namespace Bft.Protocol.Roles;
 
 /// <summary>A receiver's side of one topic, all its streams. Implements rules R1 to R5 and R7 of docs/protocol.md.</summary>
 /// <remarks>Not thread-safe: one thread at a time owns it. Decoding is the host's, after delivery: it never affects order (R1).</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReceiverRole
 {
     private readonly Committee _committee;
@@ -59,6 +60,9 @@ public sealed class ReceiverRole
 
     /// <summary>Streams followed.</summary>
     public int StreamCount => _streams.Count;
+
+    /// <summary>What is known of a stream, for the simulator's checkers.</summary>
+    internal ReceivedStream? Find(StreamId stream) => _streams.Find(stream);
 
     /// <summary>The stream is known to be one of the topic. On a call for publishing a witness names others too.</summary>
     public bool Follows(StreamId stream) => _streams.Find(stream) is { IsOfTopic: true };
@@ -329,6 +333,23 @@ public sealed class ReceiverRole
 
     /// <summary>R4: whether the tips still prove more of the stream than has been served.</summary>
     public bool IsWithheld(StreamId stream) => _streams.Find(stream) is { IsWithheld: true };
+
+    /// <summary>R9: the highest slot that a correct witness is known to store, with all below it.</summary>
+    public Sequence? StoredTipOf(StreamId stream) => _streams.Find(stream)?.Stored;
+
+    /// <summary>R9: the batch that is here whole and only waits until f + 1 witnesses hold it (R5), if there is one.</summary>
+    public Sequence? WaitingForHandOver(StreamId stream) => _streams.Find(stream) is { IsGated: true } gated ? gated.Next : null;
+
+    /// <summary>R9: f + 1 witnesses have shown this slot of the topic before, so the serving witness is held to it (R4).</summary>
+    public void OnKnownStored(Slot slot)
+    {
+        if (WhyIgnored(slot.Stream) is null)
+        {
+            ReceivedStream stream = _streams.For(slot.Stream);
+            stream.OnKnownStored(slot.Sequence);
+            Watch(stream);
+        }
+    }
 
     /// <summary>R5: a witness lacks statements or bodies of what was handed over to it.</summary>
     /// <param name="from">Who asks.</param>

@@ -50,6 +50,13 @@ public sealed partial class WitnessRole
         init => _streams.Policy = value;
     }
 
+    /// <summary>E5: tells whether stored records of a stream cannot be read, which the inventory then says.</summary>
+    internal Predicate<StreamId>? IsDamaged
+    {
+        get => _streams.IsDamaged;
+        set => _streams.IsDamaged = value;
+    }
+
     /// <summary>E1, E5: moves to a later committee, whose chain was verified against this one's. An earlier one changes nothing.</summary>
     public void OnCommittee(Committee next, WitnessEffects effects)
     {
@@ -77,13 +84,8 @@ public sealed partial class WitnessRole
         BeginEpoch(effects);
     }
 
-    /// <summary>E2: the operator approves a proposal. Returns a sentence that says why that is refused, or null.</summary>
-    public string? Approve(Votes proposal, WitnessEffects effects)
-    {
-        ArgumentNullException.ThrowIfNull(proposal);
-        ArgumentNullException.ThrowIfNull(effects);
-        return _succession.Approve(proposal, _open, effects);
-    }
+    /// <summary>E2: the operator approves a proposal for one day. Returns a sentence that says why that is refused, or null.</summary>
+    public string? Approve(Votes proposal, WitnessEffects effects) => Approve(proposal, null, effects);
 
     /// <summary>E3: votes from a member.</summary>
     public void OnVotes(IReadOnlyList<VerifiedVotes> votes, WitnessEffects effects)
@@ -110,6 +112,12 @@ public sealed partial class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(page);
         ArgumentNullException.ThrowIfNull(effects);
+#if PLANTED
+        foreach (StreamHeader retired in Planted.Is("inventory-bars-streams") || Planted.Is("retired-bars-live-streams") ? page.Retired : [])
+        {
+            _incarnations.RestoreBarred(retired);
+        }
+#endif
         if (_succession.TakeOver.OnPage(peer, page, _open, effects))
         {
             ResumeWaiting(int.MaxValue, effects);
@@ -121,9 +129,30 @@ public sealed partial class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(batch);
         ArgumentNullException.ThrowIfNull(effects);
-        if (batch.Statement.IsSigned && _succession.TakeOver.Wants(batch.Reference))
+        if (!batch.Statement.IsSigned)
         {
-            StreamFor(batch.Reference.Stream, effects).Witness.Keep(batch, _open, effects);
+            return;
+        }
+
+        switch (_succession.TakeOver.OnBatch(batch.Statement))
+        {
+            case Keeping.Whole:
+                StreamToKeep(batch.Reference.Stream, effects).Keep(batch, _open, effects);
+                break;
+            case Keeping.Original:
+                StreamToKeep(batch.Reference.Stream, effects).Reserve(batch.Statement, effects);
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <summary>E6: a peer answers a fetch with the signed original alone, because it cannot give the body.</summary>
+    internal void OnOriginalToKeep(WitnessIndex peer, VerifiedStatement original, WitnessEffects effects)
+    {
+        if (original.IsSigned && _succession.TakeOver.OnOriginal(peer, original))
+        {
+            StreamToKeep(original.Reference.Stream, effects).Reserve(original, effects);
         }
     }
 
@@ -148,10 +177,28 @@ public sealed partial class WitnessRole
     /// <summary>E8: a peer says which batches it stores.</summary>
     public void OnAnswer(WitnessIndex peer, BatchAnswer answer, WitnessEffects effects) => _succession.OnAnswer(peer, answer, effects);
 
+    /// <summary>E8: a peer shows the statements that follow a batch.</summary>
+    internal void OnStatements(WitnessIndex peer, StatementsAnswer answer, WitnessEffects effects) => _succession.OnStatements(peer, answer, effects);
+
+    /// <summary>C3: the most entries that are held of one peer's inventory, for those who check.</summary>
+    internal int PendingEntriesMax => _succession.TakeOver.PendingEntriesMax;
+
     internal bool IsBarred(StreamHeader header) => Committee.Epoch != Epoch.Zero && _incarnations.IsBarred(header);
 
+    private StreamWitness StreamToKeep(StreamId id, WitnessEffects effects)
+    {
+        bool isNew = _streams.Find(id) is null;
+        StreamWitness stream = StreamFor(id, effects).Witness;
+        if (isNew)
+        {
+            _streams.Uncount(stream);
+        }
+
+        return stream;
+    }
+
     private Skipping SkippingOf(KnownStream stream) => stream.Skipping ??=
-        new Skipping(_succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee], _roster.Self, stream.Witness);
+        new Skipping(_succession.TakeOver.CountsPreviousFloors(stream.Witness) ? [Committee, Committee.Previous!] : [Committee], _roster.Self, stream.Witness);
 
     private void FollowDecision(WitnessEffects effects)
     {
@@ -207,12 +254,13 @@ public sealed partial class WitnessRole
         }
     }
 
-    /// <summary>E7: a kept batch is acked as if its publisher had sent it, so its stream must be admitted first (W11).</summary>
+    /// <summary>E7, W11: a batch that is kept, or that f + 1 have acked, is acked as if its publisher had sent it. Its stream is listed first.</summary>
     private void ResumeWaiting(StreamId id, WitnessEffects effects)
     {
         KnownStream? stream = _streams.Find(id);
-        if (stream?.Witness is { ListedIn: null, Header: { } header, IsPublisherProven: false, HasKeptToAck: true } witness
-            && _recall.MayClaim(header) && MayPublish?.Invoke(header) == true && !IsBarred(header) && WhyNotLive(header, effects) is null)
+        if (stream?.Witness is { ListedIn: null, Header: { } header, IsPublisherProven: false, NextToAck: { } next } witness
+            && IsSupported(next) && _recall.MayClaim(header) && (!witness.IsKept(next) || MayPublish?.Invoke(header) == true)
+            && !IsBarred(header) && WhyNotLive(header, next, effects) is null)
         {
             _incarnations.Join(witness);
         }

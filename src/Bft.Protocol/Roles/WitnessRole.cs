@@ -11,6 +11,7 @@ namespace Bft.Protocol.Roles;
 /// Life: restore the records of the journal in order, <see cref="Start"/>, then inputs in any order. After each input perform the effects
 /// as <see cref="WitnessEffects"/> says. Every group of records is one commit: <see cref="OnSealed"/> names it, <see cref="OnDurable"/> ends it.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class WitnessRole
 {
     /// <summary>Streams looked at again in one tick: those that hold a batch, and those that only others ack in.</summary>
@@ -111,6 +112,10 @@ public sealed partial class WitnessRole
             {
                 _tips.Restore(stream.Witness);
             }
+            else if (!stream.Witness.Claims.Any() && stream.Witness.OpenBatches.Any())
+            {
+                _streams.Uncount(stream.Witness);
+            }
 
             foreach (AckStatement statement in stream.Witness.Claims)
             {
@@ -160,17 +165,18 @@ public sealed partial class WitnessRole
             return;
         }
 
-        // E6: a barred stream takes what is certified, and a second batch for an acked slot still proves its publisher faulty (W3).
-        bool isBarred = IsBarred(statement.Header) && known?.IsCertified(batch.Sequence) != true
+        // W11: a barred stream takes what is certified, and a second batch for an acked slot still proves its publisher faulty (W3).
+        // E6: so does one that is set aside. Its publisher opens a new incarnation if the others are no quorum (P6).
+        bool isBarred = (IsBarred(statement.Header) || known?.SetAside is not null) && known?.IsCertified(batch.Sequence) != true
             && (known?.AckedAt(batch.Sequence)?.Digest ?? batch.Digest) == batch.Digest;
         RefusalReason? whyNotLive = isBarred ? RefusalReason.Retired
-            : isFresh ? WhyNotLive(statement.Header, effects)
+            : isFresh ? WhyNotLive(statement.Header, batch.Reference, effects)
             : null;
         if (whyNotLive is { } notLive)
         {
             if (known is not null)
             {
-                known.IsBarred = notLive == RefusalReason.Retired;
+                known.IsBarred = _incarnations.IsClosed(statement.Header);
             }
 
             effects.Refusals.Add(_incarnations.Refuse(statement, notLive));
@@ -251,6 +257,7 @@ public sealed partial class WitnessRole
         ArgumentNullException.ThrowIfNull(effects);
         if (_streams.Find(floor.Stream) is { Witness.IsBehind: true } stream)
         {
+            _succession.TakeOver.OnFloor(peer, floor);
             SkippingOf(stream).OnFloor(peer, floor, certificate, isOfStatements, isOfStatements && Believes(certificate, effects), _open, effects);
         }
     }
@@ -267,8 +274,22 @@ public sealed partial class WitnessRole
     /// <summary>S2: a peer says that it stores a stream up to this slot.</summary>
     public void OnPeerTip(WitnessIndex peer, Slot tip) => _streams.Find(tip.Stream)?.OnPeerTip(_roster, peer, tip.Sequence);
 
-    /// <summary>S2: returns the slot from which retention must keep statements and certificates, because other witnesses may still need them.</summary>
-    public Sequence ReplicatedEnd(StreamId stream) => _streams.Find(stream)?.ReplicatedEnd ?? default;
+    /// <summary>S2: returns the slot from which retention must keep everything, because other witnesses may still need it.</summary>
+    public Sequence ReplicatedEnd(StreamId stream)
+    {
+        if (_streams.Find(stream) is not { Witness.StoredTip: { } tip } known)
+        {
+            return default;
+        }
+
+        // A peer does not repeat a tip that was lost on the way, once the digests are equal.
+        foreach (WitnessIndex peer in known.ReplicatedEnd <= tip.Sequence ? Committee.Members.Where(_tips.HasSameTips) : [])
+        {
+            known.OnPeerTip(_roster, peer, tip.Sequence);
+        }
+
+        return known.ReplicatedEnd;
+    }
 
     /// <summary>All records emitted so far are in this commit or an earlier one.</summary>
     public void OnSealed(Mark mark)
@@ -373,7 +394,7 @@ public sealed partial class WitnessRole
         _fetches.OnTick(effects);
         foreach (StreamId held in _streams.HeldBytes.Some(AgainMax))
         {
-            Resume(_streams.Find(held)!, effects);
+            ResumeWaiting(held, effects);
         }
 
         ForgetHearsay();
@@ -445,75 +466,10 @@ public sealed partial class WitnessRole
         }
     }
 
-    private void KeepUnknown(VerifiedAck ack, WitnessEffects effects)
-    {
-        if (!_unknownAcks.Add(ack, out int witnesses))
-        {
-            effects.Ignored.Add(IgnoreReason.UnknownAcksOverflow);
-        }
-
-        if (witnesses >= Committee.Size.OneCorrect)
-        {
-            // W6: a correct witness has it, so that the stream is one.
-            KnownStream stream = StreamFor(ack.Batch.Stream, effects);
-            stream.HeardAt = _now;
-            _hearsay.Enqueue(stream);
-        }
-    }
-
-    private void ForgetHearsay()
-    {
-        for (int i = Math.Min(AgainMax, _hearsay.Count); i > 0; i--)
-        {
-            KnownStream stream = _hearsay.Dequeue();
-            if (!stream.IsHearsay || stream.IsForgotten)
-            {
-                continue;
-            }
-
-            if (_now - stream.HeardAt > HearsayMs)
-            {
-                Forget(stream.Id);
-            }
-            else
-            {
-                _hearsay.Enqueue(stream);
-            }
-        }
-    }
-
-    private void Forget(StreamId stream)
-    {
-        _tally.Forget(stream);
-        _streams.Forget(stream);
-    }
-
     private void Resume(KnownStream stream, WitnessEffects effects)
     {
         stream.Witness.Resume(_open, effects);
         _streams.Links.Update(stream);
-    }
-
-    /// <summary>W11: why there is no fresh ack in this incarnation; null when it is live, or may join.</summary>
-    private RefusalReason? WhyNotLive(StreamHeader header, WitnessEffects effects)
-    {
-        List<StreamWitness> forgotten = [];
-        RefusalReason? reason = _incarnations.Admit(header, effects, forgotten);
-        forgotten.ForEach(stream => Forget(stream.Id));
-        return reason;
-    }
-
-    /// <summary>A stream that becomes known takes the acks that came before it (C3); its caller certifies what they complete.</summary>
-    private KnownStream StreamFor(StreamId id, WitnessEffects effects)
-    {
-        if (_streams.Find(id) is { } known)
-        {
-            return known;
-        }
-
-        KnownStream stream = _streams.For(id);
-        _unknownAcks.Take(id).ForEach(ack => _tally.Count(stream, ack, effects));
-        return stream;
     }
 
     /// <summary>W9: a root of mine that I do not remember ends my acking wherever I may have acked before.</summary>
@@ -558,6 +514,7 @@ public sealed partial class WitnessRole
             KnownStream stream = _streams.Find(witness.Id)!;
             witness.OnTipDurable(certificate, _open, effects);
             stream.OnRisen();
+            _streams.CountIn(witness);
             _tips.OnRisen(witness);
             foreach (KnownStream linked in _streams.Links.WaitingFor(witness.Id))
             {

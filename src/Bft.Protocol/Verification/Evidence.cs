@@ -16,6 +16,7 @@ public enum EvidenceKind : byte
 }
 
 /// <summary>An encoded batch statement and its publisher's signature, not yet verified.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SignedStatement(ReadOnlyMemory<byte> Bytes, Signature Signature)
 {
     public static SignedStatement From(VerifiedStatement statement)
@@ -32,6 +33,7 @@ public sealed record SignedStatement(ReadOnlyMemory<byte> Bytes, Signature Signa
 /// disputed slot as its predecessor. The chain is empty if the acknowledged slot is the disputed one. Hashes link the
 /// statements, so they need no signatures.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AckWithChain(AckBundle Ack, IReadOnlyList<ReadOnlyMemory<byte>> Chain);
 
 /// <summary>
@@ -69,6 +71,7 @@ public abstract record Evidence(EvidenceKind Kind)
 }
 
 /// <summary>Evidence that a publisher signed two different batches for one slot.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PublisherEquivocation(SignedStatement First, SignedStatement Second) : Evidence(EvidenceKind.PublisherEquivocation)
 {
     public override byte[] Encode()
@@ -98,6 +101,7 @@ public sealed record PublisherEquivocation(SignedStatement First, SignedStatemen
 }
 
 /// <summary>Evidence that a witness acknowledged two different batches for one slot.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record WitnessEquivocation(AckWithChain First, AckWithChain Second) : Evidence(EvidenceKind.WitnessEquivocation)
 {
     /// <summary>The first byte of evidence that begins with <see cref="Changes"/>.</summary>

@@ -6,6 +6,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>One witness's signed acknowledgement within a certificate.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record CertificateEntry(
     WitnessIndex Witness, Sequence Base, int LeafIndex, IReadOnlyList<Digest> Path, Run Run, Mark Mark, int LeafCount, Signature Signature)
 {
@@ -26,6 +27,7 @@ public sealed record CertificateEntry(
 /// An acknowledgement also vouches for earlier batches of the stream, so a certificate covers every slot from
 /// <see cref="Base"/> to its own.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class QuorumCertificate
 {
     private const byte Version = 1;

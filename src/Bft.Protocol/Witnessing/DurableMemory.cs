@@ -4,6 +4,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>What a witness remembers over a restart: the records of its journal rebuild it (W9), and a checkpoint holds it (S2).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class DurableMemory
 {
     private readonly KnownStreams _streams;
@@ -99,7 +100,7 @@ public sealed class DurableMemory
 
     /// <summary>S2: what a checkpoint has to hold beside streams and evidence.</summary>
     public IEnumerable<WitnessRecord> Remembered() =>
-        [.. _succession.Remembered(), .. _incarnations.Remembered(), .. _incarnations.Barred(_streams.Committee.Cluster), .. _recall.Remembered()];
+        [.. _succession.Remembered(), .. _incarnations.Remembered(), .. _incarnations.RememberedMarks(_streams.Committee.Cluster), .. _recall.Remembered()];
 
     /// <summary>Replays a record about a change of committee.</summary>
     /// <exception cref="ArgumentException">The record is of another kind.</exception>
@@ -113,6 +114,9 @@ public sealed class DurableMemory
             case VotesRecord votes:
                 _succession.RestoreVotes(votes.Votes);
                 break;
+            case BallotRecord ballot:
+                _succession.Ballot.Restore(ballot);
+                break;
             case TakenOverRecord takenOver:
                 _succession.RestoreTakenOver(takenOver.Epoch);
                 break;
@@ -120,15 +124,32 @@ public sealed class DurableMemory
                 _streams.Find(kept.Batch.Stream)?.Witness.RestoreKept(kept.Batch);
                 break;
             case BarredRecord barred:
-                _incarnations.Bar(barred.Header, effects: null);
+                _incarnations.RestoreBarred(barred.Header);
+                break;
+            case ReservedRecord { Original: var original }:
+                _streams.For(original.Reference.Stream).Witness.RestoreReserved(original);
+                break;
+            case SetAsideRecord { Tip: var tip }:
+                _streams.For(tip.Stream).Witness.SetAsideUpTo(tip, effects: null);
+                break;
+            case ForgottenMarkRecord mark:
+                _incarnations.RestoreForgotten(mark.Header);
                 break;
             default:
                 throw new ArgumentException($"{record} is not about a change of committee.", nameof(record));
         }
     }
 
-    /// <summary>W11: a retired stream was forgotten.</summary>
-    public void RestoreForgotten(StreamId stream) => _streams.Forget(stream);
+    /// <summary>W11: a release before 0.3.0 forgot a retired stream.</summary>
+    public void RestoreForgotten(StreamId stream)
+    {
+        if (_streams.Find(stream)?.Witness.Header is { } header)
+        {
+            _incarnations.RestoreForgotten(header);
+        }
+
+        _streams.Forget(stream);
+    }
 
     /// <summary>W9: a certificate record is replayed. False when the bodies that it covers were not: the journal contradicts itself.</summary>
     public bool RestoreCertificate(VerifiedCertificate certificate, WitnessEffects effects)

@@ -1,4 +1,5 @@
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
 
@@ -12,8 +13,16 @@ internal sealed class HeldBytes(long max)
 
     public long Value { get; private set; }
 
+    public IEnumerable<VerifiedBatch> Batches =>
+        _byStream.Keys.SelectMany(stream => stream.Known).Select(known => known.Slot.Held).OfType<VerifiedBatch>();
+
     /// <summary>The stream that holds most; the first of several.</summary>
-    public SlotWindow? Greediest => _byStream.Count == 0 ? null : _byStream.MaxBy(entry => entry.Value).Key;
+    public SlotWindow? Greediest =>
+        _byStream.Count == 0 ? null
+#if PLANTED
+        : Crypto.Planted.Is("oldest-stream-displaced") ? _byStream.GetAt(0).Key
+#endif
+        : _byStream.MaxBy(entry => entry.Value).Key;
 
 #if PLANTED
     public bool HasRoomFor(int bytes) => Value + bytes <= max || Crypto.Planted.Is("future-unbounded");

@@ -5,7 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>One publisher's incarnations in one topic: the live ones, in the order in which they were last acked in, and the highest retired one. Rule W11.</summary>
-/// <remarks>Bounds: <see cref="NodeLimits.LiveIncarnationsMax"/> live ones, <see cref="NodeLimits.RetiredIncarnationsMax"/> retired ones of which nothing is certified.</remarks>
+/// <remarks>At most <see cref="NodeLimits.LiveIncarnationsMax"/> are live. A retired one keeps its acks, which C3 bounds.</remarks>
 internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
 {
     /// <summary>Acks older than this hold an incarnation no more. Unit: milliseconds.</summary>
@@ -14,12 +14,14 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     private const int ShownMax = 8; // a publisher finishes four, and asks for the highest (P7)
 
     private StreamWitness[] _live = []; // mostly one: no list around it
-    private Queue<StreamWitness>? _retired;
 
-    /// <summary>Fresh acks are given in no incarnation at or below it, unless it is listed.</summary>
+    /// <summary>A publisher alone cannot bring an incarnation at or below this one back into the list.</summary>
     public Incarnation? HighestRetired { get; private set; }
 
-    /// <summary>E6: no ack is given at or below it, listed or not, because a witness of an earlier committee retired it.</summary>
+    /// <summary>A release before 0.3.0 may have forgotten acks at or below this incarnation, so none of those is listed again.</summary>
+    public Incarnation? HighestForgotten { get; set; }
+
+    /// <summary>Release 0.2.0 barred the incarnations up to this one in a take-over. They get no ack, listed or not.</summary>
     public Incarnation? HighestBarred { get; set; }
 
     /// <summary>Acked in longest ago first; those never acked in before all others.</summary>
@@ -66,29 +68,6 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     /// <summary>Raises the mark.</summary>
     public void Retire(Incarnation incarnation) => HighestRetired = IsAboveMark(incarnation) ? incarnation : HighestRetired;
 
-    /// <summary>Keeps a retired stream in mind, and gives one that is too many: nothing of it was ever certified, and it can never be acked in again.</summary>
-    public StreamWitness? KeepRetired(StreamWitness stream)
-    {
-        _retired ??= new();
-        _retired.Enqueue(stream);
-        for (int i = _retired.Count; i > limits.RetiredIncarnationsMax; i--)
-        {
-            StreamWitness oldest = _retired.Dequeue();
-            if (oldest.IsForgettable)
-            {
-                return oldest;
-            }
-
-            // Certified meanwhile, and bounded by what correct witnesses acked; or its acks are not signed yet.
-            if (!oldest.IsCertifiedAnywhere)
-            {
-                _retired.Enqueue(oldest);
-            }
-        }
-
-        return null;
-    }
-
     /// <summary>The stored tips of the live incarnations acked in last, whose originals a refusal shows too.</summary>
     public IReadOnlyList<BatchRef> Tips() => [.. Shown.Where(stream => stream.IsTipSigned).Select(stream => stream.StoredTip!.Value)];
 
@@ -106,7 +85,7 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     }
 
     public IncarnationsRecord Remembered(PublicKey publisher, Topic topic) => new(
-        publisher, topic, HighestRetired, [.. _live.Where(stream => stream.LastAckedAt is not null).Select(stream => stream.Id)], [.. (_retired ?? []).Select(stream => stream.Id)]);
+        publisher, topic, HighestRetired, [.. _live.Where(stream => stream.LastAckedAt is not null).Select(stream => stream.Id)], []);
 
     public void Restore(IncarnationsRecord record, Func<StreamId, StreamWitness?> streamOf)
     {
@@ -122,10 +101,10 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
             OnAck(live);
         }
 
-        foreach (StreamWitness retired in record.Retired.Select(streamOf).OfType<StreamWitness>())
+        // Earlier releases listed the retired streams without a certificate, and forgot the oldest once that list was full.
+        if (record.Retired.Count > 0 && record.Retired.Count >= limits.RetiredIncarnationsMax)
         {
-            _retired ??= new();
-            _retired.Enqueue(retired);
+            HighestForgotten = HighestRetired;
         }
     }
 

@@ -21,36 +21,54 @@ internal sealed class Incarnations(NodeLimits limits)
 
     public int ListCount => _lists.Count;
 
-    /// <summary>E5: returns the highest incarnation that is retired or barred in each of some lists.</summary>
-    public IEnumerable<StreamHeader> HighestClosed(ClusterId cluster, int firstList, int lists) => _lists.Skip(firstList).Take(lists)
-        .Select(pair => new[] { pair.Value.HighestRetired, pair.Value.HighestBarred }.Max() is { } highest
-            ? new StreamHeader(cluster, pair.Key.Publisher, pair.Key.Topic, highest)
-            : null)
-        .OfType<StreamHeader>();
+    /// <summary>E5: returns the highest incarnation in which acks may be forgotten, for each of some lists that has one.</summary>
+    public IEnumerable<StreamHeader> HighestForgotten(ClusterId cluster, int firstList, int lists) =>
+#if PLANTED
+        Crypto.Planted.Is("retired-bars-live-streams") ? Marks(cluster, _lists.Skip(firstList).Take(lists), list => list.HighestRetired) :
+#endif
+        Marks(cluster, _lists.Skip(firstList).Take(lists), list => list.HighestForgotten);
 
-    public bool IsBarred(StreamHeader header) => _lists.GetValueOrDefault((header.Publisher, header.Topic))?.HighestBarred >= header.Incarnation;
+    public bool IsBarred(StreamHeader header) => Find(header)?.HighestBarred >= header.Incarnation;
 
-    /// <summary>E6: bars this incarnation and all lower ones. Without effects, the record is being replayed.</summary>
-    public void Bar(StreamHeader header, WitnessEffects? effects)
+    /// <summary>Tells whether the incarnation can never be listed again, however many witnesses ack in it.</summary>
+    public bool IsClosed(StreamHeader header) => IsBarred(header) || Find(header)?.HighestForgotten >= header.Incarnation;
+
+    public void RestoreBarred(StreamHeader header)
     {
         if (!IsBarred(header))
         {
             ListOf(header).HighestBarred = header.Incarnation;
-            effects?.Records.Add(new BarredRecord(header));
         }
     }
 
-    public IEnumerable<BarredRecord> Barred(ClusterId cluster) => _lists.Where(pair => pair.Value.HighestBarred is not null)
-        .Select(pair => new BarredRecord(new StreamHeader(cluster, pair.Key.Publisher, pair.Key.Topic, pair.Value.HighestBarred!.Value)));
+    public void RestoreForgotten(StreamHeader header)
+    {
+        if (!(Find(header)?.HighestForgotten >= header.Incarnation))
+        {
+            ListOf(header).HighestForgotten = header.Incarnation;
+        }
+    }
+
+    /// <summary>S2: returns the marks that earlier releases left, for a checkpoint.</summary>
+    public IEnumerable<WitnessRecord> RememberedMarks(ClusterId cluster) =>
+    [
+        .. Marks(cluster, _lists, list => list.HighestBarred).Select(header => new BarredRecord(header)),
+        .. Marks(cluster, _lists, list => list.HighestForgotten).Select(header => new ForgottenMarkRecord(header)),
+    ];
 
     /// <summary>Makes room for a stream that is not listed; gives the reason when there may be none.</summary>
     /// <param name="header">The newcomer.</param>
+    /// <param name="isSupported">Whether a quorum may have acked its next batch. A retired incarnation then returns to the list.</param>
     /// <param name="effects">Gets the record of one that is retired for it.</param>
-    /// <param name="forgotten">Streams that nothing needs any more.</param>
-    public RefusalReason? Admit(StreamHeader header, WitnessEffects effects, List<StreamWitness> forgotten)
+    /// <param name="forgotten">The stream that made room, if nothing was acked or kept in it.</param>
+    public RefusalReason? Admit(StreamHeader header, bool isSupported, WitnessEffects effects, out StreamWitness? forgotten)
     {
+        forgotten = null;
         IncarnationList list = ListOf(header);
-        bool mayJoin = list.IsAboveMark(header.Incarnation);
+#if PLANTED
+        isSupported &= !Crypto.Planted.Is("retired-never-finished");
+#endif
+        bool mayJoin = list.IsAboveMark(header.Incarnation) || (isSupported && !IsClosed(header));
 #if PLANTED
         mayJoin |= Crypto.Planted.Is("retired-acked");
 #endif
@@ -68,27 +86,19 @@ internal sealed class Incarnations(NodeLimits limits)
         {
             bool isAcked = leaving.LastAckedAt is not null;
             list.Remove(leaving);
-            if (!isAcked)
-            {
-                // It comes back when there is room: nothing was ever promised in it.
-                forgotten.AddRange(leaving.IsForgettable ? [leaving] : []);
-            }
-            else
+            if (isAcked)
             {
                 effects.Records.Add(new RetiredRecord(leaving.Header!));
                 list.Retire(leaving.Header!.Incarnation);
-                if (!leaving.IsCertifiedAnywhere && list.KeepRetired(leaving) is { } tooMany)
-                {
-                    effects.Records.Add(new ForgottenRecord(tooMany.Id));
-                    forgotten.Add(tooMany);
-                }
             }
+
+            forgotten = leaving.IsForgettable ? leaving : null;
         }
 
         return null;
     }
 
-    public bool IsRetired(StreamHeader header) => _lists.TryGetValue((header.Publisher, header.Topic), out IncarnationList? list) && !list.IsAboveMark(header.Incarnation);
+    public bool IsRetired(StreamHeader header) => Find(header)?.IsAboveMark(header.Incarnation) == false;
 
     /// <summary>A stream that was admitted, or is being replayed, is live.</summary>
     public void Join(StreamWitness stream)
@@ -107,10 +117,6 @@ internal sealed class Incarnations(NodeLimits limits)
         if (stream is not null)
         {
             list.Remove(stream);
-            if (!stream.IsCertifiedAnywhere)
-            {
-                _ = list.KeepRetired(stream); // whom it drops, a record says
-            }
         }
     }
 
@@ -137,6 +143,15 @@ internal sealed class Incarnations(NodeLimits limits)
         IncarnationList list = ListOf(about.Header);
         return new PublisherRefusal(about.Header, new Refusal(about.Reference.Slot, reason) { Live = list.Originals(OriginalsMax) }) { LiveTips = list.Tips() };
     }
+
+    private static IEnumerable<StreamHeader> Marks(
+        ClusterId cluster,
+        IEnumerable<KeyValuePair<(PublicKey Publisher, Topic Topic), IncarnationList>> lists,
+        Func<IncarnationList, Incarnation?> markOf) => lists
+        .Select(pair => markOf(pair.Value) is { } mark ? new StreamHeader(cluster, pair.Key.Publisher, pair.Key.Topic, mark) : null)
+        .OfType<StreamHeader>();
+
+    private IncarnationList? Find(StreamHeader header) => _lists.GetValueOrDefault((header.Publisher, header.Topic));
 
     private IncarnationList ListOf(StreamHeader header)
     {

@@ -40,7 +40,7 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
     public long HeardAt { get; set; }
 
     /// <summary>W6: all that is known of it is that others ack there.</summary>
-    public bool IsHearsay => Witness.Header is null && !Witness.IsCertifiedAnywhere;
+    public bool IsHearsay => Witness is { Header: null, IsCertifiedAnywhere: false, SetAside: null };
 
     /// <summary>W11: it is no stream of this witness any more.</summary>
     public bool IsForgotten { get; set; }
@@ -57,7 +57,7 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
         get
         {
             // W4: a witness acks at most two windows above its stored tip, so the tip's certificate proves it for the slots below those.
-            ulong unproven = 2 * (ulong)Witness.Committee.Limits.WindowSlots;
+            ulong unproven = Witness.Limit - Witness.StoredEnd.Value;
             return new Sequence(Math.Max(_copies.End.Value, Witness.StoredEnd.Value - Math.Min(unproven, Witness.StoredEnd.Value)));
         }
     }

@@ -11,12 +11,18 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     private readonly StreamTable<KnownStream> _streams = new();
     private readonly Dictionary<PublicKey, int> _countOf = []; // bound: publishers that a policy admits
 
+    // C3: streams that only an inventory made known. They close the witness to nobody.
+    private readonly HashSet<StreamId> _uncounted = []; // bound: the shares of E6
+
     public int Count => _streams.Count;
 
     public Committee Committee => roster.Committee;
 
     /// <summary>The clock at the last tick, in milliseconds since 1970.</summary>
     public long NowMs { get; set; }
+
+    /// <summary>E4: the sum of the stored tips over all streams.</summary>
+    public long StoredBatches => All.Sum(stream => (long)stream.Witness.StoredEnd.Value);
 
     /// <summary>E7: the streams with batches that may be acked once the take-over allows it.</summary>
     public StreamTable<StreamWitness> Waiting { get; } = new();
@@ -26,6 +32,9 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
 
     /// <summary>Tells whether the topic's policy admits a stream's publisher. Without it, no batch is acked that was only kept.</summary>
     public Predicate<StreamHeader>? Policy { get; set; }
+
+    /// <summary>E5: tells whether stored records of a stream cannot be read.</summary>
+    public Predicate<StreamId>? IsDamaged { get; set; }
 
     /// <summary>In the order of their ids.</summary>
     public IEnumerable<KnownStream> All => _streams;
@@ -42,6 +51,29 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     bool IWholeWitness.IsWholeAgain => recall.IsWholeAgain;
 
     public KnownStream? Find(StreamId id) => _streams.GetValueOrDefault(id);
+
+    public bool IsStored(BatchRef batch) => Find(batch.Stream)?.Witness.RecordedTip?.Sequence >= batch.Sequence;
+
+    /// <summary>C3: a stream counts against no bound while all that it has is kept or reserved.</summary>
+    public void Uncount(StreamWitness stream)
+    {
+        if (_uncounted.Add(stream.Id) && stream.Header is { } header)
+        {
+            _countOf[header.Publisher]--;
+        }
+    }
+
+    /// <summary>C3: the stream is listed or certified, so it counts from now on.</summary>
+    public void CountIn(StreamWitness stream)
+    {
+        if (_uncounted.Count > 0 && _uncounted.Remove(stream.Id) && stream.Header is { } header)
+        {
+            ((IWholeWitness)this).OnNamed(header);
+        }
+    }
+
+    /// <summary>C3: tells whether a stream does not count yet, and its publisher may begin no other.</summary>
+    public bool IsUncountedBeyondBound(StreamHeader header) => _uncounted.Contains(header.Id) && _countOf.GetValueOrDefault(header.Publisher) >= MostNow;
 
     /// <summary>The streams from this id on, in order.</summary>
     public IEnumerable<KnownStream> From(StreamId first) => _streams.FromPartOf(first).Where(stream => stream.Id >= first);
@@ -72,7 +104,9 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         : null;
 
     /// <summary>Streams that each publisher may have now.</summary>
-    private int MostNow => Count < limits.StreamsMax ? limits.StreamsPerPublisherMax : Count < 2 * limits.StreamsMax ? limits.StreamsGuaranteed : 0;
+    private int MostNow => Count - _uncounted.Count is var count && count < limits.StreamsMax ? limits.StreamsPerPublisherMax
+        : count < 2 * limits.StreamsMax ? limits.StreamsGuaranteed
+        : 0;
 
     /// <summary>W11: nothing needs the stream any more.</summary>
     public void Forget(StreamId id)
@@ -82,7 +116,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
             stream.Witness.Abandon();
             Links.Update(stream);
             _streams.Remove(id);
-            if (stream.Witness.Header is { } header)
+            if (!_uncounted.Remove(id) && stream.Witness.Header is { } header)
             {
                 _countOf[header.Publisher]--;
             }
@@ -102,13 +136,15 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
 
     void IWholeWitness.OnKept(StreamWitness stream) => Waiting.TryAdd(stream);
 
-    void IWholeWitness.OnNamed(StreamHeader header) => _countOf[header.Publisher] = _countOf.GetValueOrDefault(header.Publisher) + 1;
+    void IWholeWitness.OnNamed(StreamHeader header) =>
+        _countOf[header.Publisher] = _countOf.GetValueOrDefault(header.Publisher) + (_uncounted.Contains(header.Id) ? 0 : 1);
 
-    bool IWholeWitness.IsStored(StreamHeader header, Ancestor link) =>
-        Find(AwaitedLinks.TargetOf(header, link))?.Witness.StoredTip is { } tip
-        && (tip.Sequence > link.Sequence || tip == new BatchRef(tip.Stream, link.Sequence, link.Digest));
+    // E6: a correct witness stores what is set aside here, and waiting for it would close the topic to the publisher's later streams.
+    bool IWholeWitness.IsStored(StreamHeader header, Ancestor link) => Find(AwaitedLinks.TargetOf(header, link))?.Witness is { } target
+        && ((target.SetAside is { } aside && (link.Sequence <= aside.Sequence || link.Sequence < target.CertifiedEnd))
+            || (target.StoredTip is { } tip && (tip.Sequence > link.Sequence || tip == new BatchRef(tip.Stream, link.Sequence, link.Digest))));
 
-    bool IWholeWitness.IsAckedByCorrect(BatchRef batch) => Find(batch.Stream)?.Collector.VotesFor(batch) >= Committee.Size.OneCorrect;
+    public bool IsAckedByCorrect(BatchRef batch) => Find(batch.Stream)?.Collector.VotesFor(batch) >= Committee.Size.OneCorrect;
 
     void IWholeWitness.Keep(VerifiedEvidence evidence, WitnessEffects effects) => offenders.Keep(evidence, isKnownStream: true, effects);
 

@@ -7,6 +7,11 @@ namespace Bft.Protocol.Witnessing;
 /// <summary>What a witness knows of one slot above its stored tip.</summary>
 internal sealed class SlotState
 {
+    private static readonly Dictionary<Digest, VerifiedStatement> None = [];
+
+    // Null in almost all slots. A liar can put its whole share into one, so these are not lists.
+    private Dictionary<Digest, VerifiedStatement>? _kept; // bound: the shares of E6
+    private Dictionary<Digest, VerifiedStatement>? _reserved; // bound: the same
     private bool _owesConflict; // W3: another batch came before the ack was durable; the answer leaves with the ack
 
     /// <summary>The batch that I acked here; never changes (W3).</summary>
@@ -39,10 +44,15 @@ internal sealed class SlotState
     public VerifiedBatch? Held { get; set; }
 
     /// <summary>The first statement of the publisher seen for this slot.</summary>
-    public VerifiedStatement? Original => Acked ?? Fetched ?? Held?.Statement ?? (Kept.Count > 0 ? Kept[0] : null);
+    public VerifiedStatement? Original => Acked ?? Fetched ?? Held?.Statement ?? _kept?.Values.FirstOrDefault() ?? _reserved?.Values.FirstOrDefault();
 
     /// <summary>E6: the recorded batches that an earlier committee may have certified here. More than one prove the publisher faulty.</summary>
-    public IReadOnlyList<VerifiedStatement> Kept { get; private set; } = [];
+    public IReadOnlyCollection<VerifiedStatement> Kept => (_kept ?? None).Values;
+
+    public VerifiedStatement? OnlyKept => _kept?.Count == 1 ? Kept.First() : null;
+
+    /// <summary>E6: like <see cref="Kept"/>, but only the originals of these batches are recorded.</summary>
+    public IReadOnlyCollection<VerifiedStatement> Reserved => (_reserved ?? None).Values;
 
     /// <summary>E7: the ack was given in an earlier epoch, and has not been renewed.</summary>
     public bool IsAckOld { get; set; }
@@ -60,16 +70,21 @@ internal sealed class SlotState
     public VerifiedStatement? RecordedOf(Digest digest) =>
         Acked?.Digest == digest ? Acked : IsFetchedRecorded && Fetched!.Digest == digest ? Fetched : KeptOf(digest);
 
-    public VerifiedStatement? KeptOf(Digest digest) => Kept.Count == 0 ? null : Find(Kept, digest);
+    public VerifiedStatement? KeptOf(Digest digest) => _kept?.GetValueOrDefault(digest);
 
-    public bool KeepsOther(Digest digest) => Kept.Count > (KeptOf(digest) is null ? 0 : 1);
+    public VerifiedStatement? ReservedOf(Digest digest) => _reserved?.GetValueOrDefault(digest);
+
+    public bool KeepsOther(Digest digest) =>
+        Kept.Count > (KeptOf(digest) is null ? 0 : 1) || Reserved.Count > (ReservedOf(digest) is null ? 0 : 1);
+
+    /// <returns>False if the batch is kept or reserved already.</returns>
+    public bool Reserve(VerifiedStatement original) => KeptOf(original.Digest) is null && (_reserved ??= []).TryAdd(original.Digest, original);
 
     /// <returns>False if the batch is kept already.</returns>
     public bool Keep(VerifiedStatement statement)
     {
-        bool isNew = KeptOf(statement.Digest) is null;
-        Kept = isNew ? [.. Kept, statement] : Kept;
-        return isNew;
+        _reserved?.Remove(statement.Digest);
+        return (_kept ??= []).TryAdd(statement.Digest, statement);
     }
 
     /// <summary>The answer to a batch for a slot that I acked before.</summary>
@@ -107,9 +122,6 @@ internal sealed class SlotState
 
     /// <summary>W9: memory is lost: the ack is not shown any more.</summary>
     public void Silence() => Ack = null;
-
-    private static VerifiedStatement? Find(IReadOnlyList<VerifiedStatement> statements, Digest digest) =>
-        statements.FirstOrDefault(statement => statement.Digest == digest);
 
     /// <summary>W3: the answer to another batch is the one that I acked, as its publisher signed it.</summary>
     private void Refuse(WitnessEffects effects) => effects.Refusals.Add(new PublisherRefusal(

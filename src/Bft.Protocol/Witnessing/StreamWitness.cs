@@ -80,8 +80,12 @@ internal sealed partial class StreamWitness : IOfStream
     /// <summary>Something here is known certified.</summary>
     public bool IsCertifiedAnywhere => _window.CertifiedEnd > Sequence.Zero;
 
-    /// <summary>Nothing here is certified, and all that was acked has been signed: without the stream nothing breaks but its own progress.</summary>
-    public bool IsForgettable => !IsCertifiedAnywhere && !_window.Known.Any(known => known.Slot is { Acked: not null, Ack: null } or { Kept.Count: > 0 });
+    /// <summary>W11: nothing here is certified, acked, kept or reserved, so the stream may be dropped.</summary>
+    public bool IsForgettable => !IsCertifiedAnywhere && SetAside is null && !_window.Known.Any(known =>
+#if PLANTED
+        !(Crypto.Planted.Is("acks-forgotten") && known.Slot is { Ack: not null, Kept.Count: 0 }) &&
+#endif
+        known.Slot is { Acked: not null } or { Kept.Count: > 0 } or { Reserved.Count: > 0 });
 
     /// <summary>W11: in this slot something is known that stands above the list of live incarnations: what is stored, certified, or acked already (W2, W3, W5).</summary>
     public bool IsDecided(Sequence sequence) => sequence < StoredEnd || _window.IsReached(sequence) || _window.Find(sequence) is { Acked: not null };
@@ -264,7 +268,7 @@ internal sealed partial class StreamWitness : IOfStream
     public bool Contradicts(BatchRef batch) =>
         _window.Find(batch.Sequence) is { } slot && ((slot.Acked is { } acked && acked.Digest != batch.Digest) || (slot.Covered is { } covered && covered != batch.Digest));
 
-    /// <summary>W11: its incarnation is retired, and it was not live here: no batch is acked, or fetched to be.</summary>
+    /// <summary>W11: the incarnation can never be listed again, so no batch of it is fetched to be acked.</summary>
     public bool IsBarred { get; set; }
 
     /// <summary>W6: nothing of a batch that others acked is here, and no certificate says what stands in its slot.</summary>
@@ -441,7 +445,7 @@ internal sealed partial class StreamWitness : IOfStream
         }
 
         while (!IsPublisherProven && ListedIn is not null && _window.Find(NextOpen) is { Acked: null, Covered: null } slot
-            && (slot.Held?.Statement ?? (slot.Kept is [var kept] && _witness.MayPublish(Header!) ? kept : null)) is { } statement
+            && (slot.Held?.Statement ?? (slot.OnlyKept is { } kept && _witness.MayPublish(Header!) ? kept : null)) is { } statement
             && NextAck.BaseFor(statement) is { } ackBase)
         {
             Ack(slot, statement, slot.Held, ackBase, group, effects);

@@ -79,6 +79,7 @@ public sealed class CommitteeChangeTests : IDisposable
         (CommitteeChange one, CommitteeChange other) = (Change(First, 0, 1, 2, 4), Change(First, 0, 1, 2, 5));
         TestWitness witness = new(_cluster);
 
+        Assert.Null(Approve(witness, one, 1));
         Show(witness, Signed(one, VoteKind.Approval, 1, 1, 2, 3));
         Assert.Contains(witness.Role.Report.Votes, votes => votes.Kind == VoteKind.Confirmation);
         Assert.Contains("confirmed another change", Approve(witness, other, 2), StringComparison.Ordinal);
@@ -133,6 +134,46 @@ public sealed class CommitteeChangeTests : IDisposable
     }
 
     [Fact]
+    public void E4_a_survey_says_why_each_proposed_member_is_not_ready()
+    {
+        Votes proposal = Votes.Propose(Change(First, 0, 1, 2, 3, 4, 5, 6), 1);
+        Dictionary<WitnessIndex, CommitteeReport> reports = Enumerable.Range(0, 6).ToDictionary(index => new WitnessIndex(index), index =>
+            new CommitteeReport(default, default, default, default, 0, [Signed(proposal.Change, VoteKind.Possession, 1, index == 5 ? 6 : index)])
+            {
+                StoredBatches = index switch { 3 => long.MaxValue, 4 => 8, _ => 10 },
+            });
+        CommitteeSurvey survey = new(First, reports, Ed25519.Instance);
+
+        Assert.Equal([MemberReadiness.Ready, MemberReadiness.Behind, MemberReadiness.NoKey, MemberReadiness.NoAnswer], survey.ReadinessOf(proposal).Members.Values.Skip(3));
+        Assert.False(survey.ReadinessOf(proposal).Allows(isUrgent: true));
+        Assert.True(survey.ReadinessOf(proposal, earlierStoredBatches: 8).Allows(isUrgent: true));
+        Assert.False(survey.ReadinessOf(proposal, earlierStoredBatches: 8).Allows(isUrgent: false));
+    }
+
+    [Theory]
+    [InlineData(true, 3, 2, false)]
+    [InlineData(true, 3, 3, true)]
+    [InlineData(false, 2, 0, false)]
+    [InlineData(false, 3, 0, true)]
+    public void E11_a_leaver_may_go_when_n_minus_f_members_have_released_it_or_have_taken_over_while_it_is_silent(bool answers, int takenOver, int released, bool mayGo)
+    {
+        Committee second = After(First, 0, 1, 2, 4);
+        WitnessIndex leaver = new(3);
+        Dictionary<WitnessIndex, CommitteeReport> reports = second.Members.Index().ToDictionary(member => member.Item, member => new CommitteeReport(
+            second.Epoch, member.Index < takenOver ? second.Epoch : Epoch.Zero, member.Index < released ? WitnessSet.Empty.With(leaver) : default, default, 0, []));
+        if (answers)
+        {
+            // The leaver's own word does not count.
+            reports[leaver] = new CommitteeReport(second.Epoch, second.Epoch, WitnessSet.Empty.With(leaver), default, 0, []);
+        }
+
+        CommitteeSurvey survey = new(second, reports, Ed25519.Instance);
+
+        Assert.Equal(mayGo, survey.MaySwitchOff(leaver));
+        Assert.Equal(mayGo ? [] : [leaver], survey.NeededLeavers);
+    }
+
+    [Fact]
     public void A_changed_committee_message_is_refused_or_encodes_as_it_came()
     {
         Votes votes = Signed(Change(First, 0, 1, 2, 4), VoteKind.Approval, 1, 0, 2);
@@ -143,6 +184,7 @@ public sealed class CommitteeChangeTests : IDisposable
         [
             new VotesMessage([votes, votes]), new InventoryRequest(cursor), new InventoryPage(cursor, cursor, new Run(1), default, batches, batches, [stream.Header]),
             new BatchQuestion(batches), new BatchAnswer(batches), new ReportRequest(votes), new ApprovalRequest(votes),
+            new CancelRequest(votes), new ReadinessAnswer(votes, 5, 6),
             new CommitteeReport(new Epoch(1), default, First.Set, First.Set, 3, [votes]),
         ];
         foreach (byte[] bytes in messages.Select(message => message.Encode()))

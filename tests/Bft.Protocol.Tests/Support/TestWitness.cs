@@ -9,6 +9,9 @@ namespace Bft.Protocol.Tests.Support;
 /// <summary>A witness with a journal that is sealed, flushed and lost by hand. What it may show lands in <see cref="Out"/>.</summary>
 public sealed class TestWitness
 {
+    /// <summary>The one topic in which the policy admits nobody.</summary>
+    public const string Unlisted = "unlisted";
+
     private readonly TestCluster _cluster;
     private readonly NodeLimits _limits;
     private readonly WitnessEffects _effects = new();
@@ -136,7 +139,10 @@ public sealed class TestWitness
         _marks.RemoveRange(Math.Min(_marks.Count, DurableLength), Math.Max(0, _marks.Count - DurableLength));
         _sealed.Clear();
         _sealedLength = DurableLength;
-        _role = new WitnessRole(_cluster.Committee, new WitnessIndex(Index), _cluster.SignerOf(new WitnessIndex(Index)), _limits);
+        _role = new WitnessRole(_cluster.Committee, new WitnessIndex(Index), _cluster.SignerOf(new WitnessIndex(Index)), _limits)
+        {
+            MayPublish = stream => stream.Topic.Name != Unlisted,
+        };
         _mark++;
         StampRecords();
         foreach ((WitnessRecord record, Mark mark) in _journal.Zip(_marks))
@@ -244,7 +250,10 @@ public sealed class TestWitness
             case JumpRecord jump:
                 _role.Memory.RestoreJump(jump.Header, jump.Certificate, _effects);
                 break;
-            case ChainRecord or VotesRecord or TakenOverRecord or KeptRecord or BarredRecord:
+            case ChainRecord or VotesRecord or BallotRecord or TakenOverRecord or KeptRecord or BarredRecord:
+                _role.Memory.Restore(record);
+                break;
+            case ReservedRecord or ForgottenMarkRecord or SetAsideRecord:
                 _role.Memory.Restore(record);
                 break;
             case EvidenceRecord evidence:
@@ -273,6 +282,7 @@ public sealed class TestWitness
         Out.Fetches.AddRange(_effects.Fetches);
         Out.Abandoned.AddRange(_effects.Abandoned);
         Out.PeerTips.AddRange(_effects.PeerTips);
+        Out.CommitteeMessages.AddRange(_effects.CommitteeMessages);
         Out.Evidence.AddRange(_effects.Evidence);
         Out.Ignored.AddRange(_effects.Ignored);
         TipFork[] forks = [.. _effects.TipForks];

@@ -386,64 +386,73 @@ public sealed class IncarnationTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void W11_a_key_that_opens_incarnation_after_incarnation_is_remembered_in_a_bounded_number_of_streams(bool hasCheckpoint)
+    public void W11_a_retired_stream_keeps_its_acks_and_goes_on_telling_them(bool hasCheckpoint)
     {
+        List<TestStream> streams = [];
         for (ulong incarnation = 1; incarnation <= 20; incarnation++)
         {
-            Acked(incarnation, 1);
+            streams.Add(Acked(incarnation, 1));
             _witness.Pass(Idle);
         }
 
-        Assert.Equal(Two.LiveIncarnationsMax + Two.RetiredIncarnationsMax, _witness.Role.StreamCount);
         _witness.Restart(hasCheckpoint);
         _witness.Flush();
-        _witness.Pass(2 * Idle);
-        Acked(21, 1);
-        Assert.Equal(Two.LiveIncarnationsMax + Two.RetiredIncarnationsMax, _witness.Role.StreamCount);
-
         _witness.Forget();
-        _witness.OnBatch(_cluster.Stream(incarnation: 1).Append());
-        Assert.Equal(RefusalReason.Retired, Assert.Single(_witness.Out.Refusals).Refusal.Reason);
+        _witness.OnPeer(1);
+
+        Assert.Equal(
+            streams.Select(stream => stream.Id).Order(),
+            _witness.Out.PeerResends.SelectMany(resend => resend.Bundle.Leaves).Select(leaf => leaf.Statement.Batch.Stream).Order());
+        _witness.OnBatch(streams[0].Batch(0, Ancestor.None, "rival"), streams[1].Append());
+        Assert.Equal([RefusalReason.Conflict, RefusalReason.Retired], _witness.Out.Refusals.Select(refusal => refusal.Refusal.Reason));
     }
 
+    /// <summary>Their publisher may hold a certificate, which it completed with a faulty witness's ack.</summary>
     [Fact]
-    public void W11_a_retired_stream_whose_acks_are_not_signed_yet_is_forgotten_later()
+    public void W11_a_batch_that_f_plus_one_have_acked_is_fetched_and_acked_in_a_retired_incarnation()
     {
-        TestStream first = _cluster.Stream(incarnation: 1);
-        _witness.OnBatch(first.Append());
-        for (ulong incarnation = 2; incarnation <= 5; incarnation++)
-        {
-            _witness.Pass(Idle);
-            _witness.OnBatch(_cluster.Stream(incarnation: incarnation).Append());
-        }
+        TestStream retired = RetiredUnseen();
+        _witness.OnBatch(retired[0]);
+        _witness.OnAcks(_cluster.Ack(1, retired[0].Reference));
+        _witness.OnBatch(retired[0]);
+        Assert.Equal([RefusalReason.Retired, RefusalReason.Retired], _witness.Out.Refusals.Select(refusal => refusal.Refusal.Reason));
 
-        Assert.Empty(_witness.Journal.OfType<ForgottenRecord>());
+        _witness.OnAcks(_cluster.Ack(2, retired[0].Reference));
+        _witness.OnTicks(100);
+        Assert.Contains(_witness.Out.Fetches, fetch => fetch.Batch == retired[0].Digest);
+        _witness.OnBatch(retired[0]);
         _witness.Flush();
-        for (ulong incarnation = 6; incarnation <= 8; incarnation++)
-        {
-            _witness.Pass(Idle);
-            Acked(incarnation, 1);
-        }
 
-        Assert.Contains(new ForgottenRecord(first.Id), _witness.Journal);
+        Assert.Equal(retired[0].Reference, Assert.Single(_witness.Out.StoredTips).Certificate.Batch);
     }
 
     /// <summary>It could not be acked here: each fetch would bring it in vain, and take a place from what is certified.</summary>
-    [Fact]
-    public void W6_what_others_acked_in_a_retired_incarnation_is_fetched_once()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void W11_an_incarnation_in_which_an_earlier_release_may_have_forgotten_acks_is_never_acked_in_again(bool isFromCheckpoint)
     {
-        TestStream retired = _cluster.Stream(incarnation: 1);
-        for (ulong incarnation = 2; incarnation <= 5; incarnation++)
+        TestStream retired = RetiredUnseen();
+        StreamId[] lost = [_cluster.Stream(incarnation: 2).Id, _cluster.Stream(incarnation: 3).Id];
+        IncarnationsRecord list = Assert.Single(_witness.Role.Memory.Remembered().OfType<IncarnationsRecord>());
+        if (isFromCheckpoint)
         {
-            Acked(incarnation, 1);
-            _witness.Pass(Idle);
+            _witness.Role.Memory.RestoreIncarnations(list with { Retired = lost });
+        }
+        else
+        {
+            _witness.Role.Memory.RestoreForgotten(lost[0]);
         }
 
-        _witness.OnAcks(_cluster.Ack(1, retired.Append().Reference), _cluster.Ack(2, retired[0].Reference));
+        _witness.Restart(hasCheckpoint: true);
+        _witness.Flush();
+        _witness.Pass(Idle);
+        _witness.OnAcks(_cluster.Ack(1, retired[0].Reference), _cluster.Ack(2, retired[0].Reference));
         _witness.OnTicks(100);
         Assert.Contains(_witness.Out.Fetches, fetch => fetch.Stream == retired.Id);
 
         _witness.OnBatch(retired[0]);
+        Assert.Equal(RefusalReason.Retired, Assert.Single(_witness.Out.Refusals).Refusal.Reason);
         _witness.OnTicks(1);
         _witness.Forget();
         _witness.OnTicks(2000);
@@ -456,27 +465,9 @@ public sealed class IncarnationTests : IDisposable
     }
 
     [Fact]
-    public void W8_acks_in_a_stream_that_was_forgotten_are_told_no_more()
-    {
-        for (ulong incarnation = 1; incarnation <= 6; incarnation++)
-        {
-            Acked(incarnation, 1);
-            _witness.Pass(Idle);
-        }
-
-        StreamId[] forgotten = [.. _witness.Journal.OfType<ForgottenRecord>().Select(record => record.Stream)];
-        Assert.NotEmpty(forgotten);
-        _witness.Forget();
-        _witness.OnPeer(1);
-        _witness.OnTicks(2000);
-
-        Assert.DoesNotContain(_witness.Out.PeerResends.SelectMany(resend => resend.Bundle.Leaves), leaf => forgotten.Contains(leaf.Statement.Batch.Stream));
-    }
-
-    [Fact]
     public void C3_a_stream_that_is_forgotten_gives_its_place_and_what_it_held_back()
     {
-        TestWitness witness = new(_cluster, limits: Two with { StreamsPerPublisherMax = 5 });
+        TestWitness witness = new(_cluster, limits: Two with { StreamsPerPublisherMax = 15 });
         for (ulong incarnation = 1; incarnation <= 25; incarnation += 2)
         {
             TestStream held = _cluster.Stream(incarnation: incarnation);
@@ -690,17 +681,31 @@ public sealed class IncarnationTests : IDisposable
     }
 
     [Fact]
-    public void C3_what_was_acked_in_a_stream_that_is_forgotten_counts_no_more_as_uncertified()
+    public void C3_what_was_acked_in_a_retired_stream_counts_as_uncertified()
     {
         TestWitness witness = new(_cluster, limits: Two with { UncertifiedSlotsMax = 5 });
         for (ulong incarnation = 1; incarnation <= 12; incarnation++)
         {
-            VerifiedBatch batch = _cluster.Stream(incarnation: incarnation).Append();
-            witness.OnBatch(batch);
+            witness.OnBatch(_cluster.Stream(incarnation: incarnation).Append());
             witness.Flush();
-            Assert.Equal(batch, witness.BatchRecords.Last().Batch);
             witness.Pass(Idle);
         }
+
+        Assert.Equal(5, witness.BatchRecords.Count());
+    }
+
+    /// <summary>Returns a stream with one batch that the witness has not seen, below incarnations that it has retired.</summary>
+    private TestStream RetiredUnseen()
+    {
+        TestStream retired = _cluster.Stream(incarnation: 1);
+        retired.Append();
+        for (ulong incarnation = 2; incarnation <= 5; incarnation++)
+        {
+            Acked(incarnation, 1);
+            _witness.Pass(Idle);
+        }
+
+        return retired;
     }
 
     private TestStream Acked(ulong incarnation, int batches)

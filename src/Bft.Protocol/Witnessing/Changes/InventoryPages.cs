@@ -5,10 +5,10 @@ namespace Bft.Protocol.Witnessing;
 
 /// <summary>E5: makes the pages of this witness's inventory from its present state.</summary>
 /// <remarks>
-/// The inventory needs no snapshot. An open batch leaves it only when the tip passes its slot, and each page begins with
-/// the tip again; or when its stream is forgotten, and the retired incarnations are listed after all streams.
+/// The inventory needs no snapshot: an open batch leaves it only when the tip passes its slot, and each page begins with
+/// the tip again. Only release 0.2.0 reads the list of incarnations at the end.
 /// </remarks>
-internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnations, int entriesMax)
+internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnations, Predicate<BatchRef> isNamed, int entriesMax)
 {
     private static readonly Comparer<BatchRef> Order = Comparer<BatchRef>.Create(
         (left, right) => (left.Stream, left.Sequence, left.Digest).CompareTo((right.Stream, right.Sequence, right.Digest)));
@@ -21,7 +21,7 @@ internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnat
         if (next is null)
         {
             int first = Math.Max(cursor.List, 1) - 1;
-            retired.AddRange(incarnations.HighestClosed(cluster, first, entriesMax));
+            retired.AddRange(incarnations.HighestForgotten(cluster, first, entriesMax));
             next = incarnations.ListCount - first > entriesMax ? cursor with { List = first + entriesMax + 1 } : null;
         }
 
@@ -38,12 +38,15 @@ internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnat
                 return cursor with { After = new BatchRef(stream.Id, default, default) };
             }
 
-            if (stream.Witness.RecordedTip is { } tip)
+            IEnumerable<BatchRef> batches = stream.Witness.OpenBatches.Where(batch => isNamed(batch));
+            if ((stream.Witness.SetAside ?? stream.Witness.RecordedTip) is { } tip)
             {
                 tips.Add(tip);
+                bool isDamaged = stream.Witness.SetAside is not null || streams.IsDamaged?.Invoke(stream.Id) == true;
+                batches = isDamaged ? batches.Append(DamagedStreams.EntryFor(tip)) : batches;
             }
 
-            foreach (BatchRef batch in stream.Witness.OpenBatches.Where(batch => Order.Compare(batch, cursor.After) >= 0).Order(Order))
+            foreach (BatchRef batch in batches.Where(batch => Order.Compare(batch, cursor.After) >= 0).Order(Order))
             {
                 if (open.Count == entriesMax)
                 {

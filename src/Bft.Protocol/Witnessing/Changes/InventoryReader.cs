@@ -1,10 +1,10 @@
-using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>E6: reads one peer's inventory, and holds the entries that this witness has not caught up with.</summary>
+/// <remarks>No inventory is too long. The reading pauses while too many entries are pending, and goes on as they are absorbed.</remarks>
 internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
 {
     private const int RetryFirstTicks = 3;
@@ -12,23 +12,40 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
     /// <summary>An inventory that makes no progress for this many fetch timeouts is read again, as it may name what is gone.</summary>
     private const int StaleTimeouts = 5;
 
-    private BackOff _retry = new(RetryFirstTicks, 8 * limits.FetchTimeoutTicks);
-    private Pass? _reading;
+    private BackOff _retry = NewRetry(limits);
+    private InventoryPass? _reading;
     private long _progressAt;
 
     public WitnessIndex Peer => peer;
 
-    /// <summary>The last inventory that was read to its end, or null.</summary>
-    public Pass? Whole { get; private set; }
+    /// <summary>The passes that were read to their end: the first before the peer had taken over, and the first after.</summary>
+    public List<InventoryPass> Wholes { get; } = []; // bound: two
 
-    /// <summary>The tick in which an inventory was first read to its end.</summary>
-    public long FirstWholeAt { get; private set; }
+    /// <summary>The passes whose entries must be absorbed: the whole ones, and one whose reading has paused.</summary>
+    public InventoryPass[] Passes => IsPaused ? [.. Wholes, _reading!] : [.. Wholes];
+
+    /// <summary>The reserved batches whose bodies this peer cannot give, or that exceed its share.</summary>
+    public HashSet<BatchRef> Bodiless { get; } = []; // bound: the batches that are reserved
+
+    /// <summary>The tick in which the first page came.</summary>
+    public long FirstHeardAt { get; private set; }
 
     /// <summary>The tick in which the last page came, or null if none did.</summary>
     public long? HeardAt { get; private set; }
 
+    /// <summary>The most pending entries in one pass.</summary>
+    public int Pending => Wholes.Select(pass => pass.Pending).Append(_reading?.Pending ?? 0).Max();
+
     /// <summary>Whether this witness has everything that the inventory names.</summary>
-    public bool IsAbsorbed => Whole is { Streams.Count: 0, Retired.Count: 0 };
+    public bool IsAbsorbed => Wholes.Exists(pass => pass.Streams.Count == 0);
+
+    private bool IsPaused => _reading?.Pending >= limits.InventoryPendingMax;
+
+    /// <summary>Returns what the passes still name in a stream.</summary>
+    public IEnumerable<InventoryEntries> EntriesOf(StreamId stream) => Passes.Select(pass => pass.Streams.GetValueOrDefault(stream))
+        .SelectMany(entries => new[] { entries, entries?.Newer }).OfType<InventoryEntries>();
+
+    public bool Names(BatchRef open) => EntriesOf(open.Stream).Any(entries => entries.Names(open));
 
     /// <summary>Asks for the next page if that is due.</summary>
     /// <param name="start">The cursor with which a new pass would begin.</param>
@@ -37,12 +54,13 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
     /// <param name="effects">Gets the request.</param>
     public void Ask(InventoryCursor start, bool isOutdated, long tick, WitnessEffects effects)
     {
-        if (_reading is null && (Whole is null || ((isOutdated || !IsAbsorbed) && tick - _progressAt > StaleTimeouts * limits.FetchTimeoutTicks)))
+        bool isStale = tick - _progressAt > StaleTimeouts * limits.FetchTimeoutTicks;
+        if (_reading is null ? Wholes.Count == 0 || ((isOutdated || !IsAbsorbed) && isStale) : IsPaused && isStale)
         {
-            _reading = new Pass(start);
+            _reading = new InventoryPass(start);
         }
 
-        if (_reading is { } pass && _retry.IsDue(tick))
+        if (_reading is { } pass && !IsPaused && _retry.IsDue(tick))
         {
             _retry.Postpone(tick);
             effects.CommitteeMessages.Add((peer, new InventoryRequest(pass.Cursor)));
@@ -50,7 +68,7 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
     }
 
     /// <summary>The peer has just connected, so a request that was lost can be repeated at once.</summary>
-    public void OnConnected() => _retry = new BackOff(RetryFirstTicks, 8 * limits.FetchTimeoutTicks);
+    public void OnConnected() => _retry = NewRetry(limits);
 
     public void OnProgress(long tick) => _progressAt = tick;
 
@@ -60,93 +78,43 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
     /// <returns>True if this page completed the inventory.</returns>
     public bool OnPage(InventoryPage page, Predicate<BatchRef> isStored, long tick)
     {
-        if (_reading is not { } pass || page.From != pass.Cursor)
+        if (_reading is not { } pass || page.From != pass.Cursor || IsPaused)
         {
             return false;
         }
 
-        HeardAt = tick;
-        if (!pass.TryAdd(page, isStored, entriesMax: 3L * limits.StreamsMax))
+        (FirstHeardAt, HeardAt) = (HeardAt is null ? tick : FirstHeardAt, tick);
+        bool isAdded = pass.TryAdd(page, isStored);
+#if PLANTED
+        isAdded &= !(IsPaused && Crypto.Planted.Is("long-inventory-refused"));
+#endif
+        if (!isAdded)
         {
             _reading = null;
             return false;
         }
 
-        OnConnected();
+        (_retry, _progressAt) = (NewRetry(limits), tick);
         if (page.Next is null)
         {
-            FirstWholeAt = Whole is null ? tick : FirstWholeAt;
-            (Whole, _reading, _progressAt) = (pass, null, tick);
+            Finish(pass);
         }
 
         return page.Next is null;
     }
 
-    /// <summary>What one stream still needs: the peer's tip, and the batches above it.</summary>
-    internal sealed class Entries
+    private void Finish(InventoryPass pass)
     {
-        public BatchRef? Tip { get; set; }
-
-        public List<BatchRef> Open { get; } = []; // bound: that of the pass
-    }
-
-    /// <summary>One pass over the inventory.</summary>
-    internal sealed class Pass(InventoryCursor cursor)
-    {
-        private Run? _run;
-        private long _entries;
-
-        public InventoryCursor Cursor { get; private set; } = cursor;
-
-        /// <summary>The epoch for which the peer had taken over when the pass began.</summary>
-        public Epoch TakenOver { get; private set; }
-
-        public Dictionary<StreamId, Entries> Streams { get; } = []; // bound: entriesMax
-
-        /// <summary>The streams in the order of their turns. Some may be done.</summary>
-        public Queue<StreamId> Turns { get; } = new(); // bound: entriesMax
-
-        public OrderedDictionary<(PublicKey Publisher, Topic Topic), StreamHeader> Retired { get; } = []; // bound: entriesMax
-
-        /// <returns>False if the pass must begin again, because the peer has restarted or names too much.</returns>
-        public bool TryAdd(InventoryPage page, Predicate<BatchRef> isStored, long entriesMax)
+        _reading = null;
+        if (Wholes.Find(whole => whole.IsOfNewEpoch == pass.IsOfNewEpoch) is { } earlier)
         {
-            TakenOver = _run is null ? page.TakenOver : TakenOver;
-            if ((_run ??= page.Run) != page.Run || _entries > entriesMax)
-            {
-                return false;
-            }
-
-            foreach (BatchRef tip in page.Tips.Where(tip => !isStored(tip)))
-            {
-                EntriesOf(tip.Stream).Tip = tip;
-            }
-
-            foreach (BatchRef batch in page.Open.Where(batch => !isStored(batch)))
-            {
-                EntriesOf(batch.Stream).Open.Add(batch);
-            }
-
-            foreach (StreamHeader header in page.Retired)
-            {
-                Retired[(header.Publisher, header.Topic)] = header;
-                _entries++;
-            }
-
-            Cursor = page.Next is { } next ? next with { Epoch = Cursor.Epoch, Reading = Cursor.Reading } : Cursor;
-            return true;
+            earlier.Refresh(pass);
         }
-
-        private Entries EntriesOf(StreamId stream)
+        else
         {
-            _entries++;
-            if (!Streams.TryGetValue(stream, out Entries? entries))
-            {
-                Streams.Add(stream, entries = new Entries());
-                Turns.Enqueue(stream);
-            }
-
-            return entries;
+            Wholes.Add(pass);
         }
     }
+
+    private static BackOff NewRetry(NodeLimits limits) => new(RetryFirstTicks, 8 * limits.FetchTimeoutTicks);
 }

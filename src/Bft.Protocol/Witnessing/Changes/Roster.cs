@@ -32,13 +32,19 @@ internal sealed class Roster
     /// <summary>Finds the signer of another key that this witness has.</summary>
     public Func<PublicKey, ISigner?>? OtherKeys { get; set; }
 
+    /// <summary>E4: finds the key of a listed follower. It is null under a host that checks no readiness.</summary>
+    public Func<WitnessIndex, PublicKey?>? FollowerKeys { get; set; }
+
+    public bool IsFollower(CommitteeMember proposed) => FollowerKeys?.Invoke(proposed.Index) == proposed.Key;
+
+    /// <summary>Returns the signer of a key of this witness, or null if it has no such key.</summary>
+    public ISigner? SignerOf(PublicKey key) => key == _firstKey.PublicKey ? _firstKey : OtherKeys?.Invoke(key);
+
     public void MoveTo(Committee committee)
     {
         Committee = committee;
         HasLeft = !committee.Set.Contains(Self) && committee.HasUsed(Self);
-        Signer = !committee.Set.Contains(Self) ? null
-            : committee.KeyOf(Self) == _firstKey.PublicKey ? _firstKey
-            : OtherKeys?.Invoke(committee.KeyOf(Self));
+        Signer = committee.Set.Contains(Self) ? SignerOf(committee.KeyOf(Self)) : null;
 #if PLANTED
         Signer ??= Planted.Is("follower-acks") && !committee.HasUsed(Self) ? _firstKey : null;
 #endif

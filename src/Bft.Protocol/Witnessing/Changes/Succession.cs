@@ -18,10 +18,12 @@ internal sealed class Succession
     public Succession(Roster roster, KnownStreams streams, Incarnations incarnations, Recall recall, NodeLimits limits)
     {
         (_roster, _streams, _recall) = (roster, streams, recall);
-        _pages = new InventoryPages(streams, incarnations, limits.InventoryEntriesMax);
-        _ballot = new Ballot(roster);
-        TakeOver = new TakeOver(roster, streams, incarnations, recall, limits);
+        _ballot = new Ballot(roster, streams);
+        TakeOver = new TakeOver(roster, streams, recall, limits);
+        _pages = new InventoryPages(streams, incarnations, TakeOver.Names, limits.InventoryEntriesMax);
     }
+
+    public Ballot Ballot => _ballot;
 
     public TakeOver TakeOver { get; }
 
@@ -31,7 +33,10 @@ internal sealed class Succession
     /// <summary>The next committee, once a quorum has confirmed it.</summary>
     public Committee? Decided => _ballot.Decision is { } proof ? Committee.After(proof) : null;
 
-    public CommitteeReport Report => new(Committee.Epoch, TakeOver.Level, TakeOver.Released, TakeOver.Read, TakeOver.PendingStreams, _ballot.Known);
+    public CommitteeReport Report => new(Committee.Epoch, TakeOver.Level, TakeOver.Released, TakeOver.Read, TakeOver.PendingStreams, _ballot.Known)
+    {
+        Voter = _ballot.Voter,
+    };
 
     private Committee Committee => _roster.Committee;
 
@@ -42,6 +47,8 @@ internal sealed class Succession
         new TakenOverRecord(TakeOver.Level),
         .. _ballot.Remembered(),
         .. _streams.All.SelectMany(stream => stream.Witness.KeptBatches).Select(batch => new KeptRecord(batch)),
+        .. _streams.All.SelectMany(stream => stream.Witness.ReservedOriginals).Select(original => new ReservedRecord(original)),
+        .. _streams.All.Select(stream => stream.Witness.SetAside).OfType<BatchRef>().Select(tip => new SetAsideRecord(tip)),
     ];
 
     /// <summary>Adopts a later committee, at a change or in a replay.</summary>
@@ -49,24 +56,27 @@ internal sealed class Succession
     {
         _roster.MoveTo(next);
         _recall.OnCommittee();
-        (_ballot, _confirmations) = (new Ballot(_roster), null);
+        (_ballot, _confirmations) = (new Ballot(_roster, _streams), null);
     }
 
     public void RestoreVotes(Votes votes) => _ballot.Restore(votes);
 
     public void RestoreTakenOver(Epoch epoch) => TakeOver.Level = DurableLevel = epoch;
 
+    /// <summary>E2: returns a sentence that says why this witness has no vote on a proposal, or null if it has one.</summary>
+    public string? WhyNoVote(Votes proposal) => proposal.Change.WhyNotAfter(Committee)
+        ?? (_roster.IsMember ? null : "This witness is not a member of the present committee, so it has no vote.");
+
     /// <summary>E2: approves a proposal, or returns a sentence that says why not.</summary>
-    public string? Approve(Votes proposal, CommitGroup open, WitnessEffects effects)
+    public string? Approve(Votes proposal, ApprovalTerms? terms, CommitGroup open, WitnessEffects effects)
     {
         bool hasTakenOver = TakeOver.IsDone;
 #if PLANTED
         hasTakenOver |= Crypto.Planted.Is("vote-before-take-over");
 #endif
-        return proposal.Change.WhyNotAfter(Committee)
-            ?? (!_roster.IsMember ? "This witness is not a member of the present committee, so it has no vote."
-            : !hasTakenOver ? "This witness is still taking over from the previous committee. Try again when that has finished."
-            : _ballot.Approve(proposal, open, effects));
+        return WhyNoVote(proposal)
+            ?? (!hasTakenOver ? "This witness is still taking over from the previous committee. Try again when that has finished."
+            : _ballot.Approve(proposal, terms, open, effects));
     }
 
     public void OnVotes(Votes votes, CommitGroup open, WitnessEffects effects)
@@ -117,15 +127,31 @@ internal sealed class Succession
 
     public void OnAnswer(WitnessIndex peer, BatchAnswer answer, WitnessEffects effects)
     {
+        if (answer.Batches.Count == 0)
+        {
+            _ballot.OnEmptyAnswer(peer);
+        }
+
         _confirmations?.OnAnswer(peer, answer);
+        SendQuestions(effects);
+    }
+
+    public void OnStatements(WitnessIndex peer, StatementsAnswer answer, WitnessEffects effects)
+    {
+        _confirmations?.OnStatements(peer, answer);
         SendQuestions(effects);
     }
 
     public void OnTick(CommitGroup open, WitnessEffects effects)
     {
-        _ballot.OnTick(effects);
+        _ballot.OnTick(open, effects);
         TakeOver.OnTick(open, effects);
         _confirmations?.OnTick();
+        foreach ((WitnessIndex peer, BatchQuestion question) in _confirmations?.TakeWalkQuestions() ?? [])
+        {
+            effects.CommitteeMessages.Add((peer, question));
+        }
+
         SendQuestions(effects);
     }
 

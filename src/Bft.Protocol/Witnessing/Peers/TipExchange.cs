@@ -27,8 +27,11 @@ internal sealed class TipExchange(Committee committee)
     private readonly int[] _next = new int[CommitteeSize.Max];
     private readonly int?[] _telling = new int?[CommitteeSize.Max]; // how many of all tips the peer was told since it connected; null when it was told all
     private readonly long[] _toldAgain = new long[CommitteeSize.Max]; // when
+    private readonly Digest?[] _digests = new Digest?[CommitteeSize.Max]; // of each peer's last heartbeat
     private long _ticks = HeartbeatTicks;
     private int _peerEnd = committee.IndexEnd;
+
+    public Digest Digest => _tips.Digest;
 
     public void OnRisen(StreamWitness stream)
     {
@@ -72,9 +75,13 @@ internal sealed class TipExchange(Committee committee)
         }
     }
 
+    /// <summary>Tells whether a peer's last heartbeat said that it has exactly this witness's tips.</summary>
+    public bool HasSameTips(WitnessIndex peer) => _digests[peer.Value] == _tips.Digest;
+
     /// <summary>A peer's heartbeat tells a digest. When it differs again and again, and not only while tips rise, it lacks some of mine, or I of its.</summary>
     public void OnDigest(WitnessIndex peer, Digest digest, WitnessEffects effects)
     {
+        _digests[peer.Value] = digest;
         if (digest == _tips.Digest)
         {
             _differs[peer.Value] = 0;

@@ -13,6 +13,9 @@ internal sealed class UnknownAcks(int witnesses, int quota)
 
     public int Count => _bySender.Sum(acks => acks.Count);
 
+    /// <summary>By sender, and the oldest of each sender first.</summary>
+    public IEnumerable<VerifiedAck> All => _bySender.SelectMany(acks => acks);
+
     /// <summary>Keeps an ack; false when an older one had to go.</summary>
     /// <param name="ack">Of a stream that is not known.</param>
     /// <param name="witnesses">How many have acked this batch.</param>
@@ -30,6 +33,13 @@ internal sealed class UnknownAcks(int witnesses, int quota)
 
         LinkedList<VerifiedAck> acks = _bySender[ack.Witness.Value];
         acks.AddLast(ack);
+#if PLANTED
+        if (Crypto.Planted.Is("unknown-acks-one-quota") && Count > quota)
+        {
+            Drop(acks, acks.First!);
+            return false;
+        }
+#endif
         if (acks.Count <= quota)
         {
             return true;
