@@ -1,5 +1,6 @@
 using Bft.Crypto;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 
 namespace Bft.Configuration;
 
@@ -45,8 +46,35 @@ public sealed partial class ClusterFile
     }
 
     /// <summary>Returns where to reach a member, a follower or a former member, or null if the index is unknown.</summary>
-    /// <remarks>An entry of cluster.yaml with the witness's present key overrides the address and pin in the chain.</remarks>
-    public WitnessEntry? EntryOf(WitnessIndex witness)
+    /// <remarks>
+    /// The address, pins and socket come from the witness's entry in cluster.yaml, whatever key it has by now. Only a
+    /// witness without an entry is reached as the last change that names it says.
+    /// </remarks>
+    public WitnessEntry? EntryOf(WitnessIndex witness) => RecordedOf(witness) is { } recorded
+        ? EntryOf(recorded.Member)
+        : ListedOf(witness);
+
+    /// <summary>Returns where to reach a member of a change, which may be a proposed one.</summary>
+    internal WitnessEntry EntryOf(CommitteeMember member)
+    {
+        if (ListedOf(member.Index) is { } listed && (listed.Key == member.Key || Committee.HasUsed(member.Index)))
+        {
+            return listed with { Key = member.Key };
+        }
+
+        // A member checks the addresses before it approves, so the fallback only keeps a faulty quorum from causing a crash.
+        Uri address = WitnessAddress.Parse(member.Address) ?? new Uri("https://address.invalid");
+        return new WitnessEntry(member.Index, address, member.Key, member.Pin);
+    }
+
+    /// <summary>Returns the entry of cluster.yaml that applies to a witness, or null if it has none.</summary>
+    /// <remarks>A first witness can also be listed under <c>followers</c> with a later key, and that entry then applies.</remarks>
+    internal WitnessEntry? ListedOf(WitnessIndex witness) =>
+        Followers.FirstOrDefault(entry => entry.Index == witness && (Committee.IndexEverOf(entry.Key) == witness || IsFollowing(entry)))
+        ?? FirstWitnesses.ElementAtOrDefault(witness.Value);
+
+    /// <summary>Returns the last change that names a witness, or null if no change does.</summary>
+    internal (CommitteeMember Member, Epoch Epoch)? RecordedOf(WitnessIndex witness)
     {
         Committee? last = Committee;
         while (last is not null && !last.Set.Contains(witness))
@@ -54,18 +82,7 @@ public sealed partial class ClusterFile
             last = last.Previous;
         }
 
-        PublicKey? key = last?.KeyOf(witness);
-        WitnessEntry? first = FirstWitnesses.ElementAtOrDefault(witness.Value);
-        WitnessEntry? listed = Followers.FirstOrDefault(entry => entry.Index == witness && (entry.Key == key || IsFollowing(entry)));
-        if (listed is not null || last is null || first?.Key == key)
-        {
-            return listed is null ? first : listed with { Key = key ?? listed.Key };
-        }
-
-        // A member checks the addresses before it approves, so the fallback only keeps a faulty quorum from causing a crash.
-        CommitteeMember member = last.Change!.Members.First(each => each.Index == witness);
-        Uri address = WitnessAddress.Parse(member.Address) ?? new Uri("https://address.invalid");
-        return first?.Address == address && first.Accepts(member.Pin) ? first with { Key = member.Key } : new WitnessEntry(witness, address, member.Key, member.Pin);
+        return last?.Change is { } change ? (change.Members.First(member => member.Index == witness), change.Epoch) : null;
     }
 
     /// <summary>Returns the index and standing of the witness with this key, or null if the key is retired or unknown.</summary>

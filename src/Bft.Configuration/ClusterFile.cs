@@ -39,7 +39,7 @@ public sealed partial class ClusterFile
     /// <summary>The size limits for messages and batches.</summary>
     public ClusterLimits Limits => Genesis.Limits;
 
-    /// <summary>The members of that committee, in index order. After a change, use <see cref="EntryOf"/> to find one by index.</summary>
+    /// <summary>The members of that committee, in index order. After a change, use <see cref="EntryOf(WitnessIndex)"/> to find one by index.</summary>
     public IReadOnlyList<WitnessEntry> Witnesses { get; private set; }
 
     /// <summary>The clients that may connect.</summary>

@@ -11,6 +11,7 @@ internal sealed class ClusterFileReader(string file)
     private static readonly string[] LimitKeys = ["batchBytesMax", "messageBytesMax", "messageCountMax", "tableBytesMax", "windowSlots", "windowBytes"];
 
     private readonly StrictYaml _yaml = new(file);
+    private readonly List<string> _warnings = []; // bound: the file's length
 
     public ClusterFile Read(string text)
     {
@@ -53,7 +54,7 @@ internal sealed class ClusterFileReader(string file)
                 Followers = followers,
                 Sharing = sharing,
                 Edge = edge,
-                Warnings = topicsReader.Warnings,
+                Warnings = [.. _warnings, .. topicsReader.Warnings],
                 SuspectPatterns = topicsReader.SuspectPatterns,
             };
             return followers.Length == 0 ? read : read.With(read.Committee);
@@ -66,7 +67,7 @@ internal sealed class ClusterFileReader(string file)
 
     private WitnessEntry[] Witnesses(YamlNode node)
     {
-        WitnessEntry[] witnesses = [.. _yaml.Sequence(node, "witnesses").Select(new EntryReader(_yaml).Witness)];
+        WitnessEntry[] witnesses = [.. _yaml.Sequence(node, "witnesses").Select(new EntryReader(_yaml) { Warnings = _warnings }.Witness)];
         RequireDistinct(witnesses.Select(witness => witness.Key.ToString()), node, "witness key");
         RequireDistinct(witnesses.Select(witness => witness.Address.Authority), node, "witness address");
         RequireDistinct(witnesses.Select(witness => witness.Socket).OfType<string>(), node, "Unix socket");
@@ -75,7 +76,7 @@ internal sealed class ClusterFileReader(string file)
 
     private WitnessEntry[] Followers(YamlNode node, WitnessEntry[] witnesses)
     {
-        WitnessEntry[] followers = [.. _yaml.Sequence(node, "followers").Select(new EntryReader(_yaml).Follower)];
+        WitnessEntry[] followers = [.. _yaml.Sequence(node, "followers").Select(new EntryReader(_yaml) { Warnings = _warnings }.Follower)];
         RequireDistinct(followers.Select(follower => follower.Index.ToString()), node, "follower index");
         RequireDistinct(witnesses.Concat(followers).Select(witness => witness.Key.ToString()), node, "witness key");
         RequireDistinct(followers.Select(follower => follower.Address.Authority), node, "follower address");

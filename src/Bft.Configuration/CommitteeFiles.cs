@@ -1,8 +1,10 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
+using Bft.Storage;
 
 namespace Bft.Configuration;
 
@@ -13,6 +15,13 @@ public static class CommitteeFiles
     private const string ProposalLabel = "BFT COMMITTEE PROPOSAL";
     private const string ChainSource = "`bft committee export` writes a chain.";
     private const string ProposalSource = "`bft committee propose` writes a proposal.";
+    private const string EditedKeys = "If cluster.yaml was edited, undo that: its name, nonce, limits and the keys under 'witnesses' "
+        + "must stay as they were, also after a key is rotated or a witness leaves.";
+    private const string ExpiryPrefix = "Expires:";
+    private const string ExpiryFormat = "yyyy-MM-dd'T'HH:mm:ss'Z'";
+
+    /// <summary>A process that was suspended while it saved must not hold up the others for ever.</summary>
+    private static readonly TimeSpan SaveTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns the text of a file with the changes that led to this committee.</summary>
     public static string ChainText(Committee committee)
@@ -31,6 +40,23 @@ public static class CommitteeFiles
             + $"{PemEncoding.WriteString(ProposalLabel, proposal.Encode())}\n";
     }
 
+    /// <summary>Returns the text of a proposal's file with its expiry, which stands outside the block so that 0.2.0 can read the file.</summary>
+    public static string ProposalText(Votes proposal, DateTimeOffset expires) =>
+        $"{ProposalText(proposal)}{ExpiryPrefix} {expires.UtcDateTime.ToString(ExpiryFormat, CultureInfo.InvariantCulture)}\n";
+
+    /// <summary>Reads the expiry in a proposal's file. A file of 0.2.0 has none.</summary>
+    /// <exception cref="ClusterFileException">The file is unreadable, or its expiry is malformed.</exception>
+    public static DateTimeOffset? LoadExpiry(string path) =>
+        SettingsFile.Read(path, $"Check the path. {ProposalSource}").Split('\n', StringSplitOptions.TrimEntries)
+            .Where(line => line.StartsWith(ExpiryPrefix, StringComparison.Ordinal)).ToArray() switch
+        {
+            [] => null,
+            [var line] when DateTimeOffset.TryParseExact(
+                line[ExpiryPrefix.Length..].Trim(), ExpiryFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal,
+                    out DateTimeOffset time) => time,
+            _ => throw new ClusterFileException(path, 0, $"the proposal's expiry is damaged. {ProposalSource}"),
+        };
+
     /// <summary>Verifies the chain in a file, and returns the later of its last committee and the known one.</summary>
     /// <exception cref="ClusterFileException">The file is unreadable, malformed, or not a chain of this cluster.</exception>
     public static Committee LoadChain(string path, Committee known)
@@ -38,7 +64,8 @@ public static class CommitteeFiles
         ArgumentNullException.ThrowIfNull(known);
         return known.TryFollow(Read(path, ChainLabel, ChainSource), Ed25519.Instance, out Committee? newest, out RejectReason reason)
             ? newest
-            : throw new ClusterFileException(path, 0, $"the chain of committees is invalid: {RejectSentence.Of(reason)}. {ChainSource}");
+            : throw new ClusterFileException(path, 0, $"the chain of committees is invalid: {RejectSentence.Of(reason)}. "
+                + (reason == RejectReason.OtherCluster ? EditedKeys : ChainSource));
     }
 
     /// <summary>Reads a proposal. <see cref="WhyInvalid"/> says whether it fits a cluster.</summary>
@@ -75,26 +102,40 @@ public static class CommitteeFiles
         }
     }
 
-    /// <summary>Replaces a party's own copy of the chain, unless the copy is as new.</summary>
-    /// <exception cref="IOException">The file cannot be written.</exception>
+    /// <summary>Replaces a party's own copy of the chain durably, unless the copy is as new.</summary>
+    /// <remarks>Threads and processes that save at once take turns at a lock file beside the copy.</remarks>
+    /// <exception cref="IOException">The file cannot be written or flushed.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not write there.</exception>
     public static void SaveCopy(string path, Committee committee)
     {
         ArgumentNullException.ThrowIfNull(committee);
-        if (LoadCopy(path, committee.At(default)!).Epoch.Value >= committee.Epoch.Value)
+        if (IsSaved(path, committee))
         {
             return;
         }
 
-        string partial = $"{path}.{Guid.NewGuid():N}.partial";
-        using (FileStream file = new(partial, FileMode.CreateNew))
+        using FileStream turn = FileTurn.Open(path + ".lock", SaveTimeout);
+        if (IsSaved(path, committee))
         {
-            file.Write(Encoding.ASCII.GetBytes(ChainText(committee)));
-            file.Flush(flushToDisk: true);
+            return;
         }
 
-        File.Move(partial, path, overwrite: true);
+        string temporary = path + DurableFile.TemporarySuffix;
+        File.Delete(temporary);
+        try
+        {
+            using FileStream file = new(temporary, FileMode.CreateNew);
+            file.Write(Encoding.ASCII.GetBytes(ChainText(committee)));
+            DurableFile.Replace(path, file);
+        }
+        finally
+        {
+            File.Delete(temporary);
+        }
     }
+
+    private static bool IsSaved(string path, Committee committee) =>
+        LoadCopy(path, committee.At(default)!).Epoch.Value >= committee.Epoch.Value;
 
     private static byte[] Read(string path, string label, string source)
     {

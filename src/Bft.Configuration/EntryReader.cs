@@ -11,6 +11,9 @@ internal sealed class EntryReader(StrictYaml yaml)
     /// <summary>Stands for all clients in a topic's lists.</summary>
     public const string AllClients = "*";
 
+    /// <summary>Gets a line for each setting that is valid and has no effect.</summary>
+    public ICollection<string>? Warnings { get; init; }
+
     public WitnessEntry Witness(YamlNode node, int index)
     {
         YamlFields fields = yaml.Fields(node, ["address", "unix", "key", "pin", "nextPin"], "a witness");
@@ -59,9 +62,17 @@ internal sealed class EntryReader(StrictYaml yaml)
             NextPin = fields["nextPin"] is { } next ? Pin(next) : null,
         };
 
-    private Uri Address(YamlNode node) => WitnessAddress.Parse(yaml.Text(node))
-        ?? throw yaml.Fault(
+    private Uri Address(YamlNode node)
+    {
+        Uri address = WitnessAddress.Parse(yaml.Text(node)) ?? throw yaml.Fault(
             node, $"'{yaml.Text(node)}' is not a valid address. {WitnessAddress.Advice} A Unix socket goes under 'unix'.");
+        if (address.UserInfo.Length + address.Query.Length + address.Fragment.Length > 0)
+        {
+            Warnings?.Add(yaml.Warning(node, "only the host and the port of this address are used. Remove the rest."));
+        }
+
+        return address;
+    }
 
     private string SocketPath(YamlNode node) =>
         WitnessEntry.WhyNoSocket(yaml.Text(node)) is { } problem ? throw yaml.Fault(node, problem) : yaml.Text(node);

@@ -66,11 +66,15 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
         }
 
         // With limits of 0, nothing is deleted. Earlier versions accepted such a file, so it is not an error.
-        return (fields["retainAge"] ?? fields["retainBytes"]) is not null
-            ? topic with { RetainHistoryAge = null }
-            : throw yaml.Fault(
-                fields.Required("retainHistoryAge"),
-                "retainHistoryAge applies only after messages are deleted. Add retainAge or retainBytes.");
+        const string Needless = "retainHistoryAge applies only after messages are deleted.";
+        YamlNode historyAge = fields.Required("retainHistoryAge");
+        if ((fields["retainAge"] ?? fields["retainBytes"]) is null)
+        {
+            throw yaml.Fault(historyAge, $"{Needless} Add retainAge or retainBytes.");
+        }
+
+        Warnings.Add(yaml.Warning(historyAge, $"{Needless} It has no effect in topic '{topic.Pattern}', which keeps them all."));
+        return topic with { RetainHistoryAge = null };
 
         T? UnlessZero<T>(T? limit, string key)
             where T : struct, IEquatable<T>

@@ -24,6 +24,22 @@ public sealed class WarningTests
     }
 
     [Fact]
+    public void Settings_that_have_no_effect_are_reported()
+    {
+        ClusterFile file = WithTopic("news: {retainBytes: 0, retainHistoryAge: 30d}");
+        Assert.Contains(file.Warnings, warning => warning.Contains("has no effect in topic 'news'", StringComparison.Ordinal));
+
+        string address = file.Witnesses[0].Address.Authority;
+        string text = file.ToYaml().Replace(address, $"user@{address}", StringComparison.Ordinal)
+            + $"followers: [{{index: 1, address: 'h:1', key: '{file.Clients[0].Key}', pin: '{file.Witnesses[1].Pin}'}}]\n";
+        ClusterFile edited = ClusterFile.Parse(text, "cluster.yaml");
+
+        Assert.Contains("only the host and the port", Assert.Single(edited.Warnings), StringComparison.Ordinal);
+        Assert.Contains("index 1 under 'followers' is not used", Assert.Single(EntryNotes.Of(edited)).Text, StringComparison.Ordinal);
+        Assert.Equal(file.Witnesses[1], edited.Witnesses[1]);
+    }
+
+    [Fact]
     public void A_retention_of_0_leaves_the_other_limits_in_force() => Assert.True(
         WithTopic("news: {retainBytes: 0, retainAge: 1d, retainHistoryAge: 2d}").PolicyFor(new("news"))
             is { RetainBytes: null, RetainAge.Days: 1, RetainHistoryAge.Days: 2 });

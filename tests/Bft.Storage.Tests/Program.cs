@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Bft.Configuration;
 
 namespace Bft.Storage.Tests;
 
@@ -12,6 +13,8 @@ internal static class Program
     public const string Durable = "durable";
     public const string Key = "key";
     public const string Flush = "flush";
+    public const string Chain = "chain";
+    public const string Replace = "replace";
     public const string Lock = "lock";
     public const string Listen = "listen";
     public const string Listening = "listening";
@@ -55,6 +58,15 @@ internal static class Program
             using FileStream file = File.Create(flushed);
             DiskException? refused = Record.Exception(() => FileDisk.Flush(file)) as DiskException;
             Console.WriteLine($"{refused?.Operation} {refused?.Errno}");
+            return;
+        }
+
+        if (arguments is [Chain or Replace, string copy])
+        {
+            Exception? refused = Record.Exception(arguments[0] == Chain
+                ? () => CommitteeFiles.SaveCopy(copy, Chains.At(epoch: 1))
+                : () => DurableFile.Replace(Path.GetDirectoryName(copy)!, Path.GetFileName(copy), ["new"u8.ToArray()]));
+            Console.WriteLine(refused is DiskException disk ? $"{disk.Operation} {disk.Errno}" : refused?.Message ?? Durable);
             return;
         }
 

@@ -8,6 +8,7 @@ namespace Bft.Storage;
 /// nobody up, and readers share a turn. The portable implementation opens the file exclusively instead: it waits while
 /// any other .NET program has the file open (on Windows, any program), and keeps those out during its turn.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class FileTurn
 {
     /// <summary>There is no queue, so a caller that tried less often would rarely find the file free.</summary>
@@ -37,6 +38,18 @@ public static class FileTurn
 
             await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Blocks until it is this thread's turn at a lock file, which is created if it is missing.</summary>
+    /// <exception cref="IOException">The file cannot be opened or locked, or the time has run out.</exception>
+    internal static FileStream Open(string path, TimeSpan timeout)
+    {
+        path = Path.GetFullPath(path);
+        FileStream? file = null;
+        return SpinWait.SpinUntil(
+            () => (file = Platform.Current.TryOpenInTurn(path, FileMode.OpenOrCreate, FileAccess.Write)) is not null, timeout)
+            ? file!
+            : throw new IOException($"Another process keeps {path} locked.");
     }
 
     /// <summary>Waits for a turn at a file that is already open. <see cref="OpenAsync"/> works on every system.</summary>

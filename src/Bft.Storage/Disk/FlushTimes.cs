@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace Bft.Storage;
 
 /// <summary>How long flushes of files (fdatasync) took since the process began: what says first that a disk is too slow. Thread-safe.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class FlushTimes
 {
     private readonly long[] _counts = new long[BoundMs.Count + 1];

@@ -26,6 +26,7 @@ public sealed class JournalDamageException(string file, long offset, string reas
 /// Thrown by <see cref="IJournalReplay.OnRecord"/> before it took anything of a checkpoint: something that the checkpoint names is lost. The journal then replays all from its
 /// first commit on, if it still has all; if not, that is damage.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class CheckpointLostException(string file, long offset, string reason) : BftException(reason)
 {
     public string File { get; } = file;
@@ -37,6 +38,7 @@ public sealed class CheckpointLostException(string file, long offset, string rea
 }
 
 /// <summary>A file is sound but not this journal's: another journal's id, or a format that this version does not read.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class JournalMismatchException(string file, string reason) : BftException($"The journal file {file} cannot be used: {reason}")
 {
     public string File { get; } = file;
@@ -46,5 +48,6 @@ public sealed class JournalMismatchException(string file, string reason) : BftEx
 /// A write or flush failed, so the journal takes nothing more. A second flush that succeeds proves nothing: the system marks pages that it
 /// failed to write as clean. Start anew; opening rewrites what is in doubt.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class JournalPoisonedException(Exception cause)
     : BftException($"The journal takes no more records, because a write failed earlier: {cause.Message}", cause);

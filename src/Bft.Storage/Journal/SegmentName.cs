@@ -5,6 +5,8 @@ namespace Bft.Storage;
 /// <summary>A segment's file name: its number in sixteen digits, so that names sort as numbers do.</summary>
 internal static class SegmentName
 {
+    public const long NumberMax = 9_999_999_999_999_999;
+
     private const string Suffix = ".journal";
     private const int Digits = 16;
 

@@ -11,6 +11,7 @@ namespace Bft.Storage;
 /// of his own in its stead could read the owner's TLS key too (see 'Unix sockets' in docs/security.md).
 /// </remarks>
 [SupportedOSPlatform("linux")]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class SocketPlace
 {
     private const uint Root = 0;

@@ -26,7 +26,7 @@ internal static class PinnedRecords
     /// <summary>Replaces the file of a segment. The caller flushes the directory.</summary>
     public static void Write(IDisk disk, long segment, IReadOnlyList<JournalPosition> records, Action<JournalPosition, byte[]> read)
     {
-        disk.WriteTemporary(file =>
+        DurableFile.Replace(disk, NameOf(segment), TierFiles.Temporary, file =>
         {
             byte[] table = new byte[sizeof(int) + (records.Count * RowBytes)];
             BinaryPrimitives.WriteInt32LittleEndian(table, records.Count);
@@ -45,7 +45,6 @@ internal static class PinnedRecords
 
             file.Write(0, [table]);
         });
-        disk.Rename(TierFiles.Temporary, NameOf(segment));
     }
 
     /// <summary>Returns false unless the file has this record undamaged.</summary>

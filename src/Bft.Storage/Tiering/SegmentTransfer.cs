@@ -51,7 +51,7 @@ internal static class SegmentTransfer
         long length = manifest.Segments.GetValueOrDefault(segment).Length;
         byte[] piece = ArrayPool<byte>.Shared.Rent((int)Math.Clamp(length, 1, PieceBytes));
         int? count = 1;
-        tier.Disk.WriteTemporary(file =>
+        DurableFile.WriteTemporary(tier.Disk, TierFiles.Temporary, file =>
         {
             for (long offset = 0; offset < length && count > 0; offset += count ?? 0)
             {

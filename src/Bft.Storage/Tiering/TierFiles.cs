@@ -8,23 +8,6 @@ internal static class TierFiles
 
     private const int NoSuchFile = 2;
 
-    /// <summary>Writes and flushes <see cref="Temporary"/>, which the caller then renames.</summary>
-    public static void WriteTemporary(this IDisk disk, Action<IDiskFile> write)
-    {
-        disk.DeleteIfPresent(Temporary);
-        try
-        {
-            using IDiskFile file = disk.Create(Temporary);
-            write(file);
-            file.Flush();
-        }
-        catch (Exception failure) when (failure is ObjectStoreException or DiskException)
-        {
-            disk.DeleteIfPresent(Temporary);
-            throw;
-        }
-    }
-
     public static void DeleteIfPresent(this IDisk disk, string name)
     {
         try

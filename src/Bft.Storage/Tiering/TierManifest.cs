@@ -54,25 +54,10 @@ internal sealed record TierManifest(
     /// <summary>Replaces both copies. After a crash in between, either of them may be read.</summary>
     public void Save(IDisk disk)
     {
-        using MemoryStream stream = new();
-        using BinaryWriter writer = new(stream);
-        writer.Write(Magic);
-        writer.Write(Version);
-        writer.Write(Folder);
-        writer.Write(Location);
-        writer.Write(Segments.Count);
-        foreach ((long segment, UploadedSegment uploaded) in Segments)
-        {
-            writer.Write7BitEncodedInt64(segment);
-            writer.Write7BitEncodedInt64(uploaded.Length);
-            writer.Write(uploaded.Version);
-        }
-
-        writer.Write(Checksum.Of(stream.GetBuffer().AsSpan(0, (int)stream.Length)));
+        byte[] bytes = Encode();
         foreach (string name in Names)
         {
-            disk.WriteTemporary(file => file.Write(0, [stream.GetBuffer().AsMemory(0, (int)stream.Length)]));
-            disk.Rename(TierFiles.Temporary, name);
+            DurableFile.Replace(disk, name, TierFiles.Temporary, file => file.Write(0, [bytes]));
         }
 
         disk.FlushDirectory();
@@ -106,14 +91,51 @@ internal sealed record TierManifest(
                 name, $"it has format version {version}, but this program reads version {Version}.");
         }
 
+        try
+        {
+            // Objects that the manifest does not list get deleted, so a copy counts only if all of it was understood.
+            TierManifest manifest = Read(reader);
+            return manifest.Encode().AsSpan().SequenceEqual(bytes) ? manifest : null;
+        }
+        catch (Exception malformed) when (malformed is IOException or FormatException)
+        {
+            return null;
+        }
+    }
+
+    private static TierManifest Read(BinaryReader reader)
+    {
         (string folder, string location) = (reader.ReadString(), reader.ReadString());
         ImmutableSortedDictionary<long, UploadedSegment>.Builder segments =
             ImmutableSortedDictionary.CreateBuilder<long, UploadedSegment>();
         for (int left = reader.ReadInt32(); left > 0; left--)
         {
-            segments[reader.Read7BitEncodedInt64()] = new UploadedSegment(reader.Read7BitEncodedInt64(), reader.ReadUInt32());
+            (long segment, long length) = (reader.Read7BitEncodedInt64(), reader.Read7BitEncodedInt64());
+            segments[segment] = segment is > 0 and <= SegmentName.NumberMax && length >= 0
+                ? new UploadedSegment(length, reader.ReadUInt32())
+                : throw new FormatException("The manifest lists a segment that cannot exist.");
         }
 
         return new TierManifest(folder, location, segments.ToImmutable());
+    }
+
+    private byte[] Encode()
+    {
+        using MemoryStream stream = new();
+        using BinaryWriter writer = new(stream);
+        writer.Write(Magic);
+        writer.Write(Version);
+        writer.Write(Folder);
+        writer.Write(Location);
+        writer.Write(Segments.Count);
+        foreach ((long segment, UploadedSegment uploaded) in Segments)
+        {
+            writer.Write7BitEncodedInt64(segment);
+            writer.Write7BitEncodedInt64(uploaded.Length);
+            writer.Write(uploaded.Version);
+        }
+
+        writer.Write(Checksum.Of(stream.GetBuffer().AsSpan(0, (int)stream.Length)));
+        return stream.ToArray();
     }
 }

@@ -10,6 +10,7 @@ namespace Bft.Storage;
 /// <summary>All streams that a witness stores: an index over its journal, which holds the bytes.</summary>
 /// <remarks>Any thread reads; the thread that owns the journal writes. A stream costs about 600 bytes here, and 20 a slot.</remarks>
 /// <param name="pageRows">Rows of an index that are written together, once, by a checkpoint; it may change from one start to the next. Default 512: 10 KiB.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BatchStore(int pageRows = 512)
 {
     /// <summary>Tips whose certificates are in memory: the ones that rose last, which are asked for most.</summary>
@@ -20,6 +21,7 @@ public sealed class BatchStore(int pageRows = 512)
     private readonly Queue<StreamTip> _recent = new(); // bound: RecentTipsMax
     private readonly ConcurrentDictionary<Topic, TopicStreams> _topics = new();
     private readonly List<TopicStreams> _shown = []; // the same, in the order in which they came
+    private readonly ConcurrentDictionary<BatchRef, VerifiedStatement> _reserved = new(); // bound: the shares of E6
     private List<TopicStreams> _touched = []; // bound: each topic once
 
     /// <summary>Streams of which something is recorded.</summary>
@@ -131,6 +133,19 @@ public sealed class BatchStore(int pageRows = 512)
 
     internal void OnBatch(VerifiedStatement statement, Sequence? ackBase, JournalPosition statementAt, JournalPosition bodyAt) =>
         LogOf(statement.Statement.Header).OnBatch(statement, ackBase, StoredSlot.At(statementAt, bodyAt));
+
+    /// <summary>E6: returns the original of a batch that is recorded without its body. Any thread may call it.</summary>
+    internal VerifiedStatement? FindReserved(BatchRef batch) => _reserved.GetValueOrDefault(batch);
+
+    internal void OnReserved(VerifiedStatement original) => _reserved[original.Reference] = original;
+
+    internal void DropStoredReservations()
+    {
+        foreach (BatchRef batch in _reserved.Keys.Where(batch => IsStored(batch.Slot)))
+        {
+            _reserved.TryRemove(batch, out _);
+        }
+    }
 
     internal void OnCertificate(VerifiedCertificate certificate, JournalPosition position, long now) =>
         _streams[certificate.Batch.Stream].OnCertificate(certificate, position, now);

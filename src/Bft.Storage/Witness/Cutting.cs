@@ -23,6 +23,12 @@ internal sealed class Cutting(StreamLog log)
     /// <summary>The slot above the range that <see cref="CutHistory"/> would delete.</summary>
     public Sequence HistoryEnd => EndOf(_lowest);
 
+    /// <summary>The slot above the range that <see cref="CutRange"/> would delete.</summary>
+    public Sequence BodiesEnd => EndOf(_next);
+
+    /// <summary>The bytes of the bodies that are left.</summary>
+    public long BodyBytes { get; private set; } = log.BodyBytes;
+
     /// <summary>What was decided.</summary>
     public Cut Cut
     {
@@ -53,6 +59,9 @@ internal sealed class Cutting(StreamLog log)
     /// <summary>A peer can neither copy a damaged range nor skip it while it is kept, so such history does not wait for the peers.</summary>
     public bool IsHistoryDamaged(StoreDamages damages) => damages.IsAnyIn(log.Header.Id, _first, _floor.Preceding);
 
+    /// <summary>The same holds for the bodies that <see cref="CutRange"/> would delete.</summary>
+    public bool AreBodiesDamaged(StoreDamages damages) => damages.IsAnyIn(log.Header.Id, _floor, BodiesEnd.Preceding);
+
     /// <returns>Bytes of the bodies.</returns>
     public long CutRange()
     {
@@ -60,6 +69,7 @@ internal sealed class Cutting(StreamLog log)
         _floor = EndOf(_next);
         _next++;
         _freed += bytes;
+        BodyBytes -= bytes;
         return bytes;
     }
 

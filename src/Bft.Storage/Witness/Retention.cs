@@ -35,7 +35,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     }
 
     /// <param name="now">The steady clock that certificates were stored by: a jump of the host's clock cuts nothing.</param>
-    /// <param name="replicatedEnd">The slot of a stream from which statements and certificates stay, whatever their age.</param>
+    /// <param name="replicatedEnd">The slot of a stream from which everything stays, because the peers may not have it yet.</param>
     /// <returns>To be planned before the next look.</returns>
     public List<Cut> Decide(long now, Func<StreamId, Sequence> replicatedEnd)
     {
@@ -77,7 +77,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
 
         topic.Order();
         OrderedDictionary<StreamId, Cutting> streams = [];
-        CutBodies(topic, policy, now, streams);
+        CutBodies(topic, policy, now, replicatedEnd, streams);
         foreach (Cutting stream in streams.Values)
         {
             topic.History!.Add(stream.Log, stream.HistoryAt);
@@ -129,26 +129,46 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         return topic.BodyBytes > policy.Bytes;
     }
 
-    private static void CutBodies(TopicStreams topic, RetentionPolicy policy, long now, OrderedDictionary<StreamId, Cutting> streams)
+    private void CutBodies(
+        TopicStreams topic, RetentionPolicy policy, long now, Func<StreamId, Sequence> replicatedEnd,
+        OrderedDictionary<StreamId, Cutting> streams)
     {
         long bytes = topic.BodyBytes;
+        List<Cutting> waiting = [];
         while (topic.Bodies!.Oldest is var (log, at) && (bytes > policy.Bytes || IsOver(policy.Age, at, now)))
         {
             // It may stand where it was before a floor was accepted (S3).
             Cutting stream = CuttingOf(log, streams);
-            if (stream.OldestAt == at)
+            if (stream.OldestAt != at)
             {
-                if (policy.Bytes > 0 && stream.OldestBytes == bytes && !IsOver(policy.Age, at, now))
-                {
-                    return; // what came last stays, however much it is: else nobody would ever read it
-                }
-
-                bytes -= stream.CutRange();
+                topic.Bodies.MoveOldest(stream.OldestAt);
             }
-
-            topic.Bodies.MoveOldest(stream.OldestAt);
+            else if (policy.Bytes > 0 && stream.OldestBytes == bytes && !IsOver(policy.Age, at, now))
+            {
+                break; // what came last stays, however much it is: else nobody would ever read it
+            }
+            else if (MustWaitForPeers(stream, replicatedEnd))
+            {
+                // Its bytes leave the sum, so that no newer body of another stream is deleted in their place.
+                bytes -= stream.BodyBytes;
+                waiting.Add(stream);
+                topic.Bodies.MoveOldest(null);
+            }
+            else
+            {
+                bytes -= stream.CutRange();
+                topic.Bodies.MoveOldest(stream.OldestAt);
+            }
         }
+
+        waiting.ForEach(stream => topic.Bodies.Add(stream.Log, stream.OldestAt));
     }
+
+    private bool MustWaitForPeers(Cutting stream, Func<StreamId, Sequence> replicatedEnd) =>
+#if PLANTED
+        !Crypto.Planted.Is("retention-deletes-only-copy") &&
+#endif
+        stream.BodiesEnd > replicatedEnd(stream.Log.Header.Id) && !stream.AreBodiesDamaged(store.Damages);
 
     /// <summary>Each cut of statements makes a stream's whole index anew: a sixteenth of them goes at once, not a few each second.</summary>
     private static TimeSpan? LateHistoryAge(RetentionPolicy policy) => policy.HistoryAge * (17.0 / 16);

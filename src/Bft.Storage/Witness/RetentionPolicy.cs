@@ -1,6 +1,7 @@
 namespace Bft.Storage;
 
 /// <summary>S2: how long a witness keeps what is certified in a topic. A node's own choice: witnesses may differ.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RetentionPolicy
 {
     /// <summary>Keeps everything.</summary>

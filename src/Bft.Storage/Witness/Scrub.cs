@@ -4,6 +4,7 @@ namespace Bft.Storage;
 /// <param name="Bytes">Read. 0: a round is over, the next step begins another.</param>
 /// <param name="Segment">Where.</param>
 /// <param name="Fault">The segment was read to its end, and this is wrong with it; else null.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct Scrubbed(long Bytes, long Segment, string? Fault = null);
 
 /// <summary>Reads old segments again, one block in a step: damage is to be found while others still have what is damaged.</summary>
@@ -12,6 +13,7 @@ public readonly record struct Scrubbed(long Bytes, long Segment, string? Fault =
 /// <param name="journal">Open.</param>
 /// <param name="store">What it indexes.</param>
 /// <param name="after">The last segment of this round that was read already. Default: none.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long after = 0) : IDisposable
 {
     private readonly Dictionary<long, long> _ends = []; // bound: the journal's segments

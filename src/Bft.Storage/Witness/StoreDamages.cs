@@ -7,6 +7,7 @@ namespace Bft.Storage;
 /// <param name="Stream">Whose.</param>
 /// <param name="Sequence">The slot; of a certificate, the one that it names.</param>
 /// <param name="IsCertificate">The certificate; otherwise the statement or the body.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct DamagedPart(StreamId Stream, Sequence Sequence, bool IsCertificate = false)
 {
     /// <summary>By stream; the statements and bodies of a stream first.</summary>
@@ -19,6 +20,7 @@ public readonly record struct DamagedPart(StreamId Stream, Sequence Sequence, bo
 }
 
 /// <summary>What was found damaged, by a read or by a <see cref="Scrub"/>, and is not mended yet. Any thread.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StoreDamages
 {
     /// <summary>Most parts that are remembered; what is beyond is found again.</summary>
@@ -112,6 +114,7 @@ public sealed class StoreDamages
 }
 
 /// <summary>What is stored reads back wrong, or was cut meanwhile. It is not served; peers have it too.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StoreDamageException(StreamId stream, JournalRead read)
     : BftException($"A record of stream {stream} cannot be read ({read.Status}): {read.File} at byte {read.Offset}: {read.Reason}")
 {

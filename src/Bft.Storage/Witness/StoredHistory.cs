@@ -4,6 +4,7 @@ namespace Bft.Storage;
 
 /// <summary>The order and times in which a stream's certified ranges were stored. Any thread may make and read one.</summary>
 /// <remarks>It shows the stream as it was when it was made. Times are those of <see cref="WitnessJournal.ClockMs"/>.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly struct StoredHistory
 {
     private readonly StreamIndex _index;

@@ -6,9 +6,11 @@ namespace Bft.Storage;
 /// <param name="From">The first slot asked for.</param>
 /// <param name="To">The certificate's own slot.</param>
 /// <param name="Certificate">Where its bytes lie.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct StoredRange(Sequence From, Sequence To, JournalPosition Certificate);
 
 /// <summary>A body in the journal.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RecordedBody(Sequence Sequence, JournalPosition Position)
 {
     public int Length => Position.Length;

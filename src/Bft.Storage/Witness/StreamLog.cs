@@ -11,6 +11,7 @@ namespace Bft.Storage;
 /// <para>Any thread reads; the thread that owns the journal writes. A reader never sees a slot before its certificate. What it reads may be moved or
 /// cut meanwhile: then it reads where it lies now, or learns that it is gone, and never gets other bytes.</para>
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StreamLog : IOfStream
 {
     private volatile CandidateTable _candidates = CandidateTable.None;

@@ -9,6 +9,7 @@ using Bft.Protocol.Witnessing;
 namespace Bft.Storage;
 
 /// <summary>A witness's records in its journal. What is appended is indexed at once, and visible in the store when its tip is durable.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WitnessJournal : IDisposable
 {
     /// <summary>Resolution of the times that certificates are stored with. Unit: milliseconds.</summary>
@@ -135,6 +136,10 @@ public sealed class WitnessJournal : IDisposable
                 Journal.Append((byte)WitnessRecordKind.Ack, WitnessRecords.BatchHead(ack.Statement, ack.Base));
                 _store[ack.Statement.Reference.Stream].TryAck(ack.Statement.Reference, ack.Base);
                 break;
+            case ReservedRecord reserved:
+                Journal.Append((byte)WitnessRecordKind.Reserved, HeadOf(record).Head);
+                _store.OnReserved(reserved.Original);
+                break;
             case EvidenceRecord evidence:
                 byte[] encoded = evidence.Evidence.Evidence.Encode();
                 Journal.Append((byte)WitnessRecordKind.Evidence, encoded);
@@ -231,7 +236,7 @@ public sealed class WitnessJournal : IDisposable
     /// <param name="now">The clock. Unit: milliseconds since 1970.</param>
     public void OnTick(long now) => OnTick(now, static _ => new Sequence(Sequence.MaxValue));
 
-    /// <summary>The same for a witness that has peers: retention keeps the statements and certificates that they may still need (S2).</summary>
+    /// <summary>The same for a witness that has peers: retention keeps what they may still need (S2).</summary>
     /// <param name="now">The clock. Unit: milliseconds since 1970.</param>
     /// <param name="replicatedEnd">See <see cref="WitnessRole.ReplicatedEnd"/>.</param>
     public void OnTick(long now, Func<StreamId, Sequence> replicatedEnd)
@@ -276,6 +281,9 @@ public sealed class WitnessJournal : IDisposable
     /// <summary>Gives this run's certificates later times than all before them. Call it before the first tick.</summary>
     public void SeparateRun() => _clock = new SteadyClock(_clock.Elapsed + ClockStep);
 
+    /// <summary>Advances the clock between two ticks, so that what is stored right after a stall gets the present time (R9).</summary>
+    internal void AdvanceClock(long now) => _clock.OnTick(now);
+
     /// <summary>S2: adds the time for which the witness has run to the next commit, if a second has passed since it was last added.</summary>
     public void RecordClock()
     {
@@ -298,6 +306,7 @@ public sealed class WitnessJournal : IDisposable
         }
 
         CutWhatIsDurable();
+        _store.DropStoredReservations();
         Compaction compaction = new(_store, Journal);
         Journal.Tier?.HasArrivals = false;
         _hasAll &= !IsCompactionDue;
@@ -418,4 +427,5 @@ public sealed class WitnessJournal : IDisposable
 }
 
 /// <summary>The journal in a data directory is sound but another cluster's or another witness's. Signing on top of it would be a fault.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ForeignJournalException(string message) : BftException(message);

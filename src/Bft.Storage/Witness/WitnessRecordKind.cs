@@ -84,11 +84,23 @@ internal enum WitnessRecordKind : byte
     /// <summary>Head: stream id, sequence and digest of a recorded batch that is kept (E6).</summary>
     Kept = 48,
 
-    /// <summary>Head: publisher key, incarnation, topic. Nothing is acked at or below that incarnation (E6).</summary>
+    /// <summary>Head: publisher key, incarnation, topic. Release 0.2.0 barred the incarnations up to that one.</summary>
     Barred = 49,
 
     /// <summary>Head: what a <see cref="Batch"/> has. It acks a batch whose body is recorded already (E7).</summary>
     Ack = 50,
+
+    /// <summary>Head: the ended attempt, and the attempt, terms and listed followers of the latest approval (E2).</summary>
+    Ballot = 51,
+
+    /// <summary>Head: what a <see cref="Batch"/> has. No other batch is acked in its slot, and no body follows (E6).</summary>
+    Reserved = 60,
+
+    /// <summary>Head: publisher key, incarnation, topic. An earlier release may have forgotten acks up to that incarnation (W11).</summary>
+    ForgottenMark = 61,
+
+    /// <summary>Head: stream id, sequence and digest of a tip that could not be copied. Nothing is acked until it is stored (E6).</summary>
+    SetAside = 62,
 }
 
 /// <summary>First byte of a batch record.</summary>

@@ -72,6 +72,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.Evidence => OnEvidence(head),
             WitnessRecordKind.Retired => OnRetired(head),
             WitnessRecordKind.Forgotten => OnForgotten(head),
+            >= WitnessRecordKind.Reserved and <= WitnessRecordKind.SetAside => OnCommitteeRecord((WitnessRecordKind)kind, head),
             WitnessRecordKind.Floor => OnFloor(head),
             WitnessRecordKind.Clock => OnClock(head),
             WitnessRecordKind.Moved => null,
@@ -85,7 +86,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.PeerRoot => OnPeerRoot(head),
             WitnessRecordKind.LostMemory => OnLostMemory(head),
             WitnessRecordKind.Ack => OnAck(head),
-            >= WitnessRecordKind.Chain and <= WitnessRecordKind.Barred => OnCommitteeRecord((WitnessRecordKind)kind, head),
+            >= WitnessRecordKind.Chain and <= WitnessRecordKind.Barred or WitnessRecordKind.Ballot => OnCommitteeRecord((WitnessRecordKind)kind, head),
             _ => $"a record has the unknown kind {kind}; a newer version may have written it.",
         };
         role.Memory.RestoreMark(new Mark(mark));
@@ -166,6 +167,11 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         }
 
         role.Memory.Restore(record);
+        if (record is ReservedRecord reserved)
+        {
+            store.OnReserved(reserved.Original);
+        }
+
         return null;
     }
 

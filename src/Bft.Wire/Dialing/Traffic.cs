@@ -16,21 +16,11 @@ internal sealed class Traffic
     /// <summary>Returns a stream that counts here and owns <paramref name="connection"/>.</summary>
     public Stream Count(Stream connection) => new CountingStream(connection, this);
 
-    private sealed class CountingStream(Stream inner, Traffic traffic) : Stream
+    private sealed class CountingStream(Stream inner, Traffic traffic) : SequentialStream
     {
         public override bool CanRead => inner.CanRead;
 
         public override bool CanWrite => inner.CanWrite;
-
-        public override bool CanSeek => false;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position
-        {
-            get => throw new NotSupportedException();
-            set => throw new NotSupportedException();
-        }
 
         public override int Read(byte[] buffer, int offset, int count) => OnRead(inner.Read(buffer, offset, count));
 
@@ -60,10 +50,6 @@ internal sealed class Traffic
         public override void Flush() => inner.Flush();
 
         public override Task FlushAsync(CancellationToken cancellationToken) => inner.FlushAsync(cancellationToken);
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
 
         protected override void Dispose(bool disposing)
         {

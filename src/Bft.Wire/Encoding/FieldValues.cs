@@ -123,6 +123,19 @@ internal static class FieldValues
         return fits;
     }
 
+    /// <summary>Finds one field of a message, which is empty if it is absent. Returns false if the message is not whole.</summary>
+    public static bool TryField(this in ReadOnlySequence<byte> message, int field, out ReadOnlySequence<byte> value)
+    {
+        value = default;
+        FieldReader reader = new(message);
+        while (reader.Next())
+        {
+            _ = reader.Bytes(field, ref value);
+        }
+
+        return reader.IsWhole;
+    }
+
     /// <summary>The elements of a repeated field of a message that is whole.</summary>
     /// <remarks>Counted before anything is allocated; <paramref name="lengthMin"/> keeps elements from being larger in memory than on the wire by more than a small factor.</remarks>
     public static bool TryList<T>(this in ReadOnlySequence<byte> message, int field, int countMax, int lengthMin, TryRead<T> tryRead, out T[] values)

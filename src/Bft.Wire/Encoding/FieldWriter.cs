@@ -1,8 +1,7 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.Text.Unicode;
 using Bft.Crypto;
-using Bft.Protocol.Model;
+using Google.Protobuf;
 
 namespace Bft.Wire.Encoding;
 
@@ -80,15 +79,6 @@ internal ref struct FieldWriter(IBufferWriter<byte>? output)
         Element(field, bytes);
     }
 
-    /// <summary>As in statements: counter, then random bits, little-endian.</summary>
-    public void Incarnation(int field, Incarnation value)
-    {
-        Span<byte> bytes = stackalloc byte[Protocol.Model.Incarnation.Length];
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes, value.Counter);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[8..], value.Random);
-        Element(field, bytes);
-    }
-
     /// <summary>Text for people, cut at a character's end where it is too long; what is no UTF-16 becomes U+FFFD.</summary>
     public void Text(int field, string value)
     {
@@ -117,6 +107,16 @@ internal ref struct FieldWriter(IBufferWriter<byte>? output)
         }
 
         content.Write(ref this);
+    }
+
+    /// <summary>Writes all fields of a generated message.</summary>
+    public void Fields(IMessage message)
+    {
+        Length += message.CalculateSize();
+        if (_output is not null)
+        {
+            message.WriteTo(_output);
+        }
     }
 
     private void Prefix(int field, int length)

@@ -8,6 +8,7 @@ namespace Bft.Wire.Frames;
 
 /// <summary>A batch with its body (P3, W6).</summary>
 /// <param name="Batch">Received: its body is a copy in a <see cref="PooledBuffer"/>, which is its <see cref="SignedBatch.BodyOwner"/>.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchReply
 {
     FrameKind IFrame.Kind => FrameKind.Batch;

@@ -9,8 +9,11 @@ namespace Bft.Wire.Frames;
 /// <param name="Stream">Which stream.</param>
 /// <param name="From">The first slot.</param>
 /// <param name="To">The last slot, at or above the first.</param>
-/// <param name="WithBodies">False: certificates and statements only.</param>
+/// <param name="WithBodies">
+/// False asks for certificates and statements only. With a digest, it lets the original stand in for a batch whose body is gone (E6).
+/// </param>
 /// <param name="Batch">W6, among witnesses: the digest of the one batch wanted, in the first slot, certified or not; null for all that is certified.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, bool WithBodies, Digest? Batch = null) : IPublishRequest, IPublishReply, IFetchRequest
 {
     FrameKind IFrame.Kind => FrameKind.Fetch;
@@ -53,6 +56,7 @@ public sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, boo
 /// <param name="Stream">Which stream.</param>
 /// <param name="Highest">The highest slot served; null when none was.</param>
 /// <param name="IsUnknownStream">The witness has nothing of this stream.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record FetchedFrame(StreamId Stream, Sequence? Highest, bool IsUnknownStream = false) : IFetchReply
 {
     FrameKind IFrame.Kind => FrameKind.Fetched;

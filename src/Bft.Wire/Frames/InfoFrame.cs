@@ -14,24 +14,25 @@ namespace Bft.Wire.Frames;
 /// <param name="Epoch">The current epoch.</param>
 /// <param name="Software">Name and version.</param>
 /// <param name="Limits">The cluster's; not checked.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record InfoFrame(ClusterId Cluster, WitnessIndex Witness, PublicKey WitnessKey, Epoch Epoch, string Software, ClusterLimits Limits) : IInfoReply
 {
     FrameKind IFrame.Kind => FrameKind.Info;
 
-    void IFrame.Write(ref FieldWriter writer)
+    void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Info
     {
-        writer.Digest(1, Cluster.Digest);
-        writer.Number(2, Witness.Value);
-        writer.Key(3, WitnessKey);
-        writer.Number(4, Epoch.Value);
-        writer.Text(5, Software);
-        writer.Number(6, Limits.BatchBytesMax);
-        writer.Number(7, Limits.MessageBytesMax);
-        writer.Number(8, Limits.MessageCountMax);
-        writer.Number(9, Limits.TableBytesMax);
-        writer.Number(10, Limits.WindowSlots);
-        writer.Number(11, (ulong)Limits.WindowBytes);
-    }
+        Cluster = Cluster.Digest.ToField(),
+        Witness = (uint)Witness.Value,
+        WitnessKey = WitnessKey.ToField(),
+        Epoch = Epoch.Value,
+        Software = Software.ToField(),
+        BatchBytesMax = (uint)Limits.BatchBytesMax,
+        MessageBytesMax = (uint)Limits.MessageBytesMax,
+        MessageCountMax = (uint)Limits.MessageCountMax,
+        TableBytesMax = (uint)Limits.TableBytesMax,
+        WindowSlots = (uint)Limits.WindowSlots,
+        WindowBytes = (ulong)Limits.WindowBytes,
+    });
 
     internal static InfoFrame? Read(in ReadOnlySequence<byte> bytes)
     {

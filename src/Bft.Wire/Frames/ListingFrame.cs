@@ -13,6 +13,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Bytes">The size of those batches.</param>
 /// <param name="AgeMs">The age of the newest batch.</param>
 /// <param name="IsEstimate">Whether the witness has not counted all messages yet.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct TopicFigures(
     Topic Topic, long Publishers, long Streams, long Messages, long Bytes, long AgeMs, bool IsEstimate);
 
@@ -25,6 +26,7 @@ public readonly record struct TopicFigures(
 /// <param name="FirstAge">The age of its first batch: in milliseconds, or in ranges if ranges were asked for.</param>
 /// <param name="LastAge">The age of the stream's last batch, in the same unit.</param>
 /// <param name="IsEstimate">Whether the witness has not counted all messages yet.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct StreamFigures(
     StreamId Stream, PublicKey Publisher, Sequence Start, Sequence End, long Messages, long FirstAge, long LastAge,
     bool IsEstimate);
@@ -34,27 +36,23 @@ public readonly record struct StreamFigures(
 /// <param name="Streams">At most <see cref="FrameLimits.ListingEntriesMax"/> streams.</param>
 /// <param name="IsLast">Whether the answer is complete.</param>
 /// <param name="HasMoreTopics">Whether the query's limit has left out topics.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ListingFrame(
     IReadOnlyList<TopicFigures> Topics, IReadOnlyList<StreamFigures> Streams, bool IsLast, bool HasMoreTopics = false)
     : IListReply
 {
+    private const int TopicBytesMin = 3;
+    private const int StreamBytesMin = 2 + Digest.Length + 2 + PublicKey.Length;
+
     FrameKind IFrame.Kind => FrameKind.Listing;
 
-    void IFrame.Write(ref FieldWriter writer)
+    void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Listing
     {
-        for (int i = 0; i < Topics.Count; i++)
-        {
-            writer.Message(1, new TopicContent(Topics[i]));
-        }
-
-        for (int i = 0; i < Streams.Count; i++)
-        {
-            writer.Message(2, new StreamContent(Streams[i]));
-        }
-
-        writer.Flag(3, IsLast);
-        writer.Flag(4, HasMoreTopics);
-    }
+        Topics = { Topics.Select(ToMessage) },
+        Streams = { Streams.Select(ToMessage) },
+        Last = IsLast,
+        MoreTopics = HasMoreTopics,
+    });
 
     internal static ListingFrame? Read(in ReadOnlySequence<byte> bytes)
     {
@@ -66,80 +64,70 @@ public sealed record ListingFrame(
         }
 
         return reader.IsWhole
-            && bytes.TryList(1, FrameLimits.ListingTopicsMax, TopicContent.LengthMin, TopicContent.TryRead, out TopicFigures[] topics)
-            && bytes.TryList(2, FrameLimits.ListingEntriesMax, StreamContent.LengthMin, StreamContent.TryRead, out StreamFigures[] streams)
+            && bytes.TryList(1, FrameLimits.ListingTopicsMax, TopicBytesMin, TryTopic, out TopicFigures[] topics)
+            && bytes.TryList(2, FrameLimits.ListingEntriesMax, StreamBytesMin, TryStream, out StreamFigures[] streams)
                 ? new ListingFrame(topics, streams, last, more)
                 : null;
     }
 
-    private readonly struct TopicContent(TopicFigures topic) : IContent
+    private static V1.TopicFigures ToMessage(TopicFigures topic) => new()
     {
-        public const int LengthMin = 3;
+        Topic = topic.Topic.Name,
+        Publishers = (ulong)topic.Publishers,
+        Streams = (ulong)topic.Streams,
+        Messages = (ulong)topic.Messages,
+        Bytes = (ulong)topic.Bytes,
+        AgeMs = (ulong)topic.AgeMs,
+        Estimated = topic.IsEstimate,
+    };
 
-        public static bool TryRead(in ReadOnlySequence<byte> bytes, out TopicFigures topic)
+    private static V1.StreamFigures ToMessage(StreamFigures stream) => new()
+    {
+        Stream = stream.Stream.Digest.ToField(),
+        Publisher = stream.Publisher.ToField(),
+        Start = stream.Start.Value,
+        End = stream.End.Value,
+        Messages = (ulong)stream.Messages,
+        FirstAge = (ulong)stream.FirstAge,
+        LastAge = (ulong)stream.LastAge,
+        Estimated = stream.IsEstimate,
+    };
+
+    private static bool TryTopic(in ReadOnlySequence<byte> bytes, out TopicFigures topic)
+    {
+        ReadOnlySequence<byte> name = default;
+        long publishers = 0, streams = 0, messages = 0, size = 0, age = 0;
+        bool estimated = false;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
         {
-            ReadOnlySequence<byte> name = default;
-            long publishers = 0, streams = 0, messages = 0, size = 0, age = 0;
-            bool estimated = false;
-            FieldReader reader = new(bytes);
-            while (reader.Next())
-            {
-                _ = reader.Bytes(1, ref name) || reader.Number(2, ref publishers) || reader.Number(3, ref streams)
-                    || reader.Number(4, ref messages) || reader.Number(5, ref size) || reader.Number(6, ref age)
-                    || reader.Flag(7, ref estimated);
-            }
-
-            bool isRead = reader.IsWhole & name.TryTopic(out Topic value);
-            topic = new TopicFigures(value, publishers, streams, messages, size, age, estimated);
-            return isRead;
+            _ = reader.Bytes(1, ref name) || reader.Number(2, ref publishers) || reader.Number(3, ref streams)
+                || reader.Number(4, ref messages) || reader.Number(5, ref size) || reader.Number(6, ref age)
+                || reader.Flag(7, ref estimated);
         }
 
-        public void Write(ref FieldWriter writer)
-        {
-            writer.Text(1, topic.Topic.Name);
-            writer.Number(2, (ulong)topic.Publishers);
-            writer.Number(3, (ulong)topic.Streams);
-            writer.Number(4, (ulong)topic.Messages);
-            writer.Number(5, (ulong)topic.Bytes);
-            writer.Number(6, (ulong)topic.AgeMs);
-            writer.Flag(7, topic.IsEstimate);
-        }
+        bool isRead = reader.IsWhole & name.TryTopic(out Topic value);
+        topic = new TopicFigures(value, publishers, streams, messages, size, age, estimated);
+        return isRead;
     }
 
-    private readonly struct StreamContent(StreamFigures stream) : IContent
+    private static bool TryStream(in ReadOnlySequence<byte> bytes, out StreamFigures stream)
     {
-        public const int LengthMin = 2 + Digest.Length + 2 + PublicKey.Length;
-
-        public static bool TryRead(in ReadOnlySequence<byte> bytes, out StreamFigures stream)
+        ReadOnlySequence<byte> id = default, publisher = default;
+        ulong start = 0, end = 0;
+        long messages = 0, firstAge = 0, lastAge = 0;
+        bool estimated = false;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
         {
-            ReadOnlySequence<byte> id = default, publisher = default;
-            ulong start = 0, end = 0;
-            long messages = 0, firstAge = 0, lastAge = 0;
-            bool estimated = false;
-            FieldReader reader = new(bytes);
-            while (reader.Next())
-            {
-                _ = reader.Bytes(1, ref id) || reader.Bytes(2, ref publisher) || reader.Number(3, ref start)
-                    || reader.Number(4, ref end) || reader.Number(5, ref messages) || reader.Number(6, ref firstAge)
-                    || reader.Number(7, ref lastAge) || reader.Flag(8, ref estimated);
-            }
-
-            bool isRead = reader.IsWhole & id.TryStream(out StreamId streamId) & publisher.TryKey(out PublicKey key)
-                & Sequence.TryCreate(start, out Sequence first) & Sequence.TryCreate(end, out Sequence above);
-            stream = new StreamFigures(streamId, key, first, above, messages, firstAge, lastAge, estimated);
-            return isRead && first <= above;
+            _ = reader.Bytes(1, ref id) || reader.Bytes(2, ref publisher) || reader.Number(3, ref start)
+                || reader.Number(4, ref end) || reader.Number(5, ref messages) || reader.Number(6, ref firstAge)
+                || reader.Number(7, ref lastAge) || reader.Flag(8, ref estimated);
         }
 
-        public void Write(ref FieldWriter writer)
-        {
-            writer.Digest(1, stream.Stream.Digest);
-            writer.Key(2, stream.Publisher);
-            writer.Number(3, stream.Start.Value);
-            writer.Number(4, stream.End.Value);
-            writer.Number(5, (ulong)stream.Messages);
-            writer.Number(6, (ulong)stream.FirstAge);
-            writer.Number(7, (ulong)stream.LastAge);
-            writer.Flag(8, stream.IsEstimate);
-        }
+        bool isRead = reader.IsWhole & id.TryStream(out StreamId streamId) & publisher.TryKey(out PublicKey key)
+            & Sequence.TryCreate(start, out Sequence first) & Sequence.TryCreate(end, out Sequence above);
+        stream = new StreamFigures(streamId, key, first, above, messages, firstAge, lastAge, estimated);
+        return isRead && first <= above;
     }
 }

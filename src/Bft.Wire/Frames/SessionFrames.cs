@@ -9,6 +9,7 @@ namespace Bft.Wire.Frames;
 /// <summary>Opens a session: the client's first message on each duplex call.</summary>
 /// <param name="Client">Who the client is.</param>
 /// <param name="Signature">Over the <see cref="Bft.Protocol.Verification.HelloStatement"/> with the nonce of the challenge.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
 {
     /// <summary>The newest epoch that the caller knows.</summary>
@@ -46,6 +47,7 @@ public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublis
 
 /// <summary>The server's first message on each duplex call.</summary>
 /// <param name="Nonce">32 random bytes, for this call only.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
 {
     /// <summary>The witness's cluster id, which only serves to explain a mismatch. Older witnesses send none.</summary>
@@ -89,6 +91,7 @@ public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeRep
 }
 
 /// <summary>The session is open.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record WelcomeFrame : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
 {
     private WelcomeFrame()

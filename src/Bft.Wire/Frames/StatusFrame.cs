@@ -36,6 +36,7 @@ public enum WitnessState
 /// <param name="Witness">Which one.</param>
 /// <param name="IsConnected">A call to it is open.</param>
 /// <param name="LastHeardMs">Since anything came from it; 0 when nothing ever did. Unit: milliseconds.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct PeerStatus(WitnessIndex Witness, bool IsConnected, ulong LastHeardMs);
 
 /// <summary>A stream that a witness stores.</summary>
@@ -53,6 +54,7 @@ public sealed record StreamStatus(StreamId Stream, Topic Topic, PublicKey Publis
 /// <param name="Flushes">Of files (fdatasync).</param>
 /// <param name="PauseMicroseconds">For which garbage collection held all threads.</param>
 /// <param name="AllocatedBytes">On the garbage collector's heap, about.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct WorkCounts(long Signatures, long Verifications, long Flushes, long PauseMicroseconds, long AllocatedBytes);
 
 /// <summary>How busy a witness is. The totals run from the start of its process.</summary>
@@ -61,6 +63,7 @@ public readonly record struct WorkCounts(long Signatures, long Verifications, lo
 /// <param name="CertificationMicroseconds">Their total time from the journal record to the stored certificate.</param>
 /// <param name="QueueLength">The frames and inputs that wait in all stages.</param>
 /// <param name="BehindBatches">The batches that it knows to be certified and has not stored.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LoadCounts(
     long RecordedMessages, long TimedBatches, long CertificationMicroseconds, long QueueLength, long BehindBatches);
 
@@ -70,6 +73,9 @@ public readonly record struct LoadCounts(
 /// <param name="Text">For people; cut at <see cref="FrameLimits.TextBytesMax"/> when it is sent.</param>
 public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, string Text = "") : IStatusReply
 {
+    /// <summary>Tags, lengths and values of a stream's id, the shortest topic, the key and the incarnation.</summary>
+    private const int StreamBytesMin = 2 + Digest.Length + 3 + 2 + PublicKey.Length + 2 + Incarnation.Length;
+
     public Run Run { get; init; }
 
     /// <summary>The last durable group commit.</summary>
@@ -114,43 +120,35 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
 
     FrameKind IFrame.Kind => FrameKind.Status;
 
-    void IFrame.Write(ref FieldWriter writer)
+    void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Status
     {
-        writer.Number(1, (int)State);
-        writer.Text(2, Text);
-        writer.Number(3, Witness.Value);
-        writer.Number(4, Run.Value);
-        writer.Number(5, Mark.Value);
-        writer.Number(6, (ulong)StartedUnixMs);
-        writer.Number(7, (ulong)JournalBytes);
-        writer.Number(8, (ulong)EvidenceCount);
-        writer.Number(9, (ulong)StreamCount);
-        for (int i = 0; i < Peers.Count; i++)
-        {
-            writer.Message(10, new PeerContent(Peers[i]));
-        }
-
-        for (int i = 0; i < Streams.Count; i++)
-        {
-            writer.Message(11, new StreamContent(Streams[i]));
-        }
-
-        writer.Flag(12, IsStreamsTruncated);
-        writer.Number(20, (ulong)DamagedCount);
-        writer.Number(21, (ulong)RepairedCount);
-        writer.Number(22, (ulong)Work.Signatures);
-        writer.Number(23, (ulong)Work.Verifications);
-        writer.Number(24, (ulong)Work.Flushes);
-        writer.Number(25, (ulong)Work.PauseMicroseconds);
-        writer.Number(26, (ulong)Work.AllocatedBytes);
-        writer.Flag(27, HasReloadFailed);
-        writer.Number(28, (ulong)Load.RecordedMessages);
-        writer.Number(29, (ulong)Load.TimedBatches);
-        writer.Number(30, (ulong)Load.CertificationMicroseconds);
-        writer.Number(31, (ulong)Load.QueueLength);
-        writer.Number(32, (ulong)Load.BehindBatches);
-        writer.Number(33, Epoch.Value);
-    }
+        State = (V1.WitnessState)State,
+        Text = Text.ToField(),
+        Witness = (uint)Witness.Value,
+        Run = Run.Value,
+        Mark = Mark.Value,
+        StartedUnixMs = StartedUnixMs,
+        JournalBytes = (ulong)JournalBytes,
+        EvidenceCount = (ulong)EvidenceCount,
+        StreamCount = (ulong)StreamCount,
+        Peers = { Peers.Select(ToMessage) },
+        Streams = { Streams.Select(ToMessage) },
+        StreamsTruncated = IsStreamsTruncated,
+        DamagedCount = (ulong)DamagedCount,
+        RepairedCount = (ulong)RepairedCount,
+        Signatures = (ulong)Work.Signatures,
+        Verifications = (ulong)Work.Verifications,
+        Flushes = (ulong)Work.Flushes,
+        PauseMicroseconds = (ulong)Work.PauseMicroseconds,
+        AllocatedBytes = (ulong)Work.AllocatedBytes,
+        ReloadFailed = HasReloadFailed,
+        RecordedMessages = (ulong)Load.RecordedMessages,
+        TimedBatches = (ulong)Load.TimedBatches,
+        CertificationMicroseconds = (ulong)Load.CertificationMicroseconds,
+        QueueLength = (ulong)Load.QueueLength,
+        BehindBatches = (ulong)Load.BehindBatches,
+        Epoch = Epoch.Value,
+    });
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
     {
@@ -177,8 +175,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
             && FieldValues.TryWitness(witness, out WitnessIndex index)
             && Math.Max(Math.Max(started, journal), Math.Max(Math.Max(evidence, streamCount), Math.Max(damaged, repaired))) <= long.MaxValue
             && Math.Max(Math.Max(signatures, verifications), Math.Max(flushes, Math.Max(pause, allocated))) <= long.MaxValue
-            && bytes.TryList(10, FrameLimits.StatusPeersMax, 0, PeerContent.TryRead, out PeerStatus[] peers)
-            && bytes.TryList(11, FrameLimits.StatusStreamsMax, StreamContent.LengthMin, StreamContent.TryRead, out StreamStatus[] streams)
+            && bytes.TryList(10, FrameLimits.StatusPeersMax, 0, TryPeer, out PeerStatus[] peers)
+            && bytes.TryList(11, FrameLimits.StatusStreamsMax, StreamBytesMin, TryStream, out StreamStatus[] streams)
             ? new StatusFrame(index, (WitnessState)state, words)
             {
                 Run = new Run(run),
@@ -200,67 +198,58 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
             : null;
     }
 
-    private readonly struct PeerContent(PeerStatus peer) : IContent
+    private static V1.PeerStatus ToMessage(PeerStatus peer) =>
+        new() { Witness = (uint)peer.Witness.Value, Connected = peer.IsConnected, LastHeardMs = peer.LastHeardMs };
+
+    private static V1.StreamStatus ToMessage(StreamStatus stream)
     {
-        public void Write(ref FieldWriter writer)
+        V1.StreamStatus message = new()
         {
-            writer.Number(1, peer.Witness.Value);
-            writer.Flag(2, peer.IsConnected);
-            writer.Number(3, peer.LastHeardMs);
+            Stream = stream.Stream.Digest.ToField(),
+            Topic = stream.Topic.Name,
+            Publisher = stream.Publisher.ToField(),
+            Incarnation = stream.Incarnation.ToField(),
+            Floor = stream.Floor.Value,
+        };
+        if (stream.Tip is { } tip)
+        {
+            message.Tip = tip.Value;
         }
 
-        public static bool TryRead(in ReadOnlySequence<byte> bytes, out PeerStatus peer)
-        {
-            int witness = 0;
-            bool connected = false;
-            ulong lastHeard = 0;
-            FieldReader reader = new(bytes);
-            while (reader.Next())
-            {
-                _ = reader.Number(1, ref witness) || reader.Flag(2, ref connected) || reader.Number(3, ref lastHeard);
-            }
-
-            bool read = reader.IsWhole & FieldValues.TryWitness(witness, out WitnessIndex index);
-            peer = new PeerStatus(index, connected, lastHeard);
-            return read;
-        }
+        return message;
     }
 
-    private readonly struct StreamContent(StreamStatus stream) : IContent
+    private static bool TryPeer(in ReadOnlySequence<byte> bytes, out PeerStatus peer)
     {
-        /// <summary>Tags, lengths and values of the id, the shortest topic, the key and the incarnation.</summary>
-        public const int LengthMin = 2 + Digest.Length + 3 + 2 + PublicKey.Length + 2 + Incarnation.Length;
-
-        public void Write(ref FieldWriter writer)
+        int witness = 0;
+        bool connected = false;
+        ulong lastHeard = 0;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
         {
-            writer.Digest(1, stream.Stream.Digest);
-            writer.Text(2, stream.Topic.Name);
-            writer.Key(3, stream.Publisher);
-            writer.Incarnation(4, stream.Incarnation);
-            if (stream.Tip is { } tip)
-            {
-                writer.PresentNumber(5, tip.Value);
-            }
-
-            writer.Number(6, stream.Floor.Value);
+            _ = reader.Number(1, ref witness) || reader.Flag(2, ref connected) || reader.Number(3, ref lastHeard);
         }
 
-        public static bool TryRead(in ReadOnlySequence<byte> bytes, out StreamStatus stream)
-        {
-            ReadOnlySequence<byte> id = default, topic = default, publisher = default, incarnation = default;
-            ulong? tip = null;
-            ulong floor = 0;
-            FieldReader reader = new(bytes);
-            while (reader.Next())
-            {
-                _ = reader.Bytes(1, ref id) || reader.Bytes(2, ref topic) || reader.Bytes(3, ref publisher) || reader.Bytes(4, ref incarnation)
-                    || reader.Number(5, ref tip) || reader.Number(6, ref floor);
-            }
+        bool read = reader.IsWhole & FieldValues.TryWitness(witness, out WitnessIndex index);
+        peer = new PeerStatus(index, connected, lastHeard);
+        return read;
+    }
 
-            bool read = reader.IsWhole & id.TryStream(out StreamId streamId) & topic.TryTopic(out Topic name) & publisher.TryKey(out PublicKey key)
-                & incarnation.TryIncarnation(out Incarnation number) & FieldValues.TrySequence(tip, out Sequence? tipAt) & Sequence.TryCreate(floor, out Sequence floorAt);
-            stream = read ? new StreamStatus(streamId, name, key, number, tipAt, floorAt) : null!;
-            return read;
+    private static bool TryStream(in ReadOnlySequence<byte> bytes, out StreamStatus stream)
+    {
+        ReadOnlySequence<byte> id = default, topic = default, publisher = default, incarnation = default;
+        ulong? tip = null;
+        ulong floor = 0;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
+        {
+            _ = reader.Bytes(1, ref id) || reader.Bytes(2, ref topic) || reader.Bytes(3, ref publisher) || reader.Bytes(4, ref incarnation)
+                || reader.Number(5, ref tip) || reader.Number(6, ref floor);
         }
+
+        bool read = reader.IsWhole & id.TryStream(out StreamId streamId) & topic.TryTopic(out Topic name) & publisher.TryKey(out PublicKey key)
+            & incarnation.TryIncarnation(out Incarnation number) & FieldValues.TrySequence(tip, out Sequence? tipAt) & Sequence.TryCreate(floor, out Sequence floorAt);
+        stream = read ? new StreamStatus(streamId, name, key, number, tipAt, floorAt) : null!;
+        return read;
     }
 }

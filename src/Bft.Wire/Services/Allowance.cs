@@ -11,6 +11,7 @@ namespace Bft.Wire.Services;
 /// </remarks>
 /// <param name="perSecond">What everybody may cost.</param>
 /// <param name="max">What is saved up at most: what a connection begins with (W8) takes no reason.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long max = Allowance.DefaultMax)
 {
     /// <summary>A twentieth of a processor: 10,000 frames a second that nobody had reason for, or 140 roots.</summary>
@@ -40,7 +41,7 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
     {
         AcksFrame acks => CostOfAcks(acks.Bundle.Length),
         RecallFrame recall => CostOfAcks(recall.Bundle.Length),
-        CommitteeFrame committee => CostOfAcks(committee.Message.Length),
+        CommitteeFrame committee => CostOfAcks(committee.Message.Length + committee.Extension.Length),
         _ => Frame,
     };
 

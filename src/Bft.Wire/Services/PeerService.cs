@@ -13,6 +13,7 @@ internal static class PeerMethods
 }
 
 /// <summary>Calls another witness.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerClient : ClientBase<PeerClient>
 {
     public PeerClient(ChannelBase channel)
@@ -38,6 +39,7 @@ public sealed class PeerClient : ClientBase<PeerClient>
 
 /// <summary>What a witness implements for its peers; <c>MapGrpcService</c> takes it.</summary>
 [BindServiceMethod(typeof(PeerServiceBase), nameof(BindService))]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class PeerServiceBase
 {
     /// <inheritdoc cref="WitnessServiceBase.Descriptor"/>

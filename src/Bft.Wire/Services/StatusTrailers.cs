@@ -1,6 +1,7 @@
 namespace Bft.Wire.Services;
 
 /// <summary>What the end of a call says to programs, beside its text for people (docs/wire.md).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class StatusTrailers
 {
     /// <summary>The rest of a ban. Unit: milliseconds.</summary>

@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
+using Bft.Configuration;
+using Bft.Protocol.Membership;
 
 namespace Bft.Storage.Tests;
 
@@ -63,6 +65,78 @@ public sealed partial class FileDiskOrderTests : IDisposable
         (_, string[] calls) = TraceOf([Program.Key, _directory["keys/a.key"]]);
 
         Assert.Equal(["mkdir keys", "fsync .", "create keys", "write a.key", "fsync a.key", "fsync keys"], calls);
+    }
+
+    [StraceFact]
+    public void A_replaced_file_is_flushed_before_its_rename_and_its_directory_after()
+    {
+        File.WriteAllText(_directory["file.new"], "left by a crash");
+
+        (_, string[] calls) = TraceOf([Program.Replace, _directory["file"]]);
+
+        Assert.Equal(["create file.new", "write file.new", "fdatasync file.new", "rename file.new", "fsync ."], calls[^5..]);
+        Assert.Equal("new", File.ReadAllText(_directory["file"]));
+    }
+
+    [StraceFact]
+    public void A_failed_replacement_leaves_the_old_file_and_nothing_else()
+    {
+        File.WriteAllText(_directory["file"], "old");
+
+        (string output, _) = TraceOf([Program.Replace, _directory["file"]], "-e", "inject=fdatasync:error=EIO");
+
+        Assert.Equal(("fdatasync 5", "old"), (output, File.ReadAllText(_directory["file"])));
+        Assert.False(File.Exists(_directory["file.new"]));
+    }
+
+    [StraceFact]
+    public void A_copy_of_the_chain_is_flushed_before_its_rename_and_its_directory_after()
+    {
+        (string output, string[] calls) = TraceOf([Program.Chain, _directory["chain"]], "-e", "trace=pwrite64,fsync,rename");
+
+        Assert.Equal(Program.Durable, output);
+        Assert.Equal(["write chain.new", "fsync chain.new", "rename chain.new", "fsync ."], calls);
+    }
+
+    [StraceFact]
+    public void A_failed_flush_of_the_chain_or_of_its_directory_is_reported()
+    {
+        string[] save = [Program.Chain, _directory["chain"]];
+
+        Assert.Equal("fsync 5", TraceOf(save, "-e", "trace=fsync", "-e", "inject=fsync:error=EIO:when=1").Output);
+        Assert.Empty(Directory.GetFiles(_directory.Root).Select(Path.GetFileName).Intersect(["chain", "chain.new"]));
+        Assert.Equal("fsync 5", TraceOf(save, "-e", "trace=fsync", "-e", "inject=fsync:error=EIO:when=2").Output);
+    }
+
+    [StraceFact]
+    public async Task A_slow_process_does_not_replace_a_newer_chain_that_another_saves_meanwhile()
+    {
+        (string path, Committee newer) = (_directory["chain"], Chains.At(epoch: 2));
+        Task<(string Output, string[] Calls)> slow = Task.Run(() => TraceOf(
+            [Program.Chain, path], "-e", "trace=fsync", "-e", "inject=fsync:delay_exit=500000:when=1"));
+        while (!slow.IsCompleted && !File.Exists(path + DurableFile.TemporarySuffix))
+        {
+            await Task.Delay(5);
+        }
+
+        CommitteeFiles.SaveCopy(path, newer);
+
+        Assert.Equal(Program.Durable, (await slow).Output);
+        Assert.Equal(newer.Epoch, CommitteeFiles.LoadChain(path, Chains.At(epoch: 0)).Epoch);
+    }
+
+    [Fact]
+    public async Task Threads_that_save_at_once_leave_the_newest_chain()
+    {
+        Committee[] committees = [.. Enumerable.Range(0, 5).Select(Chains.At)];
+        for (int round = 0; round < 10; round++)
+        {
+            string path = _directory[$"chain-{round}"];
+
+            await Task.WhenAll(committees.Reverse().Select(committee => Task.Run(() => CommitteeFiles.SaveCopy(path, committee))));
+
+            Assert.Equal(committees[^1].Epoch, CommitteeFiles.LoadChain(path, committees[0]).Epoch);
+        }
     }
 
     private (string Output, string[] Calls) Trace(params string[] options) => TraceOf([_directory["data"]], options);

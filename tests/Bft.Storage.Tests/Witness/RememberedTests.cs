@@ -105,8 +105,8 @@ public sealed class RememberedTests : IDisposable
 
         InRun(witness =>
         {
-            Assert.Equal([false, true, true, true], streams.Select(stream => witness.Store.TryFind(stream.Id, out _)));
-            Assert.Equal(3, witness.Role.StreamCount);
+            Assert.Equal([true, true, true, true], streams.Select(stream => witness.Store.TryFind(stream.Id, out _)));
+            Assert.Equal(4, witness.Role.StreamCount);
             witness.OnBatch(streams[1].Append(), streams[2].Append());
             Assert.Equal(RefusalReason.Retired, Assert.Single(witness.Refusals).Reason);
             Assert.Equal(streams[2][1].Reference, Assert.Single(witness.Acks, ack => ack.Batch.Sequence == new Sequence(1)).Batch);
@@ -116,7 +116,7 @@ public sealed class RememberedTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void W11_what_was_retired_before_a_restart_is_forgotten_for_what_is_retired_after_it(bool hasCheckpoint)
+    public void W11_what_was_retired_before_a_restart_stays_when_more_is_retired_after_it(bool hasCheckpoint)
     {
         InRun(witness =>
         {
@@ -130,8 +130,8 @@ public sealed class RememberedTests : IDisposable
         {
             witness.Pass(31_000);
             Begin(witness, 4);
-            Assert.Equal(3, witness.Role.StreamCount);
-            Assert.False(witness.Store.TryFind(_cluster.Stream(incarnation: 1).Id, out _));
+            Assert.Equal(4, witness.Role.StreamCount);
+            Assert.Single(witness.Log(_cluster.Stream(incarnation: 1)).RecordedAboveTip());
         });
 
         void Begin(StoringWitness witness, ulong incarnation)

@@ -204,7 +204,7 @@ public sealed class RetentionTests : IDisposable
     [Theory]
     [InlineData(2)]
     [InlineData(12)] // So many streams are kept in the order of their age.
-    public void S2_intact_certificates_stay_until_a_quorum_stores_their_slots_and_delay_no_other_stream(int count)
+    public void S2_intact_bodies_and_certificates_stay_until_a_quorum_stores_their_slots_and_delay_no_other_stream(int count)
     {
         RetentionPolicy policy = new() { Age = TimeSpan.FromMinutes(1), HistoryAge = TimeSpan.FromMinutes(3) };
         using StoringWitness witness = new(_cluster, _disk, policy) { HasPeers = true };
@@ -217,23 +217,56 @@ public sealed class RetentionTests : IDisposable
 
         Array.ForEach(streams[1..], stream => ShowTips(stream, 2));
         witness.Pass(600_000);
-        Assert.All(streams, stream => Assert.Equal(new Sequence(3), witness.Log(stream).Floor));
+        Assert.All(streams[1..], stream => Assert.Equal(new Sequence(3), witness.Log(stream).Floor));
+        Assert.Equal(Sequence.Zero, witness.Log(streams[0]).Floor);
         Assert.Equal(Sequence.Zero, witness.Log(streams[0]).FirstKept);
         Assert.All(streams[1..], stream => Assert.Equal(new Sequence(2), witness.Log(stream).FirstKept));
 
-        ShowTips(streams[0], 0);
+        ShowTips(streams[0], 1);
         witness.Pass(20_000);
-        Assert.Equal(new Sequence(1), witness.Log(streams[0]).FirstKept);
+        Assert.Equal((new Sequence(2), new Sequence(1)), (witness.Log(streams[0]).Floor, witness.Log(streams[0]).FirstKept));
 
-        witness.Store.Damages.Add(new DamagedPart(streams[0].Id, new Sequence(1), IsCertificate: true));
+        witness.Store.Damages.Add(new DamagedPart(streams[0].Id, new Sequence(2)));
         witness.Pass(20_000);
-        Assert.Equal(new Sequence(2), witness.Log(streams[0]).FirstKept);
+        Assert.Equal((new Sequence(3), new Sequence(2)), (witness.Log(streams[0]).Floor, witness.Log(streams[0]).FirstKept));
 
         void ShowTips(TestStream stream, int slot)
         {
             witness.Role.OnPeerTip(new WitnessIndex(1), stream[slot].Reference.Slot);
             witness.Role.OnPeerTip(new WitnessIndex(2), stream[slot].Reference.Slot);
         }
+    }
+
+    [Fact]
+    public void S2_no_newer_body_is_deleted_in_place_of_one_that_waits_for_the_peers()
+    {
+        using StoringWitness witness = new(_cluster, _disk, ByBytes) { HasPeers = true };
+        TestStream waiting = _cluster.Stream(incarnation: 1), copied = _cluster.Stream(incarnation: 2);
+        foreach (TestStream stream in (TestStream[])[waiting, waiting, waiting, copied, copied])
+        {
+            Store(witness, stream, 1500);
+            witness.Pass(2_000);
+        }
+
+        witness.Role.OnPeerTip(new WitnessIndex(1), copied[1].Reference.Slot);
+        witness.Role.OnPeerTip(new WitnessIndex(2), copied[1].Reference.Slot);
+        witness.Pass(10_000);
+        Assert.Equal((Sequence.Zero, Sequence.Zero), (witness.Log(waiting).Floor, witness.Log(copied).Floor));
+
+        // The tips of the peers were lost, and their heartbeats say that they have the same ones.
+        Digest? tips = null;
+        witness.Do((role, effects) =>
+        {
+            while ((tips = effects.PeerHeartbeat?.Tips) is null)
+            {
+                role.OnTick(2_000_000, effects);
+            }
+
+            role.OnHeartbeat(new WitnessIndex(1), tips, null, effects);
+            role.OnHeartbeat(new WitnessIndex(2), tips, null, effects);
+        });
+        witness.Pass(10_000);
+        Assert.Equal((new Sequence(3), Sequence.Zero), (witness.Log(waiting).Floor, witness.Log(copied).Floor));
     }
 
     [Fact]

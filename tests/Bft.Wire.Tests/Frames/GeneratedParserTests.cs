@@ -57,6 +57,24 @@ public class GeneratedParserTests
         }
     }
 
+    [Theory]
+    [InlineData(511)]
+    [InlineData(510)]
+    [InlineData(3)]
+    public void A_text_in_a_generated_message_is_cut_and_repaired_like_any_other(int letters)
+    {
+        string text = new string('a', letters) + "ä\ud800z";
+        InfoFrame info = (InfoFrame)Sample.Named("info").Frame;
+        string expected = Sent(new EndFrame(EndReason.Faulted, text)).Text;
+
+        Assert.NotEqual(text, expected);
+        Assert.Equal(expected, Sent(new StatusFrame(default, WitnessState.Serving, text)).Text);
+        Assert.Equal(expected, Sent(info with { Software = text }).Software);
+
+        static T Sent<T>(T frame)
+            where T : IFrame => Assert.IsType<T>(FrameCodec.Decode<IFrame>(new((Sample.Named("info") with { Frame = frame }).Encoded)));
+    }
+
     [Fact]
     public void Every_frame_of_the_contract_has_a_sample()
     {

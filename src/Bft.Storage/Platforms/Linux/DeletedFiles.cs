@@ -5,7 +5,7 @@ namespace Bft.Storage;
 
 /// <summary>Files that have no name any more: gives their space back a little at a time, on a thread of its own.</summary>
 /// <remarks>
-/// What a file system frees it frees with its next commit, and every flush on it waits for that, whoever asked for it: 17 ms for 64 MiB on ext4 mounted with <c>discard</c>, 2 to 3 where it goes in steps (docs/performance.md).
+/// What a file system frees it frees with its next commit, and every flush on it waits for that, whoever asked for it: 17 ms for 64 MiB on ext4 mounted with <c>discard</c>, 2 to 3 where it goes in steps.
 /// A process that ends meanwhile leaves the rest to the system.
 /// </remarks>
 [SupportedOSPlatform("linux")]
