@@ -7,8 +7,6 @@ namespace Bft.Node;
 /// <summary>E1: what the host does when the core adopts a committee. Calls exist only between parties in the same epoch.</summary>
 internal sealed class CommitteeMove(NodeOptions options, NodeIdentity identity, PeerLinks peers, NodeLifetime lifetime, ILogger log)
 {
-    private readonly Lock _saving = new();
-
     /// <summary>Runs on the core's thread, and does not wait.</summary>
     public void To(Committee committee)
     {
@@ -16,6 +14,11 @@ internal sealed class CommitteeMove(NodeOptions options, NodeIdentity identity, 
         lifetime.EndCalls("The committee has changed. Open the call again.");
         peers.Update(reconnects: true);
         log.CommitteeChanged(committee.Epoch.Value, string.Join(", ", committee.Members));
+        if (string.Join(", ", identity.SettingsForRestart(options)) is { Length: > 0 } later)
+        {
+            log.RestartNeeded(later);
+        }
+
         _ = Task.Run(SaveCopy);
     }
 
@@ -24,10 +27,7 @@ internal sealed class CommitteeMove(NodeOptions options, NodeIdentity identity, 
         string path = NodeIdentity.ChainCopyOf(options);
         try
         {
-            lock (_saving)
-            {
-                CommitteeFiles.SaveCopy(path, identity.Committee);
-            }
+            CommitteeFiles.SaveCopy(path, identity.Committee);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {

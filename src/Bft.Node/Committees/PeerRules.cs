@@ -1,4 +1,5 @@
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Wire.Frames;
 
@@ -11,6 +12,9 @@ internal static class PeerRules
     public static IEnumerable<WitnessIndex> PeersOf(ClusterFile cluster, WitnessIndex self, WitnessStanding? standing) =>
         Enumerable.Range(0, CommitteeSize.Max).Select(index => new WitnessIndex(index)).Where(peer => peer != self && standing is not null
             && cluster.StandingOf(peer) is { } other && (standing == WitnessStanding.Member || other == WitnessStanding.Member));
+
+    public static PublicKey? FollowerKeyOf(ClusterFile cluster, WitnessIndex index) =>
+        cluster.StandingOf(index) == WitnessStanding.Follower ? cluster.EntryOf(index)?.Key : null;
 
     /// <summary>A leaver may have been removed for a stolen key, so it is sent requests and heartbeats, and no data.</summary>
     public static bool MayReceive(WitnessStanding? standing, IExchangeRequest frame) =>

@@ -1,5 +1,6 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Storage;
 
 namespace Bft.Node;
@@ -10,7 +11,41 @@ internal static class StoredBatches
     /// <param name="store">What is stored.</param>
     /// <param name="question">The batches.</param>
     /// <param name="maySee">Tells whether the caller may learn about a stream.</param>
-    public static BatchAnswer Answer(BatchStore store, BatchQuestion question, Predicate<StreamHeader> maySee)
+    public static CommitteeMessage Answer(BatchStore store, BatchQuestion question, Predicate<StreamHeader> maySee) =>
+        StatementsAnswer.AskedBy(question) is { } first ? StatementsFrom(store, first, maySee) : Stored(store, question, maySee);
+
+    private static StatementsAnswer StatementsFrom(BatchStore store, Slot first, Predicate<StreamHeader> maySee)
+    {
+        if (!store.TryFind(first.Stream, out StreamLog? log) || !maySee(log.Header) || first.Sequence < log.FirstKept || first.Sequence >= log.End)
+        {
+            return new StatementsAnswer([]);
+        }
+
+        try
+        {
+            // Records in the object store are fetched into the cache meanwhile, and the caller asks again.
+            StoredRead<BatchStatement[]> read = new(log, () => ReadStatements(log, first.Sequence));
+            return new StatementsAnswer(read.Pending is null ? read.Result : []);
+        }
+        catch (Exception failure) when (failure is StoreDamageException or ObjectStoreException)
+        {
+            return new StatementsAnswer([]);
+        }
+    }
+
+    private static BatchStatement[] ReadStatements(StreamLog log, Sequence first)
+    {
+        ulong count = Math.Min(StatementsAnswer.CountMax - (first.Value % StatementsAnswer.CountMax), log.End.Value - first.Value);
+        return
+        [
+            .. Enumerable.Range(0, (int)count)
+                .Select(place => log.ReadStatement(new Sequence(first.Value + (ulong)place)).Bytes)
+                .Select(bytes => BatchStatement.TryParse(log.Header.Cluster, bytes.Span, out BatchStatement? statement, out _) ? statement : null)
+                .OfType<BatchStatement>(),
+        ];
+    }
+
+    private static BatchAnswer Stored(BatchStore store, BatchQuestion question, Predicate<StreamHeader> maySee)
     {
         List<BatchRef> stored = [];
         foreach (BatchRef batch in question.Batches)

@@ -71,6 +71,12 @@ internal sealed class BatchInput(VerifiedBatch batch) : CoreInput
     }
 }
 
+/// <summary>E6: the original of a batch to keep, from a peer that cannot give its body.</summary>
+internal sealed class OriginalInput(WitnessIndex peer, VerifiedStatement original) : CoreInput
+{
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnOriginalToKeep(peer, original, effects);
+}
+
 internal sealed class AcksInput(VerifiedAck[] acks) : CoreInput
 {
     public IReadOnlyList<VerifiedAck> Acks => acks;

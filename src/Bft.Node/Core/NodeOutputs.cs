@@ -32,7 +32,7 @@ internal sealed class NodeOutputs(PublisherCalls publishers, PeerLinks peers, To
 
     public void Repair(RepairOrder order) => repairs.Start(order);
 
-    public void Abandon(RepairOrder order) => repairs.Abandon();
+    public void Abandon(RepairOrder order) => repairs.Abandon(order);
 
     public void Answer(StoredSlotOffer offer) => offers.Post(offer);
 }

@@ -90,6 +90,7 @@ internal sealed class WitnessCore
         // Rounded up: the last fraction of a millisecond before a tick would otherwise be spun away.
         int wait = (int)Math.Clamp(Math.Ceiling(Stopwatch.GetElapsedTime(now, Math.Min(_nextTick, _tellAt)).TotalMilliseconds), 0, TickMilliseconds);
         JournalCommit? performed = _mailbox.Take(ref _inputs, wait, out bool isStopping);
+        _driver.OnAwake(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         if (performed is not null)
         {
             _isCommitUnderWay = false;
@@ -126,6 +127,7 @@ internal sealed class WitnessCore
             if (commit.Bytes <= OwnCommitBytesMax && _mailbox.IsEmpty)
             {
                 commit.Perform();
+                _driver.OnAwake(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
                 OnDurable(commit, isAlone: true);
             }
             else

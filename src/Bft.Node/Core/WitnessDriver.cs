@@ -25,6 +25,7 @@ internal sealed class WitnessDriver
     private readonly UnconfirmedInputs _unconfirmed;
     private readonly Func<StreamId, Sequence> _replicatedEnd;
     private readonly PublisherTips _publisherTips = new();
+    private readonly TakeOverGaps _gaps = new();
     private CommitBodies _open = new();
     private CommitBodies _sealed = new();
     private JournalCommit? _outstanding;
@@ -43,6 +44,7 @@ internal sealed class WitnessDriver
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         _heldAcks = new HeldAcks(store);
         _replicatedEnd = role.ReplicatedEnd;
+        role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;
         _store = store;
@@ -169,6 +171,9 @@ internal sealed class WitnessDriver
 
         input.Release();
     }
+
+    /// <summary>The host calls this after each wait and before it applies anything. Unit: milliseconds since 1970.</summary>
+    public void OnAwake(long nowMs) => _journal.AdvanceClock(nowMs);
 
     /// <summary>Time passed.</summary>
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
@@ -335,6 +340,10 @@ internal sealed class WitnessDriver
             {
                 _open.Add(batch);
                 Recorded.OnRecorded(batch);
+            }
+            else
+            {
+                _gaps.OnRecord(record, _outputs);
             }
         }
 

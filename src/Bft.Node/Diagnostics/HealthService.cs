@@ -14,7 +14,7 @@ namespace Bft.Node;
 internal sealed class HealthService : Grpc.Health.V1.Health.HealthBase
 {
     private readonly ConcurrentDictionary<string, ServingStatus> _statuses = new(StringComparer.Ordinal);
-    private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Signal _changed = new();
     private volatile bool _isStopping;
 
     /// <summary>Sets the status of a service, and wakes its watchers when it is another one.</summary>
@@ -25,7 +25,7 @@ internal sealed class HealthService : Grpc.Health.V1.Health.HealthBase
         if (!_statuses.TryGetValue(service, out ServingStatus before) || before != status)
         {
             _statuses[service] = status;
-            WakeWatchers();
+            _changed.Set();
         }
     }
 
@@ -33,7 +33,7 @@ internal sealed class HealthService : Grpc.Health.V1.Health.HealthBase
     public void OnStopping()
     {
         _isStopping = true;
-        WakeWatchers();
+        _changed.Set();
     }
 
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context) =>
@@ -47,7 +47,7 @@ internal sealed class HealthService : Grpc.Health.V1.Health.HealthBase
         while (true)
         {
             // Taken before the status is read, so that no change falls between.
-            Task changed = Volatile.Read(ref _changed).Task;
+            Task changed = _changed.Next;
             bool isLast = _isStopping;
             ServingStatus status = StatusOf(request.Service) ?? ServingStatus.ServiceUnknown;
             if (status != reported)
@@ -74,7 +74,4 @@ internal sealed class HealthService : Grpc.Health.V1.Health.HealthBase
 
         return _isStopping ? ServingStatus.NotServing : status;
     }
-
-    private void WakeWatchers() =>
-        Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 }

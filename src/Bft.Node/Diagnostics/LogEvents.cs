@@ -83,6 +83,9 @@ internal static partial class LogEvents
         + "the memory limit until the heap may use {WantedMiB} MiB.")]
     public static partial void MemoryLimitsLowered(this ILogger log, long heapMiB, string lowered, long wantedMiB);
 
+    [LoggerMessage(206, LogLevel.Information, "{Note}")]
+    public static partial void EntryNote(this ILogger log, string note);
+
     [LoggerMessage(300, LogLevel.Information, "Connected to peer {Peer}.")]
     public static partial void PeerConnected(this ILogger log, int peer);
 
@@ -203,4 +206,14 @@ internal static partial class LogEvents
     [LoggerMessage(704, LogLevel.Warning,
         "The copy of the chain of committees could not be written to {Path}: {Reason} The journal still has the chain.")]
     public static partial void ChainNotSaved(this ILogger log, string path, string reason);
+
+    [LoggerMessage(720, LogLevel.Warning,
+        "A peer named batch {Slot} of stream {Stream} in the topic {Topic}, but lost its messages or named too many batches. This "
+        + "witness acknowledges no other batch in its place. That is {Count} such batches since the start.")]
+    public static partial void BodyNotTakenOver(this ILogger log, ulong slot, string stream, string topic, long count);
+
+    [LoggerMessage(721, LogLevel.Error,
+        "Stream {Stream} cannot be copied up to batch {Slot}, because too many witnesses have damaged records in it. This witness "
+        + "takes over without that stream, and acknowledges nothing in it until it has been repaired or deleted by retention.")]
+    public static partial void StreamSetAside(this ILogger log, string stream, ulong slot);
 }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>Reads cluster.yaml and the TLS certificate again. If they cannot be used, the witness keeps the previous ones.</summary>
+/// <remarks>Each reload reports every edit that is not in effect, and not only those since the reload before.</remarks>
 internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity identity, NodeLifetime lifetime, ConnectionLimiter limiter, ILogger log)
 {
     private volatile bool _hasFailed;
@@ -11,14 +12,42 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
     /// <summary>Whether the last reload failed. Any thread may read it.</summary>
     public bool HasFailed => _hasFailed;
 
-    /// <summary>Is called after each reload, as the followers may have changed.</summary>
+    /// <summary>Is called after each reload, as the followers and the addresses of peers may have changed.</summary>
     public Action? Reloaded { get; init; }
 
-    public static void LogWarnings(ClusterFile cluster, ILogger log)
+    /// <summary>The tiering file and the store's credentials, which only a start reads.</summary>
+    public FileWatch? TieringFiles { get; init; }
+
+    /// <summary>Watches all that a reload reads, for hosts that cannot send SIGHUP.</summary>
+    public static FileWatch WatchFiles(NodeOptions options)
+    {
+        (string certificate, string key) = TlsCertificate.PathsOf(options);
+        string chain = Path.Combine(Path.GetDirectoryName(options.ClusterFile) ?? "", ClusterFile.ChainFileName);
+        return new FileWatch(
+            options.ClusterFile, chain, certificate, key, options.KeyFile, options.KeyFile + NodeOptions.NextKeySuffix, options.TieringFile);
+    }
+
+    /// <param name="cluster">The settings that apply now.</param>
+    /// <param name="log">The log.</param>
+    /// <param name="before">The settings before a reload. An edit of an entry that is not used is a warning.</param>
+    public static void LogWarnings(ClusterFile cluster, ILogger log, ClusterFile? before = null)
     {
         foreach (string warning in cluster.Warnings)
         {
             log.ClusterFileWarning(warning);
+        }
+
+        EntryNote[] known = EntryNotes.Of(before ?? cluster);
+        foreach (EntryNote note in EntryNotes.Of(cluster))
+        {
+            if (note.Unused is null || known.Contains(note))
+            {
+                log.EntryNote(note.Text);
+            }
+            else
+            {
+                log.ClusterFileWarning(note.Text);
+            }
         }
     }
 
@@ -26,23 +55,22 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
     {
         try
         {
-            EdgePolicy edge = identity.Cluster.Edge;
-            WitnessEntry self = identity.Self;
+            ClusterFile before = identity.Cluster;
             identity.Reload(options);
             limiter.KeepOnly(identity.Certificate.Pin);
             lifetime.EndCalls();
             Reloaded?.Invoke();
             _hasFailed = false;
-            LogWarnings(identity.Cluster, log);
-            string later = string.Join(", ", ((string[])
+            LogWarnings(identity.Cluster, log, before);
+            string[] later =
             [
-                identity.Cluster.Edge == edge ? "" : "the edge section",
-                options.Listen is not null || identity.Self.Address == self.Address ? "" : "this witness's address",
-                identity.Self.Socket == self.Socket ? "" : "this witness's socket",
-            ]).Where(change => change.Length > 0));
+                .. identity.SettingsForRestart(options),
+                .. identity.KeysForRestart(options),
+                .. TieringFiles?.Differs == true ? ["the tiering file or its credentials"] : Array.Empty<string>(),
+            ];
             if (later.Length > 0)
             {
-                log.RestartNeeded(later);
+                log.RestartNeeded(string.Join(", ", later));
             }
 
             log.Reloaded(options.ClusterFile, identity.Cluster.Clients.Count, identity.Cluster.Topics.Count);

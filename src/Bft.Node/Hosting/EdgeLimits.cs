@@ -7,6 +7,7 @@ namespace Bft.Node;
 /// A session is a call on which the caller has proven its key. An identity is such a key. A stranger, in the names
 /// below, is a connection without a session.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EdgeLimits
 {
     private const int KiB = 1024;

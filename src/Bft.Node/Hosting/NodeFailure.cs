@@ -6,6 +6,7 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>The exit codes of a witness process. Codes below 30 belong to the other <c>bft</c> commands.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class NodeExitCode
 {
     /// <summary>The witness was asked to stop, and stopped cleanly.</summary>
@@ -43,6 +44,7 @@ public static class NodeExitCode
 
 /// <summary>Thrown when a witness cannot start or cannot continue. The message tells the operator what to do.</summary>
 [SuppressMessage("Naming", "CA1710", Justification = "It is what the operator sees: a failure with an exit code.")]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class NodeFailure : Exception
 {
     /// <summary>Creates a failure with an exit code, a message for the operator and an optional cause.</summary>
@@ -58,6 +60,8 @@ public sealed class NodeFailure : Exception
     {
         NodeFailure failure => failure,
         ClusterFileException => new NodeFailure(NodeExitCode.Settings, cause.Message, cause),
+        MetricsAddressException address =>
+            new NodeFailure(address.IsInUse ? NodeExitCode.PortTaken : NodeExitCode.Settings, cause.Message, cause.InnerException),
         KeyFileException => new NodeFailure(NodeExitCode.Key, cause.Message, cause),
         ForeignJournalException or JournalMismatchException or ForeignStoreException => new NodeFailure(NodeExitCode.ForeignData, cause.Message, cause),
         JournalDamageException => new NodeFailure(NodeExitCode.JournalDamaged, cause.Message, cause),

@@ -16,6 +16,7 @@ using static Grpc.Health.V1.HealthCheckResponse.Types;
 namespace Bft.Node;
 
 /// <summary>Runs a witness in the current process.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class NodeHost
 {
     /// <summary>Starts a witness and runs it until the token is cancelled or the witness fails.</summary>
@@ -49,7 +50,7 @@ public static class NodeHost
 
     private static async Task RunAsync(NodeOptions options, SystemLimits system, SighupHandler sighup, CancellationToken cancellationToken)
     {
-        FileWatch? watch = options.ReloadsOnChange ? new FileWatch(options) : null;
+        FileWatch? watch = options.ReloadsOnChange ? ConfigurationReload.WatchFiles(options) : null;
         using NodeIdentity identity = NodeIdentity.Load(options);
         NodeLog LogTo(TextWriter output) => new(output, identity.Index, options.LogFormat, options.LogLevel);
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
@@ -79,6 +80,7 @@ public static class NodeHost
         WitnessRole role = new(newest.At(Epoch.Zero)!, identity.Index, RememberedSignatures.Instance.Remembering(identity.Signer), options.Limits)
         {
             OtherKeys = key => identity.SignerOf(key) is { } signer ? RememberedSignatures.Instance.Remembering(signer) : null,
+            FollowerKeys = index => PeerRules.FollowerKeyOf(identity.Cluster, index),
             MayPublish = stream => identity.Cluster.MayPublish(stream.Topic, stream.Publisher),
         };
         IDisk disk = options.Disk(options.DataDirectory);
@@ -130,13 +132,18 @@ public static class NodeHost
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
         ConnectionLimiter limiter = new(options.Edge, log);
         StallDetector stalls = new(() => core.Progress, log);
-        ConfigurationReload reload = new(options, identity, lifetime, limiter, log) { Reloaded = () => peers.Update(reconnects: false) };
+        ConfigurationReload reload = new(options, identity, lifetime, limiter, log)
+        {
+            Reloaded = () => peers.Update(reconnects: false),
+            TieringFiles = tiering?.Files,
+        };
+        peers.OnEnded = catchUp.Disconnect;
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
         StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load) { Tiering = tiering };
         new NodeGauges(instruments.Meter, status).Register(() => identity.Committee, driver.Recorded, load, limiter, lines);
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
-        StorageClock clock = new(Path.Combine(options.DataDirectory, "clock"), () => journal.ClockMs, TimeProvider.System);
+        StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
         ListCall listings = new(new Catalog(store, clock), options.Edge.MessagePatience);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(

@@ -12,9 +12,12 @@ namespace Bft.Node;
 internal sealed class NodeIdentity : IDisposable
 {
     private readonly Lock _gate = new();
+    private readonly EdgePolicy _edgeAtStart;
     private volatile Replaceable _current;
+    private volatile bool _gotKeyLate;
 
-    private NodeIdentity(Replaceable current, WitnessIndex index, IPEndPoint listen) => (_current, Index, Listen) = (current, index, listen);
+    private NodeIdentity(Replaceable current, WitnessIndex index, IPEndPoint listen) =>
+        (_current, _edgeAtStart, Index, Listen) = (current, current.Cluster.Edge, index, listen);
 
     /// <summary>As it was read last, with the newest committee.</summary>
     public ClusterFile Cluster => _current.Cluster;
@@ -56,7 +59,8 @@ internal sealed class NodeIdentity : IDisposable
                     + $"{options.ClusterFile}. Check that the key and the cluster file are from the same cluster. A new "
                     + "witness must be listed under followers.");
             WitnessEntry self = cluster.EntryOf(index)!;
-            return new NodeIdentity(new Replaceable(cluster, TlsCertificate.Load(options, self), keys, self), index, options.Listen ?? ListenAt(self));
+            TlsCertificate certificate = TlsCertificate.Load(options, self, cluster.ListedOf(index) is not null);
+            return new NodeIdentity(new Replaceable(cluster, certificate, keys, self), index, options.Listen ?? ListenAt(self));
         }
         catch
         {
@@ -82,17 +86,61 @@ internal sealed class NodeIdentity : IDisposable
                 + $"{Committee.Cluster}. `bft committee` changes the witnesses.");
         }
 
+        if (!Committee.TryFollow(read.Committee.Chain.Span, Ed25519.Instance, out _, out _))
+        {
+            throw new NodeFailure(NodeExitCode.Settings,
+                $"{ClusterFile.ChainFileName} beside {options.ClusterFile} has other changes of committee than this witness has "
+                + "adopted. `bft committee export` writes the cluster's chain.");
+        }
+
         // The certificate before stays undisposed: handshakes under way use it.
-        TlsCertificate certificate = TlsCertificate.Load(options, read.With(Committee).EntryOf(Index) ?? Self);
+        ClusterFile now = read.With(Committee);
+        TlsCertificate certificate = TlsCertificate.Load(options, now.EntryOf(Index) ?? Self, now.ListedOf(Index) is not null);
         Ed25519Signer[] keys = WithNextKey(_current.Keys, options);
         lock (_gate)
         {
+            // The core looks for its key when an epoch begins, so it misses one that comes afterwards.
+            _gotKeyLate |= keys.Skip(_current.Keys.Length).Any(key => Committee.IndexOf(key.PublicKey) is not null);
             _current = _current with { Cluster = read.With(Committee), Certificate = certificate, Keys = keys };
         }
 
         if (read.Committee.Epoch.Value > Committee.Epoch.Value)
         {
             OnLearned(read.Committee);
+        }
+    }
+
+    /// <summary>Names the settings that differ from those with which the witness started, and that only a start applies.</summary>
+    public IEnumerable<string> SettingsForRestart(NodeOptions options) => ((string?[])
+    [
+        Cluster.Edge == _edgeAtStart ? null : "the edge section",
+        options.Listen is not null || ListenAt(Self).Equals(Listen) ? null : "this witness's address",
+        Self.Socket == _current.First.Socket ? null : "this witness's socket",
+    ]).OfType<string>();
+
+    /// <summary>Names the key files that differ from the keys with which the witness signs.</summary>
+    public IEnumerable<string> KeysForRestart(NodeOptions options)
+    {
+        string nextFile = options.KeyFile + NodeOptions.NextKeySuffix;
+        (PublicKey? present, PublicKey? next) = (KeyIn(options.KeyFile), KeyIn(nextFile));
+        bool IsWithdrawn(Ed25519Signer key) => Committee.IndexEverOf(key.PublicKey) is null && key.PublicKey != present && key.PublicKey != next;
+        return ((string?[])
+        [
+            present is { } key && SignerOf(key) is not null ? null : options.KeyFile,
+            _gotKeyLate || _current.Keys.Skip(1).Any(IsWithdrawn) ? nextFile : null,
+        ]).OfType<string>();
+
+        PublicKey? KeyIn(string path)
+        {
+            try
+            {
+                using Ed25519Signer signer = LoadKey(path, options);
+                return signer.PublicKey;
+            }
+            catch (KeyFileException)
+            {
+                return null;
+            }
         }
     }
 

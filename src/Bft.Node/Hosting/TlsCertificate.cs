@@ -28,7 +28,7 @@ internal sealed class TlsCertificate : IDisposable
 
     /// <exception cref="NodeFailure">The files cannot be used, or do not match the pin.</exception>
     /// <exception cref="KeyFileException">The key file is missing or accessible to others.</exception>
-    public static TlsCertificate Load(NodeOptions options, WitnessEntry self)
+    public static TlsCertificate Load(NodeOptions options, WitnessEntry self, bool isListed = true)
     {
         (string certificatePath, string keyPath) = PathsOf(options);
         X509Certificate2 certificate = Read(certificatePath, keyPath, options.KeyPermissions);
@@ -36,9 +36,11 @@ internal sealed class TlsCertificate : IDisposable
         {
             certificate.Dispose();
             throw new NodeFailure(NodeExitCode.Key,
-                $"{certificatePath}: cluster.yaml pins {self.Pin}{(self.NextPin is { } next ? $" and {next}" : "")} "
+                $"{certificatePath}: {(isListed ? "cluster.yaml" : "the last change of committee")} pins {self.Pin}"
+                + $"{(self.NextPin is { } next ? $" and {next}" : "")} "
                 + $"for witness {self.Index}, but this certificate has the pin {pin}. "
-                + "Use the matching certificate, or update the pin in every copy of cluster.yaml.");
+                + $"Use the matching certificate, or {(isListed ? "update the pin" : "list the witness under followers")} in every copy "
+                + "of cluster.yaml.");
         }
 
         try

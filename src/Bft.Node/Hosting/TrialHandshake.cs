@@ -35,21 +35,11 @@ internal static class TrialHandshake
         await Task.WhenAll(sides);
     }
 
-    private sealed class PipeEnd(Stream input, Stream output) : Stream
+    private sealed class PipeEnd(Stream input, Stream output) : SequentialStream
     {
         public override bool CanRead => true;
 
         public override bool CanWrite => true;
-
-        public override bool CanSeek => false;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position
-        {
-            get => throw new NotSupportedException();
-            set => throw new NotSupportedException();
-        }
 
         public override int Read(byte[] buffer, int offset, int count) => input.Read(buffer, offset, count);
 
@@ -62,9 +52,5 @@ internal static class TrialHandshake
             output.WriteAsync(buffer, cancellationToken);
 
         public override void Flush() => output.Flush();
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
     }
 }

@@ -10,13 +10,13 @@ namespace Bft.Node;
 /// <summary>Answers queries about topics and streams from the store (R9). Thread-safe.</summary>
 internal sealed class Catalog(BatchStore store, StorageClock clock)
 {
-    /// <summary>A batch can be newer than its stored time by the clock's step, and by a few ticks of the core.</summary>
-    private const long SlackMs = WitnessJournal.ClockStep + 100;
-
-    /// <summary>One query reads statements for at most this long. Later queries continue the count.</summary>
-    private static readonly long CountingTime = Stopwatch.Frequency / 2;
+    /// <summary>A batch can be newer than its stored time by the clock's step and tolerance, and by a few ticks of the core.</summary>
+    private const long SlackMs = WitnessJournal.ClockStep + StorageClock.ToleranceMs + 100;
 
     private readonly MessageCounts _counts = new();
+
+    /// <summary>One query reads statements for at most this many ticks of <see cref="Stopwatch"/>. Later queries continue the count.</summary>
+    public long CountingTime { get; init; } = Stopwatch.Frequency / 2;
 
     /// <summary>Returns the frames of the answer, each made when it is needed.</summary>
     public IEnumerable<ListingFrame> Answer(QueryFrame query, Predicate<Topic> mayRead)
@@ -105,7 +105,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
     private StreamFigures Since(StreamLog log, long sinceMs)
     {
         StoredHistory history = new(log);
-        long first = history.FirstStored(storedAt => clock.AgeOf(storedAt) - SlackMs <= sinceMs);
+        long first = history.FirstStored(storedAt => clock.LeastAgeOf(storedAt) - SlackMs <= sinceMs);
         return Aged(log, history, history.StartOf(first));
     }
 

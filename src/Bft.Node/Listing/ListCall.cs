@@ -14,7 +14,7 @@ internal sealed class ListCall(Catalog catalog, TimeSpan queryTimeout)
 
     /// <exception cref="RpcException">The query is malformed or late, or the caller may not read its topic.</exception>
     public async Task RunAsync(
-        IAsyncStreamReader<IListRequest> requests, RangeWriter<IListReply> writer, ClusterFile cluster, Session session,
+        IAsyncStreamReader<IListRequest> requests, RangeWriter<IListReply> writer, ClusterFile cluster, AuthenticatedCaller session,
         CancellationToken cancellationToken)
     {
         QueryFrame query = await QueryAsync(requests, cancellationToken);

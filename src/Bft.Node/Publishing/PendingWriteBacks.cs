@@ -21,6 +21,15 @@ internal sealed class PendingWriteBacks
     private readonly SortedDictionary<StreamId, List<Entry>> _streams = [];
     private readonly Dictionary<PublicKey, int> _entries = []; // bound: the cluster's clients
 
+    /// <summary>Lists who waits for which stream, once for each call, for the simulator's checkers.</summary>
+    public List<(PublicKey Client, StreamId Stream)> List()
+    {
+        lock (_gate)
+        {
+            return [.. _streams.SelectMany(stream => stream.Value.Select(entry => (entry.Client, stream.Key)))];
+        }
+    }
+
     /// <summary>A certificate is handed over, not yet verified. False when the client has too many already.</summary>
     /// <param name="batch">What it claims to certify.</param>
     /// <param name="client">Who hands it over.</param>
@@ -42,6 +51,12 @@ internal sealed class PendingWriteBacks
             }
 
             int count = _entries.GetValueOrDefault(client);
+#if PLANTED
+            if (Planted.Is("hand-overs-one-quota") && _entries.Values.Sum() >= StreamsPerClientMax)
+            {
+                return false;
+            }
+#endif
             if (count >= StreamsPerClientMax)
             {
                 return false;

@@ -6,7 +6,7 @@ namespace Bft.Node;
 
 /// <summary>Reads one publish call. Each frame waits for admission, is validated, and then goes to the core.</summary>
 internal sealed class PublishCall(
-    Session session, Committee committee, AdmissionQueue admissions, PublishValidator validator, CoreMailbox core,
+    AuthenticatedCaller session, Committee committee, AdmissionQueue admissions, PublishValidator validator, CoreMailbox core,
     Outbox<IPublishReply> outbox, WaitingMemory memory)
 {
     private readonly Queue<Asked> _waiting = new(); // bound: AdmissionQueue.MayAskAhead

@@ -4,31 +4,26 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Wire.Dialing;
-using Grpc.Core;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Fetches from peers what is missing here (W5, W6, W8, S1). What, from which peer, how many at a time and when no longer: the core decides.</summary>
-internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetches fetches, CoreMailbox core, EdgeLimits limits, ILogger log, CancellationToken stopping) : IDisposable
+internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetches fetches, CoreMailbox core, EdgeLimits limits, ILogger log, CancellationToken stopping)
+    : RunningFetches<FetchOrder>(core, stopping), IDisposable
 {
-    private readonly ConcurrentDictionary<FetchOrder, CancellationTokenSource> _running = []; // bound: the core's fetches at a time
     private readonly ConcurrentDictionary<WitnessIndex, PeerChannel> _channels = []; // one to a peer, dialled by its first fetch; bound: the committee
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
 
-    public void Start(FetchOrder order)
+    /// <summary>
+    /// Makes the next fetch dial again, because the connection may have failed or the peer may have another certificate by now.
+    /// Other fetches on that connection would fail too, or they are served by a liar.
+    /// </summary>
+    public void Disconnect(WitnessIndex peer)
     {
-        CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        _running[order] = over;
-        CancellationToken token = over.Token;
-        _ = Task.Run(() => RunAsync(order, over, token), CancellationToken.None);
-    }
-
-    public void Abandon(FetchOrder order)
-    {
-        if (_running.TryRemove(order, out CancellationTokenSource? over))
+        if (_channels.TryRemove(peer, out PeerChannel? channel))
         {
-            _ = EndAsync(over);
+            channel.Dispose();
         }
     }
 
@@ -40,47 +35,17 @@ internal sealed class CatchUp(NodeIdentity identity, PeerDialer dialer, PeerFetc
         }
     }
 
-    /// <summary>Whoever takes a source out disposes it: until then the process remembers it, to cancel it when it stops.</summary>
-    private static async Task EndAsync(CancellationTokenSource over)
+    protected override void OnFailed(FetchOrder order, Exception error, bool wasCancelled)
     {
-        await over.CancelAsync();
-        over.Dispose();
-    }
-
-    /// <summary>The next fetch dials: the connection may be what failed, or the peer have another certificate by now. What else runs on it would fail too, or comes from a liar.</summary>
-    private void Disconnect(WitnessIndex peer)
-    {
-        if (_channels.TryRemove(peer, out PeerChannel? channel))
+        if (!wasCancelled)
         {
-            channel.Dispose();
+            log.FetchFailed(order.Stream.ToString()[..8], order.Peer.Value, order.From.Value, CallFailures.Describe(error));
+            Disconnect(order.Peer);
         }
     }
 
-    private async Task RunAsync(FetchOrder order, CancellationTokenSource over, CancellationToken token)
-    {
-        try
-        {
-            await FetchAsync(order, token);
-        }
-        catch (Exception e) when (e is RpcException or TimeoutException or OperationCanceledException)
-        {
-            if (!token.IsCancellationRequested)
-            {
-                log.FetchFailed(order.Stream.ToString()[..8], order.Peer.Value, order.From.Value, CallFailures.Describe(e));
-                Disconnect(order.Peer);
-            }
-        }
-        finally
-        {
-            if (_running.TryRemove(new KeyValuePair<FetchOrder, CancellationTokenSource>(order, over)))
-            {
-                over.Dispose();
-            }
+    protected override CoreInput EndOf(FetchOrder order) => new FetchEndedInput(order) { Fetch = order };
 
-            core.Post(new FetchEndedInput(order) { Fetch = order });
-        }
-    }
-
-    private Task FetchAsync(FetchOrder order, CancellationToken cancellationToken) => fetches.RunAsync(
+    protected override Task FetchAsync(FetchOrder order, CancellationToken cancellationToken) => fetches.RunAsync(
         order, _channels.GetOrAdd(order.Peer, dialer.ChannelTo), new CatchUpValidator(identity.Cluster, Ed25519.Instance, _batches, order, limits.InputBytesPerCallMax), cancellationToken);
 }

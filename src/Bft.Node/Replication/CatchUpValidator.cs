@@ -33,7 +33,7 @@ internal sealed class CatchUpValidator(ClusterFile cluster, ISignatureScheme sch
         order.Stream,
         order.From,
         order.IsWithoutBodies ? order.BodiesFrom.Preceding : order.To,
-        WithBodies: !order.IsWithoutBodies,
+        WithBodies: !order.IsWithoutBodies && !order.IsBodyOptional,
         order.Batch);
 
     /// <inheritdoc/>
@@ -103,6 +103,14 @@ internal sealed class CatchUpValidator(ClusterFile cluster, ISignatureScheme sch
         if (!order.IsToKeep && !cluster.MayPublish(statement.Header.Topic, statement.Header.Publisher))
         {
             return default;
+        }
+
+        if (order.IsBodyOptional && signed.Body.IsEmpty)
+        {
+            signed.BodyOwner?.Dispose();
+            return batches.TryVerifyStatement(signed.Statement.Span, signed.Signature, out VerifiedStatement? original, out reason)
+                ? ValidatedFrame.Of(new OriginalInput(order.Peer, original) { Bytes = statement.Bytes.Length })
+                : ValidatedFrame.Lied(reason);
         }
 
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)

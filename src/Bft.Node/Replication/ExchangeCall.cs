@@ -14,17 +14,20 @@ internal sealed class ExchangeCall(ExchangeValidator validator, CoreMailbox core
         {
             heard();
             ValidatedFrame taken = validator.Take(requests.Current);
-            if (taken.Fault is { } fault)
-            {
-                throw new RpcException(new Status(StatusCode.InvalidArgument, fault));
-            }
-
             if (taken.Input is { } input)
             {
                 await core.PostAsync(input, budget, cancellationToken);
             }
 
-            await allowance.PayAsync(validator.Cost, cancellationToken);
+            if (taken.Input is not null || taken.Fault is null)
+            {
+                await allowance.PayAsync(validator.Cost, cancellationToken);
+            }
+
+            if (taken.Fault is { } fault)
+            {
+                throw new RpcException(new Status(StatusCode.InvalidArgument, fault));
+            }
         }
     }
 }

@@ -22,6 +22,7 @@ namespace Bft.Node;
 internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, WitnessIndex peer, BatchStore store, CountedSignatures signatures)
 {
     private const long PageCost = 1000; // microseconds of the core's time
+    private const long StatementsCost = 1000; // microseconds for reading a full answer
     private const int AckBytes = 4; // in memory, for each byte on the wire
     private const int TipsMax = 256;
     private const int TipBytes = 40;
@@ -33,6 +34,7 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
     private readonly List<Slot> _tips = []; // bound: TipsMax
     private AckBundle? _late;
+    private long _answerCost;
 
     /// <summary>Whether this witness's cluster.yaml lists a key under clients.</summary>
     public required Predicate<PublicKey> IsClient { get; init; }
@@ -63,9 +65,11 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
         // A quorum's signatures over what is not stored here: nobody can make up many of these, and whoever catches up wants them all.
         long verified = signatures.Take();
-        Cost = Allowance.CostOf(frame) + (input is InventoryRequestInput ? PageCost : 0) + (input is CertificateInput ? 0 : verified * Allowance.Signature);
+        Cost = Allowance.CostOf(frame) + (input is InventoryRequestInput or ReadinessQuestionInput ? PageCost : 0)
+            + (input is CertificateInput ? 0 : verified * Allowance.Signature);
+        (Cost, _answerCost) = (Cost + _answerCost, 0);
         return reason != RejectReason.None
-            ? ValidatedFrame.Faulty($"A message fails verification: {RejectSentence.Of(reason)}.")
+            ? ValidatedFrame.Faulty($"A message fails verification: {RejectSentence.Of(reason)}.", input as VotesInput)
             : input is not null ? ValidatedFrame.Of(input)
             : default;
     }
@@ -78,19 +82,28 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
     private CoreInput? OnCommitteeMessage(CommitteeFrame frame, out RejectReason reason)
     {
-        reason = CommitteeMessage.TryParse(committee.Cluster, frame.Message.Span, out CommitteeMessage? message) ? RejectReason.None : RejectReason.Malformed;
-        int bytes = AckBytes * frame.Message.Length;
+        reason = frame.TryParse(committee.Cluster, out CommitteeMessage? message) ? RejectReason.None : RejectReason.Malformed;
+        int bytes = AckBytes * (frame.Message.Length + frame.Extension.Length);
         switch (message, Standing)
         {
             case (VotesMessage votes, WitnessStanding.Member):
                 return OnVotes(votes, bytes, out reason);
+            case (ReadinessQuestion question, WitnessStanding.Member):
+                return new ReadinessQuestionInput(peer, question) { Bytes = bytes };
+            case (ReadinessAnswer answer, not WitnessStanding.Leaver):
+                return new ReadinessAnswerInput(peer, answer, answer.Possession.ProvesPossession(peer, signatures)) { Bytes = bytes };
+            case (BatchAnswer { Batches: [] } empty, WitnessStanding.Follower):
+                return new BatchAnswerInput(peer, empty) { Bytes = bytes };
             case (InventoryRequest request, WitnessStanding.Member):
                 return new InventoryRequestInput(request, Reply);
             case (InventoryPage page, not WitnessStanding.Follower):
                 return new InventoryPageInput(peer, page) { Bytes = bytes };
             case (BatchQuestion question, not WitnessStanding.Leaver):
+                _answerCost = StatementsAnswer.AskedBy(question) is null ? 0 : StatementsCost;
                 Reply(StoredBatches.Answer(store, question, _ => true));
                 return null;
+            case (StatementsAnswer statements, not WitnessStanding.Follower):
+                return new StatementsInput(peer, statements) { Bytes = bytes };
             case (BatchAnswer answer, not WitnessStanding.Follower):
                 return new BatchAnswerInput(peer, answer) { Bytes = bytes };
             default:
@@ -98,21 +111,22 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         }
     }
 
-    private VotesInput? OnVotes(VotesMessage message, int bytes, out RejectReason reason)
+    /// <summary>E2: the genuine votes count, even though a forged one among them ends the call.</summary>
+    private VotesInput OnVotes(VotesMessage message, int bytes, out RejectReason reason)
     {
         reason = RejectReason.None;
         List<VerifiedVotes> all = [];
         foreach (Votes votes in message.Votes)
         {
-            if (!votes.TryVerify(committee, signatures, out VerifiedVotes? verified, out reason))
+            if (votes.KeepValid(committee, signatures, out RejectReason flaw) is { } verified)
             {
-                return null;
+                all.Add(verified);
             }
 
-            all.Add(verified);
+            reason = reason == RejectReason.None ? flaw : reason;
         }
 
-        return new VotesInput(all) { Bytes = bytes };
+        return new VotesInput(peer, all, message.Voter) { Bytes = bytes };
     }
 
     private AcksInput? OnAcks(AcksFrame frame, out RejectReason reason)
@@ -122,6 +136,14 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         {
             return null;
         }
+
+#if PLANTED
+        if (Planted.Is("late-ack-drops-bundle") && bundle.Root.Witness != self && store.IsCertified(bundle.Leaves[0].Statement.Batch))
+        {
+            reason = RejectReason.None;
+            return null;
+        }
+#endif
 
         // Acks of slots that are certified already change nothing: the slower half of a committee costs no signature.
         // Not my own: they may show that I forgot (W9).

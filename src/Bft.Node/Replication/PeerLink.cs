@@ -8,27 +8,14 @@ using Bft.Wire.Services;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Polly;
-using Polly.Retry;
 
 namespace Bft.Node;
 
 /// <summary>The call on which this witness tells one peer what it acks and stores (W7, W8); dialled again for ever.</summary>
 internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits limits, CoreMailbox core, ILogger log)
 {
-    private static readonly ResiliencePipeline Redial = new ResiliencePipelineBuilder()
-        .AddRetry(new RetryStrategyOptions
-        {
-            ShouldHandle = new PredicateBuilder().Handle<RpcException>().Handle<TimeoutException>(),
-            MaxRetryAttempts = int.MaxValue,
-            BackoffType = DelayBackoffType.Exponential,
-            UseJitter = true,
-            Delay = TimeSpan.FromMilliseconds(50),
-            MaxDelay = TimeSpan.FromSeconds(2),
-        })
-        .Build();
-
-    /// <summary>What lasts less is no link: a peer that ends each one at once is not dialled in a circle. Unit: milliseconds.</summary>
-    private const long LastingMs = 5_000;
+    private static readonly ResiliencePipeline Redial =
+        RedialPolicy.Create(failure => failure is RpcException or TimeoutException, TimeProvider.System);
 
     /// <summary>So many may end soon, one after the other: a peer starts, stops, or reads cluster.yaml again.</summary>
     private const int SoonMax = 3;
@@ -47,6 +34,9 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
     /// <summary>The peer's standing when the link was made. A change of committee replaces the link.</summary>
     public WitnessStanding? Standing { get; set; }
+
+    /// <summary>The peer's address, pins and socket when the link was made. A reload that changes them replaces the link.</summary>
+    public WitnessEntry? Route { get; set; }
 
     /// <summary>Tells whether the peer is to be dialled now.</summary>
     public Func<bool> IsWanted { get; set; } = () => true;
@@ -100,7 +90,8 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
                 }
             }
 
-            soon = _openedAt > 0 && Environment.TickCount64 - _openedAt < LastingMs ? soon + 1 : 0;
+            // A peer that ends each session at once must not be dialled in a tight loop.
+            soon = _openedAt > 0 && Environment.TickCount64 - _openedAt < RedialPolicy.GoodSessionMs ? soon + 1 : 0;
             if (soon > SoonMax)
             {
                 TimeSpan pause = TimeSpan.FromSeconds(Math.Min(PauseMaxSeconds, 0.25 * (1 << Math.Min(soon - SoonMax, 8))));

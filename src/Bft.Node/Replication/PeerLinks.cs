@@ -30,6 +30,9 @@ internal sealed class PeerLinks : IDisposable
     /// <summary>Tells whether the take-over still needs the previous committee.</summary>
     public Func<bool> NeedsLeavers { get; set; } = () => true;
 
+    /// <summary>Is told of a peer whose address, pins or socket have changed or are gone, so that other connections to it end too.</summary>
+    public Action<WitnessIndex> OnEnded { get; set; } = _ => { };
+
     public PeerLink? Of(WitnessIndex peer) => Array.Find(_links, link => link.Peer == peer);
 
     /// <summary>Starts and ends links until they match the peers.</summary>
@@ -40,11 +43,16 @@ internal sealed class PeerLinks : IDisposable
         {
             ClusterFile cluster = _identity.Cluster;
             PeerLink[] before = _links;
-            _links = [.. PeerRules.PeersOf(cluster, _identity.Index, _identity.Standing).Select(peer => (reconnects ? null : Of(peer)) ?? NewLink(peer, cluster))];
+            _links = [.. PeerRules.PeersOf(cluster, _identity.Index, _identity.Standing).Select(peer =>
+                !reconnects && Of(peer) is { } link && link.Route == RouteTo(peer, cluster) ? link : NewLink(peer, cluster))];
             foreach (PeerLink ended in before.Except(_links))
             {
                 _stops.Remove(ended, out CancellationTokenSource? stop);
                 _ = stop?.CancelAsync();
+                if (Of(ended.Peer)?.Route != ended.Route)
+                {
+                    OnEnded(ended.Peer);
+                }
             }
 
             StartLinks();
@@ -104,10 +112,15 @@ internal sealed class PeerLinks : IDisposable
         }
     }
 
+    /// <summary>A connection checks the pin only in its handshake, so one to a key that is no longer pinned must be ended.</summary>
+    private static WitnessEntry? RouteTo(WitnessIndex peer, ClusterFile cluster) =>
+        cluster.EntryOf(peer) is { } entry ? entry with { Key = default } : null;
+
     private PeerLink NewLink(WitnessIndex peer, ClusterFile cluster)
     {
         PeerLink link = _newLink(peer);
         link.Standing = cluster.StandingOf(peer);
+        link.Route = RouteTo(peer, cluster);
         link.IsWanted = () => link.Standing != WitnessStanding.Leaver || NeedsLeavers() || link.WasHeardWithin(LeaverHeardMs);
         return link;
     }

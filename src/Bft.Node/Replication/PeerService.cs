@@ -17,7 +17,7 @@ internal sealed class PeerService(
     private async Task ExchangeAsync(
         IAsyncStreamReader<IExchangeRequest> requests, IServerStreamWriter<IExchangeReply> replies, ServerCallContext context, CancellationToken over)
     {
-        Session session = await sessions.OpenAsync(requests, replies, isForPeers: true, context, over);
+        AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: true, context, over);
         PeerLink link = peers.Of(session.Peer!.Value) ?? throw new RpcException(new Status(StatusCode.PermissionDenied,
             session.Peer == identity.Index
                 ? "The caller uses this witness's own key. Check the witnesses' addresses in cluster.yaml."

@@ -14,7 +14,7 @@ internal static class FrameBytes
         BatchFrame batch => Overhead + batch.Batch.Body.Length,
         CertifiedFrame certified => Of(certified),
         StandingFrame standing => Of(standing),
-        CommitteeFrame committee => Overhead + committee.Message.Length,
+        CommitteeFrame committee => Overhead + committee.Message.Length + committee.Extension.Length,
         _ => Overhead,
     };
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.IO.Pipelines;
 
 namespace Bft.Node;
@@ -13,13 +12,6 @@ namespace Bft.Node;
 internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLimits limits) : TappedReader(inner)
 {
     private const int PrefaceLength = 24;
-    private const int HeadLength = 9;
-    private const byte Data = 0;
-    private const byte ResetStream = 3;
-    private const byte Ping = 6;
-    private const byte Ack = 1;
-    private const byte WindowUpdate = 8;
-    private const byte Padded = 8;
 
     /// <summary>What Kestrel's settings announce (SETTINGS_MAX_FRAME_SIZE). Unit: bytes.</summary>
     private const int FrameBytesMax = 16 * 1024;
@@ -27,7 +19,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
     /// <summary>A DATA frame below this is not worth its head. Unit: bytes.</summary>
     private const int TinyData = 32;
 
-    private readonly byte[] _head = new byte[HeadLength];
+    private readonly byte[] _head = new byte[Http2FrameHead.Length];
     private readonly FrameBudget _budget = new(limits);
     private int _headLength;
     private (int Stream, int Length)? _padded; // a DATA frame whose first byte, the length of its padding, is due
@@ -66,41 +58,43 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
                 continue;
             }
 
-            int copied = Math.Min(HeadLength - _headLength, bytes.Length);
+            int copied = Math.Min(Http2FrameHead.Length - _headLength, bytes.Length);
             bytes[..copied].CopyTo(_head.AsSpan(_headLength));
             _headLength += copied;
             bytes = bytes[copied..];
-            if (_headLength == HeadLength)
+            if (_headLength == Http2FrameHead.Length)
             {
                 _headLength = 0;
-                OnFrame(BinaryPrimitives.ReadInt32BigEndian(_head) >>> 8, _head[3], BinaryPrimitives.ReadInt32BigEndian(_head.AsSpan(5)) & int.MaxValue);
+                OnFrame(Http2FrameHead.Read(_head));
             }
         }
     }
 
-    private void OnFrame(int length, byte type, int stream)
+    private void OnFrame(Http2FrameHead head)
     {
+        (int length, Http2FrameType type, _, int stream) = head;
         _skip = length;
-        if (type == Data && length <= FrameBytesMax) // a longer one ends the connection, and in Kestrel's way
+        if (type == Http2FrameType.Data && length <= FrameBytesMax) // a longer one ends the connection, and in Kestrel's way
         {
             state.OnBody(stream, length);
-            _padded = length > 0 && (_head[4] & Padded) != 0 ? (stream, length) : null;
+            _padded = length > 0 && head.IsPadded ? (stream, length) : null;
         }
-        else if (type == ResetStream)
+        else if (type == Http2FrameType.ResetStream)
         {
             state.End(stream);
         }
-        else if (type == Ping && (_head[4] & Ack) != 0)
+        else if (type == Http2FrameType.Ping && head.IsAck)
         {
             // Kestrel pings only a silent caller, so this is the answer to our own.
             state.RoundTrips.OnAnswer();
         }
-        else if (type == WindowUpdate)
+        else if (type == Http2FrameType.WindowUpdate)
         {
             state.WindowUpdates.Count(stream);
         }
 
-        if ((type != Data || length < TinyData + (_padded is null ? 0 : byte.MaxValue)) && !_budget.TryTake(state.IsKnown, Environment.TickCount64))
+        bool isFilled = type == Http2FrameType.Data && length >= TinyData + (_padded is null ? 0 : byte.MaxValue);
+        if (!isFilled && !_budget.TryTake(state.IsKnown, Environment.TickCount64))
         {
             state.Expel("sent too many HTTP/2 frames without content");
         }

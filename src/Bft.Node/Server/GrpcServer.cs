@@ -26,15 +26,9 @@ internal static class GrpcServer
     {
         BlockPool pool = new();
         WebApplicationBuilder builder = WebHosts.CreateBuilder();
-        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => Configure(kestrel, identity, limits, limiter, pool));
-        builder.WebHost.UseSockets(sockets =>
-        {
-            sockets.MaxReadBufferSize = limits.TransportBufferBytes;
-
-            // A block for each connection, idle ones too, of which there are at most ConnectionsMax and StrangersMax; otherwise each read is two system calls.
-            sockets.WaitForDataBeforeAllocatingBuffer = false;
-            sockets.CreateBoundListenSocket = WitnessSocket.Bind;
-        });
+        UseTransport(builder, limits, pool);
+        builder.WebHost.ConfigureKestrel(kestrel => Configure(kestrel, identity, limits, limiter, pool));
+        builder.WebHost.UseSockets(sockets => sockets.CreateBoundListenSocket = WitnessSocket.Bind);
         BoundedTransport.AddTo(builder.Services, limits.SocketsMax);
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = limits.StopTimeout / 2);
         builder.Services.AddGrpc(grpc =>
@@ -48,7 +42,6 @@ internal static class GrpcServer
         builder.Services.AddGrpcReflection();
         builder.Services.AddSingleton<CallStreams>();
         builder.Services.AddSingleton<HealthService>();
-        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(pool);
         builder.Services.AddSingleton(witness);
         builder.Services.AddSingleton(peer);
         WebApplication app = builder.Build();
@@ -58,6 +51,29 @@ internal static class GrpcServer
         app.MapGrpcService<HealthService>();
         app.MapGrpcReflectionService();
         return app;
+    }
+
+    /// <summary>Sets up Kestrel's buffers for long calls. The benchmark's bare server shares them, to be comparable.</summary>
+    public static void UseTransport(WebApplicationBuilder builder, EdgeLimits limits, BlockPool pool)
+    {
+        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
+        {
+            // Streams last and idle: heartbeats of our own tell a dead one.
+            kestrel.Limits.MaxRequestBodySize = null;
+            kestrel.Limits.MinRequestBodyDataRate = null;
+            kestrel.Limits.MinResponseDataRate = null;
+
+            // Several bodies on their way to a subscriber, not one after the other.
+            kestrel.Limits.MaxResponseBufferSize = limits.ResponseBufferBytes;
+        });
+        builder.WebHost.UseSockets(sockets =>
+        {
+            sockets.MaxReadBufferSize = limits.TransportBufferBytes;
+
+            // A block for each connection, idle ones too, of which there are at most ConnectionsMax and StrangersMax; otherwise each read is two system calls.
+            sockets.WaitForDataBeforeAllocatingBuffer = false;
+        });
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(pool);
     }
 
     private static void Configure(KestrelServerOptions kestrel, NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter, BlockPool pool)
@@ -72,13 +88,6 @@ internal static class GrpcServer
         kestrel.Limits.RequestHeadersTimeout = limits.HelloTimeout;
         kestrel.Limits.KeepAliveTimeout = limits.MessagePatience; // of a connection without a call
 
-        // Streams last and idle: heartbeats of our own tell a dead one.
-        kestrel.Limits.MaxRequestBodySize = null;
-        kestrel.Limits.MinRequestBodyDataRate = null;
-        kestrel.Limits.MinResponseDataRate = null;
-
-        // Several bodies on their way to a subscriber, not one after the other.
-        kestrel.Limits.MaxResponseBufferSize = limits.ResponseBufferBytes;
         Http2Limits http2 = kestrel.Limits.Http2;
         http2.MaxStreamsPerConnection = limits.CallsPerConnectionMax;
         http2.MaxRequestHeaderFieldSize = HeaderBytesMax / 2;

@@ -18,31 +18,28 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
 
     private readonly Lock _lock = new();
     private readonly Dictionary<StreamId, int> _tips = []; // where the tip of a stream waits; bound: as many as frames
+    private readonly Signal _changed = new();
     private List<T> _frames = [];
     private long _bytes;
     private long _underWay; // taken by the writer, which has not come back yet
     private bool _isClosed;
-    private TaskCompletionSource? _wakeUp;
 
     /// <summary>Cancelled when the outbox overflowed: the call is to end.</summary>
     public CancellationTokenSource Over { get; } = new();
 
     public void Post(T frame, int bytes)
     {
-        TaskCompletionSource? wakeUp;
         lock (_lock)
         {
             Add(frame, bytes);
-            wakeUp = TakeWakeUp();
         }
 
-        wakeUp?.TrySetResult();
+        _changed.Set();
     }
 
     /// <summary>A stored tip: only the last one of a stream matters to whoever is late.</summary>
     public void PostTip(StreamId stream, T tip, int bytes)
     {
-        TaskCompletionSource? wakeUp;
         lock (_lock)
         {
             if (_tips.TryGetValue(stream, out int waiting))
@@ -55,24 +52,20 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
             {
                 _tips.Add(stream, _frames.Count - 1);
             }
-
-            wakeUp = TakeWakeUp();
         }
 
-        wakeUp?.TrySetResult();
+        _changed.Set();
     }
 
     /// <summary>What is not written is dropped.</summary>
     public void Close()
     {
-        TaskCompletionSource? wakeUp;
         lock (_lock)
         {
             Drop();
-            wakeUp = TakeWakeUp();
         }
 
-        wakeUp?.TrySetResult();
+        _changed.Set();
     }
 
     /// <summary>Writes what comes until the outbox closes or the call ends; a heartbeat when nothing came for a while.</summary>
@@ -109,23 +102,22 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
 
     private async ValueTask<bool> TakeAsync(List<T> into, TimeSpan heartbeatInterval)
     {
-        Task wakeUp;
-        lock (_lock)
+        for (bool isHeartbeatDue = false; ;)
         {
-            if (TryTake(into))
+            Task changed;
+            lock (_lock)
             {
-                return _isClosed;
+                if (TryTake(into) || isHeartbeatDue)
+                {
+                    return _isClosed;
+                }
+
+                changed = _changed.Next;
             }
 
-            wakeUp = (_wakeUp ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
-        }
-
-        await wakeUp.WaitAsync(heartbeatInterval, Over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        Over.Token.ThrowIfCancellationRequested();
-        lock (_lock)
-        {
-            TryTake(into);
-            return _isClosed;
+            await changed.WaitAsync(heartbeatInterval, Over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Over.Token.ThrowIfCancellationRequested();
+            isHeartbeatDue = !changed.IsCompleted;
         }
     }
 
@@ -166,12 +158,5 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
         _tips.Clear();
         all?.Add(-_bytes);
         _bytes = 0;
-    }
-
-    private TaskCompletionSource? TakeWakeUp()
-    {
-        TaskCompletionSource? wakeUp = _wakeUp;
-        _wakeUp = null;
-        return wakeUp;
     }
 }

@@ -37,7 +37,8 @@ internal readonly record struct ValidatedFrame
 
     public static ValidatedFrame Answer(IPublishReply reply, int bytes, CoreInput? input = null, string? offence = null) => new(input, reply, bytes, null, offence);
 
-    public static ValidatedFrame Faulty(string why) => new(null, null, 0, why);
+    /// <summary>The call ends, after the core has been given the good part of the frame if there is one.</summary>
+    public static ValidatedFrame Faulty(string why, CoreInput? goodPart = null) => new(goodPart, null, 0, why);
 
     /// <summary>A peer sent what it cannot have verified.</summary>
     public static ValidatedFrame Lied(RejectReason reason) => Faulty(reason is RejectReason.OtherParty or RejectReason.OtherSlot

@@ -39,7 +39,7 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 FetchAnswers answers = new(identity.Cluster, store, session.Client, session.Peer);
                 await new FetchCall(answers, RangeWriterOf(responseStream, session, context)).RunAsync(requestStream, over);
             },
@@ -49,7 +49,7 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 TaskCompletionSource<IReadOnlyList<VerifiedEvidence>> held = new(TaskCreationOptions.RunContinuationsAsynchronously);
                 core.Post(new EvidenceListInput(held));
                 TopicVisibility visibility = new(identity.Cluster, session.Client);
@@ -64,7 +64,7 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
+                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
                 bool isBrief = context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.WithoutStreamsHeader);
                 await responseStream.WriteAsync(isBrief ? status.Summary() : status.For(session.Client), over);
             },
@@ -74,7 +74,7 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 await AwaitTakeOverAsync(over);
                 await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity.Cluster, session, over);
             },
@@ -84,7 +84,7 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                Session session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
+                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
                 IStatusRequest? request = await requestStream.MoveNext(over) ? requestStream.Current : null;
                 await responseStream.WriteAsync(CommitteeFrame.From(await new CommitteeCall(identity, store, core).AnswerAsync(request, session, over)), over);
             },
@@ -108,13 +108,13 @@ internal sealed class WitnessService(
         }
     }
 
-    private BoundedWriter<T> Bounded<T>(IServerStreamWriter<T> replies, Session session, ServerCallContext context)
+    private BoundedWriter<T> Bounded<T>(IServerStreamWriter<T> replies, AuthenticatedCaller session, ServerCallContext context)
         where T : class, IFrame => new(replies, slowReaders, session.Client, context.GetHttpContext().Abort);
 
     private async Task PublishAsync(
         IAsyncStreamReader<IPublishRequest> requests, IServerStreamWriter<IPublishReply> replies, ServerCallContext context, CancellationToken cancellationToken)
     {
-        Session session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
+        AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
         ThrowIfNoMember();
         Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
@@ -153,7 +153,7 @@ internal sealed class WitnessService(
         }
     }
 
-    private RangeWriter<T> RangeWriterOf<T>(IServerStreamWriter<T> replies, Session session, ServerCallContext context)
+    private RangeWriter<T> RangeWriterOf<T>(IServerStreamWriter<T> replies, AuthenticatedCaller session, ServerCallContext context)
         where T : class, IFrame
     {
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
@@ -166,7 +166,7 @@ internal sealed class WitnessService(
     private async Task SubscribeAsync(
         IAsyncStreamReader<ISubscribeRequest> requests, IServerStreamWriter<ISubscribeReply> replies, ServerCallContext context, CancellationToken cancellationToken)
     {
-        Session session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
+        AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
         RangeWriter<ISubscribeReply> writer = RangeWriterOf(replies, session, context);
         ISubscribeRequest? first = await requests.MoveNext(cancellationToken) ? requests.Current : null;
         if (first is not StartFrame start)

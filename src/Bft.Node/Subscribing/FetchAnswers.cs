@@ -3,6 +3,7 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Storage;
 using Bft.Wire.Frames;
 
@@ -35,18 +36,22 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
         return frames is not null;
     }
 
-    /// <summary>W6: one batch, certified or not.</summary>
+    /// <summary>W6: one batch, certified or not. E6: its original alone, if the body is gone and the caller can do without it.</summary>
     private IEnumerable<Served<IFetchReply>> Answer(FetchFrame fetch, Digest digest)
     {
         StoredRead<BatchFrame?> read = store.TryFind(fetch.Stream, out StreamLog? log)
-            ? new StoredRead<BatchFrame?>(log, () => StoredFrames.Batch(log, fetch.From, digest))
+            ? new StoredRead<BatchFrame?>(log, () =>
+                fetch.WithBodies ? StoredFrames.Batch(log, fetch.From, digest) : StoredFrames.BatchOrOriginal(log, fetch.From, digest))
             : default;
         if (read.Pending is { } pending)
         {
             yield return new Served<IFetchReply> { Pending = pending };
         }
 
-        BatchFrame? batch = read.Result;
+        BatchFrame? batch = read.Result
+            ?? (!fetch.WithBodies && store.FindReserved(new BatchRef(fetch.Stream, fetch.From, digest)) is { } reserved
+                ? StoredFrames.Original(SignedStatement.From(reserved))
+                : null);
         if (batch is not null)
         {
             yield return new Served<IFetchReply>(batch, IsLast: false);

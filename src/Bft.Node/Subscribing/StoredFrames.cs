@@ -43,6 +43,30 @@ internal static class StoredFrames
         return Sha256.Hash(statement.Bytes.Span) == digest ? Batch(statement, (PooledBuffer)Body(log, sequence).BodyOwner!) : null;
     }
 
+    /// <summary>E6: the same, but the original alone if retention has deleted the body or the disk has damaged it.</summary>
+    public static BatchFrame? BatchOrOriginal(StreamLog log, Sequence sequence, Digest digest)
+    {
+        VerifiedStatement? open = log.FindAboveTip(sequence, digest)?.Statement;
+        SignedStatement? stored = open is null && sequence >= log.FirstKept && sequence < log.End ? log.ReadStatement(sequence) : null;
+        SignedStatement? original = open is not null ? SignedStatement.From(open) : stored;
+        if (original is null || Sha256.Hash(original.Bytes.Span) != digest)
+        {
+            return null;
+        }
+
+        try
+        {
+            return Batch(log, sequence, digest) ?? (sequence < log.Floor || log.FindAboveTip(sequence, digest) is not null ? Original(original) : null);
+        }
+        catch (StoreDamageException failure) when (failure.Reading.Status == JournalReadStatus.Damaged)
+        {
+            return Original(original);
+        }
+    }
+
+    /// <summary>A body is never empty, so an empty one says that there is none.</summary>
+    public static BatchFrame Original(SignedStatement original) => new(new SignedBatch(original.Bytes, original.Signature, default));
+
     /// <summary>A body in pooled memory; dispose its owner when it is written.</summary>
     public static BodyFrame Body(StreamLog log, Sequence sequence)
     {

@@ -30,7 +30,7 @@ internal sealed class TopicSignals
             }
         }
 
-        watched.Signal.Raise();
+        watched.Signal.Set();
     }
 
     /// <summary>A subscription's share in its topic's signal, until it is disposed.</summary>

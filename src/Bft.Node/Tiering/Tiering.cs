@@ -24,6 +24,7 @@ internal sealed class Tiering : IDisposable
     private Tiering(NodeOptions options, NodeIdentity identity, IDisk disk, ILogger log, CancellationToken stopping)
     {
         TieringFile settings = TieringFile.Load(options.TieringFile!);
+        Files = new FileWatch(options.TieringFile, settings.CredentialsFile);
         (_directory, _log) = (options.DataDirectory, log);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token);
@@ -37,6 +38,9 @@ internal sealed class Tiering : IDisposable
     }
 
     public SegmentTier Tier { get; }
+
+    /// <summary>Tells whether the settings or the credentials were edited since they were read.</summary>
+    public FileWatch Files { get; }
 
     public long SegmentBytes { get; }
 

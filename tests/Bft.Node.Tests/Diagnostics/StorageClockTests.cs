@@ -1,55 +1,152 @@
 namespace Bft.Node.Tests.Diagnostics;
 
-public sealed class StorageClockTests : IDisposable
+public sealed class StorageClockTests
 {
-    private readonly string _path = Path.GetTempFileName();
+    private const long Day = 86_400_000;
+
     private readonly Host _host = new();
     private long _steadyMs = 1000;
-
-    public void Dispose() => File.Delete(_path);
 
     [Fact]
     public void Ages_include_the_pauses_between_runs_and_within_one()
     {
         Start();
         Run(5000);
-        _host.NowMs += 60_000;
+        _host.Wait(60_000);
         StorageClock clock = Start();
         Run(4000);
         clock.OnSecond();
-        Assert.Equal((68_000, 3000), (clock.AgeOf(2000), clock.AgeOf(7000)));
+        Assert.Equal((68_000, 3000), (clock.LeastAgeOf(2000), clock.LeastAgeOf(7000)));
 
-        _host.NowMs += 30_000;
+        _host.Wait(30_000);
+        Assert.Equal(0, clock.LeastAgeOf(_steadyMs));
         clock.OnSecond();
-        Assert.Equal((98_000, 33_000), (clock.AgeOf(2000), clock.AgeOf(7000)));
+        Assert.Equal((98_000, 33_000, 0), (clock.LeastAgeOf(2000), clock.LeastAgeOf(7000), clock.LeastAgeOf(_steadyMs)));
+    }
+
+    [Fact]
+    public void The_time_between_two_boots_is_shown_but_proves_no_age()
+    {
+        StorageClock before = Start();
+        Run(60_000);
+        before.OnSecond();
+        _host.Wait(Day);
+        _host.Reboot();
+        StorageClock clock = Start();
+
+        Assert.Equal(Day + 59_000, clock.AgeOf(2000));
+        Assert.InRange(clock.LeastAgeOf(2000), 45_000, 59_000);
+    }
+
+    [Fact]
+    public void The_file_of_version_0_2_gives_the_ages_that_are_shown()
+    {
+        _steadyMs = 10_000;
+        _host.Save([$"0 {_host.UnixMs - Day - _steadyMs}"]);
+        StorageClock clock = Start();
+
+        Assert.Equal(Day + 8000, clock.AgeOf(2000));
+        Assert.InRange(clock.LeastAgeOf(2000), 0, 8000);
     }
 
     [Theory]
-    [InlineData("", -3_600_000)]
-    [InlineData("not numbers", 60_000)]
-    [InlineData("5 5\n1 1", 60_000)]
-    [InlineData("0 9223372036854775807", 60_000)]
-    public void A_damaged_file_or_a_clock_that_is_set_back_makes_nothing_older_than_it_is(string damage, long pauseMs)
+    [InlineData("not numbers")]
+    [InlineData("5 5\n1 1")]
+    [InlineData("0 9223372036854775807")]
+    [InlineData("boot 0 99999999 0")]
+    public void A_damaged_file_makes_nothing_older_than_it_is(string damage)
     {
         Start();
         Run(5000);
-        _host.NowMs += pauseMs;
-        if (damage.Length > 0)
-        {
-            File.WriteAllText(_path, damage);
-        }
+        _host.Wait(60_000);
+        _host.Save(damage.Split('\n'));
 
-        Assert.Equal(4000, Start().AgeOf(2000));
+        StorageClock clock = Start();
+
+        Assert.Equal((0, 4000), (clock.LeastAgeOf(2000), clock.AgeOf(2000)));
     }
 
-    private StorageClock Start() => new(_path, () => _steadyMs, _host);
-
-    private void Run(long ms) => (_steadyMs, _host.NowMs) = (_steadyMs + ms, _host.NowMs + ms);
-
-    private sealed class Host : TimeProvider
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void R9_jumps_that_the_file_does_not_show_make_nothing_older_than_it_is(bool isFileLost)
     {
-        public long NowMs { get; set; } = 1_800_000_000_000;
+        Start();
+        Run(2000);
+        (_host.UnixMs, _steadyMs) = (_host.UnixMs + (3 * Day), _steadyMs + 30_000);
+        _host.Reboot();
+        _host.Save(isFileLost ? [] : _host.Load());
 
-        public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(NowMs);
+        Assert.InRange(Start().LeastAgeOf(2000), 0, 1000);
+    }
+
+    [Fact]
+    public void R9_no_history_of_wrong_clocks_pauses_and_reboots_makes_anything_older_than_it_is()
+    {
+        Random random = new(40);
+        List<(long StoredAt, long RealMs)> stored = [];
+        StorageClock clock = Start();
+        for (int step = 0; step < 1500; step++)
+        {
+            switch (random.Next(8))
+            {
+                case 0:
+                    long jump = random.NextInt64(-3 * Day, 3 * Day);
+                    _host.UnixMs += jump;
+                    _steadyMs += Math.Clamp(jump, 0, 10_000);
+                    break;
+                case 1:
+                    _host.Wait(random.Next(100_000));
+                    break;
+                case 2:
+                    _host.Wait(random.Next(100_000));
+                    _host.UnixMs += random.NextInt64(-3 * Day, 3 * Day);
+                    if (random.Next(2) == 0)
+                    {
+                        _host.Reboot();
+                    }
+
+                    _steadyMs = stored.LastOrDefault().StoredAt + 1000;
+                    clock = Start();
+                    break;
+                default:
+                    Run(random.Next(1000));
+                    break;
+            }
+
+            stored.Add((_steadyMs, _host.RealMs));
+            Assert.All(stored.TakeLast(30), one => Assert.InRange(clock.LeastAgeOf(one.StoredAt), 0, _host.RealMs - one.RealMs + StorageClock.ToleranceMs));
+            clock.OnSecond();
+        }
+    }
+
+    private StorageClock Start() => new(_host, () => _steadyMs);
+
+    private void Run(long ms)
+    {
+        _steadyMs += ms;
+        _host.Wait(ms);
+    }
+
+    private sealed class Host : IClockHost
+    {
+        private IReadOnlyList<string> _file = [];
+        private long _bootedAt;
+
+        public long RealMs { get; private set; }
+
+        public string BootId => $"{_bootedAt}";
+
+        public long MonotonicMs => RealMs - _bootedAt;
+
+        public long UnixMs { get; set; } = 1_800_000_000_000;
+
+        public void Wait(long ms) => (RealMs, UnixMs) = (RealMs + ms, UnixMs + ms);
+
+        public void Reboot() => _bootedAt = RealMs;
+
+        public IReadOnlyList<string> Load() => _file;
+
+        public void Save(IReadOnlyList<string> lines) => _file = lines;
     }
 }

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Bft.Node.Tests.Support;
 using Bft.Protocol;
+using Bft.Sim;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 

@@ -417,7 +417,7 @@ public sealed class AdmissionQueueTests
         BatchVerifier batches = new(_cluster.Committee.Cluster, _cluster.Limits, Ed25519.Instance);
         PublishValidator validator = new(_cluster, new BatchStore(), batches, Ed25519.Instance, _keys[client], new PendingWriteBacks(), outbox.Post);
         ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
-        return new PublishCall(new Session(_keys[client], null, limiter), _cluster.Committee, _gate, validator, new CoreMailbox(), outbox, _memory).ReadAllAsync(frames, cancellationToken);
+        return new PublishCall(new AuthenticatedCaller(_keys[client], null, limiter), _cluster.Committee, _gate, validator, new CoreMailbox(), outbox, _memory).ReadAllAsync(frames, cancellationToken);
     }
 
     private Task<IDisposable> EnterAsync(int client, long bytes = BytesMax, CancellationToken cancellationToken = default) =>

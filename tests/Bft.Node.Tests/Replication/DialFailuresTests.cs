@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Bft.Node.Tests.Support;
+using Bft.Sim;
 
 namespace Bft.Node.Tests.Replication;
 

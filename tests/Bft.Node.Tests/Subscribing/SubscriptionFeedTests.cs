@@ -105,7 +105,7 @@ public sealed class SubscriptionFeedTests : IDisposable
         long before = Timer.ActiveCount;
         for (int i = 0; i < 3000; i++)
         {
-            signal.Raise();
+            signal.Set();
             await Task.Yield();
         }
 

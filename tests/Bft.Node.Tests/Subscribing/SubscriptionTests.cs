@@ -54,7 +54,7 @@ public sealed class SubscriptionTests
         disk.Reading = () =>
         {
             disk.Reading = null;
-            signal.Raise();
+            signal.Set();
             throw new DiskException("the tip", "pread", 5); // and later it can be read
         };
         SubscriptionFeed feed = new(witness.Store, null!, new StartFrame(batch.Statement.Statement.Header.Topic, StartPosition.Earliest, [], WithBodies: false));

@@ -1,7 +1,4 @@
 using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
-using System.Text;
-using Bft.Cli.Processes;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
@@ -13,18 +10,20 @@ using Bft.Storage;
 namespace Bft.Node.Tests.Support;
 
 /// <summary>Four witnesses on 127.0.0.1 with real keys, real TLS and real disks, in one directory that goes away.</summary>
+/// <remarks>They are those of <c>BftTestCluster</c>. Here a test starts each by itself, sets its options and signs with its key.</remarks>
 public sealed class LocalCluster : IAsyncDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("bft-node-").FullName;
     private readonly RunningWitness?[] _running = new RunningWitness?[4];
+    private readonly Testing.TestWitness[] _witnesses;
     private readonly Ed25519Signer[] _signers;
     private readonly Ed25519Signer[] _clients = [NewSigner(), NewSigner(), NewSigner()];
 
     public LocalCluster(ClusterLimits? limits = null, bool hasSockets = false)
     {
-        _signers = [.. Enumerable.Range(0, _running.Length).Select(_ => NewSigner())];
-        int[] ports = FreePorts.Take(_running.Length);
-        WitnessEntry[] witnesses = [.. Enumerable.Range(0, _running.Length).Select(index => Prepare(index, ports[index]) with { Socket = hasSockets ? SocketOf(index) : null })];
+        _witnesses = [.. Enumerable.Range(0, _running.Length).Select(index => new Testing.TestWitness(index, Path.Combine(_root, $"w{index}"), ClusterPath))];
+        _signers = [.. _witnesses.Select(SignerOf)];
+        WitnessEntry[] witnesses = [.. _witnesses.Select((witness, index) => witness.Entry with { Socket = hasSockets ? SocketOf(index) : null })];
         ClientEntry[] clients = [new("publisher", _clients[0].PublicKey), new("reader", _clients[1].PublicKey)];
         ClusterFile cluster = NewCluster.Create("test", new byte[Genesis.NonceLength], witnesses, clients, limits ?? ClusterLimits.Default);
         string yaml = cluster.ToYaml();
@@ -66,22 +65,19 @@ public sealed class LocalCluster : IAsyncDisposable
     /// <summary>Where a witness's Unix socket is, in a cluster that has them.</summary>
     public string SocketOf(int index) => Path.Combine(_root, $"w{index}.sock");
 
-    public string DataDirectory(int index) => Path.Combine(Home(index), "data");
+    public string DataDirectory(int index) => OptionsOf(index).DataDirectory;
 
-    public NodeOptions OptionsOf(int index) => new()
-    {
-        ClusterFile = ClusterPath,
-        KeyFile = Path.Combine(Home(index), "witness.key"),
-        DataDirectory = DataDirectory(index),
-    };
+    public NodeOptions OptionsOf(int index) => _witnesses[index].Options;
 
     /// <summary>Starts a witness and waits until it serves.</summary>
     public async Task<RunningWitness> StartAsync(int index, Func<NodeOptions, NodeOptions>? change = null)
     {
         NodeOptions options = OptionsOf(index);
-        RunningWitness witness = new(change is null ? options : change(options));
+        await _witnesses[index].StopAsync(); // The last run may have failed by itself.
+        RunningWitness witness = new(_witnesses[index], change is null ? options : change(options));
         _running[index] = witness;
         await witness.Ready.WaitAsync(Patience);
+        await witness.WhenLogged("ready on"); // The line reaches the log a moment later.
         return witness;
     }
 
@@ -108,13 +104,13 @@ public sealed class LocalCluster : IAsyncDisposable
 
     public async Task StopAsync(int index)
     {
-        await _running[index]!.DisposeAsync();
+        await this[index].StopAsync();
         _running[index] = null;
     }
 
     public async ValueTask DisposeAsync()
     {
-        await Task.WhenAll(_running.OfType<RunningWitness>().Select(witness => witness.DisposeAsync().AsTask()));
+        await Task.WhenAll(_witnesses.Select(witness => witness.DisposeAsync().AsTask())).WaitAsync(Patience);
         foreach (Ed25519Signer signer in _signers.Concat(_clients))
         {
             signer.Dispose();
@@ -125,23 +121,9 @@ public sealed class LocalCluster : IAsyncDisposable
 
     private static Ed25519Signer NewSigner() => new(RandomNumberGenerator.GetBytes(Ed25519Signer.SeedLength));
 
-    private string Home(int index) => Path.Combine(_root, $"w{index}");
-
-    private WitnessEntry Prepare(int index, int port)
+    private static Ed25519Signer SignerOf(Testing.TestWitness witness)
     {
-        byte[] seed = RandomNumberGenerator.GetBytes(Ed25519Signer.SeedLength);
-        _signers[index].Dispose();
-        _signers[index] = new Ed25519Signer(seed);
-        KeyFile.Create(Path.Combine(Home(index), "witness.key"), seed);
-        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        CertificateRequest request = new("CN=bft", key, HashAlgorithmName.SHA256);
-        using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddYears(10));
-        KeyFile.WriteProtected(Path.Combine(Home(index), "tls.key"), Encoding.ASCII.GetBytes(key.ExportPkcs8PrivateKeyPem()));
-        System.IO.File.WriteAllText(Path.Combine(Home(index), "tls.crt"), certificate.ExportCertificatePem());
-        return new WitnessEntry(
-            new WitnessIndex(index),
-            new Uri($"https://127.0.0.1:{port}"),
-            _signers[index].PublicKey,
-            Sha256.Hash(certificate.PublicKey.ExportSubjectPublicKeyInfo()));
+        using SecretBytes seed = KeyFile.Load(witness.Options.KeyFile);
+        return new Ed25519Signer(seed.Span);
     }
 }

@@ -2,6 +2,7 @@ using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
+using Bft.Sim;
 using Bft.Wire.Frames;
 using Microsoft.Extensions.Logging;
 

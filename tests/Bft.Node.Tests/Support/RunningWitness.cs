@@ -1,88 +1,38 @@
-using System.Text;
+using System.Collections.Concurrent;
 
 namespace Bft.Node.Tests.Support;
 
-/// <summary>A witness that runs in this process, and what it logged.</summary>
-public sealed class RunningWitness : IAsyncDisposable
+/// <summary>One run of a witness in this process, and what it logged.</summary>
+public sealed class RunningWitness
 {
-    private readonly CancellationTokenSource _stop = new();
-    private readonly LineWatcher _log = new();
+    private readonly Testing.TestWitness _witness;
+    private readonly ConcurrentQueue<string> _lines = new();
 
-    public RunningWitness(NodeOptions options)
+    internal RunningWitness(Testing.TestWitness witness, NodeOptions options)
     {
-        Options = options;
-        Ended = Task.Run(() => NodeHost.RunAsync(options with { Log = _log }, _stop.Token));
+        _witness = witness;
+        Ready = witness.StartAsync(_lines.Enqueue, options);
+        Ended = witness.Ended;
     }
-
-    public NodeOptions Options { get; }
 
     /// <summary>Ends when the witness has stopped; fails as it failed.</summary>
     public Task Ended { get; }
 
     /// <summary>The witness serves; or why not.</summary>
-    public Task Ready => Task.WhenAny(_log.WhenLogged("ready on"), Ended).Unwrap();
+    public Task Ready { get; }
 
-    public string Log => _log.ToString();
+    public string Log => string.Concat(_lines.Select(line => $"{line}\n"));
 
-    public Task WhenLogged(string part) => _log.WhenLogged(part).WaitAsync(LocalCluster.Patience);
-
-    public async Task StopAsync()
+    public async Task WhenLogged(string part)
     {
-        await _stop.CancelAsync();
-        await Ended.WaitAsync(LocalCluster.Patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await StopAsync();
-        _stop.Dispose();
-        await _log.DisposeAsync();
-    }
-
-    private sealed class LineWatcher : TextWriter
-    {
-        private readonly Lock _lock = new();
-        private readonly StringBuilder _text = new();
-        private readonly List<(string Part, TaskCompletionSource Found)> _waiting = [];
-
-        public override Encoding Encoding => Encoding.UTF8;
-
-        public override void WriteLine(string? value)
+        using CancellationTokenSource deadline = new(LocalCluster.Patience);
+        while (!Log.Contains(part, StringComparison.Ordinal))
         {
-            lock (_lock)
-            {
-                _text.AppendLine(value);
-                foreach ((string part, TaskCompletionSource found) in _waiting)
-                {
-                    if (value!.Contains(part, StringComparison.Ordinal))
-                    {
-                        found.TrySetResult();
-                    }
-                }
-            }
-        }
-
-        public Task WhenLogged(string part)
-        {
-            lock (_lock)
-            {
-                TaskCompletionSource found = new(TaskCreationOptions.RunContinuationsAsynchronously);
-                _waiting.Add((part, found));
-                if (_text.ToString().Contains(part, StringComparison.Ordinal))
-                {
-                    found.SetResult();
-                }
-
-                return found.Task;
-            }
-        }
-
-        public override string ToString()
-        {
-            lock (_lock)
-            {
-                return _text.ToString();
-            }
+            Assert.False(deadline.IsCancellationRequested, $"'{part}' is not in:\n{Log}");
+            await Task.Delay(5);
         }
     }
+
+    public async Task StopAsync() =>
+        await _witness.StopAsync().WaitAsync(LocalCluster.Patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

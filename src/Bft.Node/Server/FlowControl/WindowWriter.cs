@@ -13,13 +13,7 @@ namespace Bft.Node;
 /// </remarks>
 internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool)
 {
-    private const int HeadLength = 9;
     private const int SettingLength = 6;
-    private const byte Settings = 4;
-    private const byte WindowUpdate = 8;
-    private const byte Headers = 1;
-    private const byte Continuation = 9;
-    private const byte EndHeaders = 4;
     private const ushort InitialWindowSize = 4;
 
     private static readonly byte[] PingFrame = [0, 0, 8, 6, 0, 0, 0, 0, 0, .. "distance"u8];
@@ -30,7 +24,7 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
         minimumSegmentSize: pool.MaxBufferSize, useSynchronizationContext: false));
 
     private readonly ConcurrentDictionary<int, int> _credits = new(1, 4); // bound: calls on a connection
-    private readonly byte[] _update = new byte[HeadLength + sizeof(int)];
+    private readonly byte[] _update = new byte[Http2FrameHead.Length + sizeof(int)];
     private int _isPingDue;
     private volatile bool _hasCredits;
     private long _restOfFrame;
@@ -114,7 +108,7 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     {
         dropped = 0;
         SequenceReader<byte> reader = new(buffer);
-        Span<byte> head = stackalloc byte[HeadLength];
+        Span<byte> head = stackalloc byte[Http2FrameHead.Length];
         while (true)
         {
             long skipped = Math.Min(_restOfFrame, reader.Remaining);
@@ -125,25 +119,26 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
                 return reader.Consumed;
             }
 
-            (int length, byte type) = (BinaryPrimitives.ReadInt32BigEndian(head) >>> 8, head[3]);
-            if (type == Settings)
+            Http2FrameHead frame = Http2FrameHead.Read(head);
+            int length = Http2FrameHead.Length + frame.PayloadLength;
+            if (frame.Type == Http2FrameType.Settings)
             {
-                if (reader.Remaining < HeadLength + length)
+                if (reader.Remaining < length)
                 {
                     return reader.Consumed;
                 }
 
-                EditSettings(buffer.Slice(reader.Consumed + HeadLength, length));
+                EditSettings(buffer.Slice(reader.Consumed + Http2FrameHead.Length, frame.PayloadLength));
             }
-            else if (type == WindowUpdate && BinaryPrimitives.ReadInt32BigEndian(head[5..]) != 0)
+            else if (frame.Type == Http2FrameType.WindowUpdate && frame.Stream != 0)
             {
-                dropped = reader.Remaining < HeadLength + length ? 0 : HeadLength + length;
+                dropped = reader.Remaining < length ? 0 : length;
                 return reader.Consumed;
             }
 
             // No other frame may come between the frames of one header block.
-            _isInHeaders = type is Headers or Continuation && (head[4] & EndHeaders) == 0;
-            _restOfFrame = HeadLength + length;
+            _isInHeaders = frame.Type is Http2FrameType.Headers or Http2FrameType.Continuation && !frame.EndsHeaders;
+            _restOfFrame = length;
         }
     }
 
@@ -173,9 +168,8 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
         {
             if (_credits.TryRemove(stream, out int bytes))
             {
-                BinaryPrimitives.WriteInt32BigEndian(_update, (sizeof(int) << 8) | WindowUpdate);
-                BinaryPrimitives.WriteInt32BigEndian(_update.AsSpan(5), stream);
-                BinaryPrimitives.WriteInt32BigEndian(_update.AsSpan(HeadLength), bytes);
+                new Http2FrameHead(sizeof(int), Http2FrameType.WindowUpdate, Flags: 0, stream).Write(_update);
+                BinaryPrimitives.WriteInt32BigEndian(_update.AsSpan(Http2FrameHead.Length), bytes);
                 await connection.WriteAsync(_update);
             }
         }

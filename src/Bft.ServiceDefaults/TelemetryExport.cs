@@ -5,7 +5,7 @@ using OpenTelemetry.Metrics;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>Collects a process's metrics and spans with OpenTelemetry, for Prometheus and for an OTLP collector.</summary>
 internal sealed class TelemetryExport : IDisposable
@@ -13,6 +13,7 @@ internal sealed class TelemetryExport : IDisposable
     public const string EndpointVariable = "OTEL_EXPORTER_OTLP_ENDPOINT";
 
     private const string ClientSource = "Bft.Client";
+    private const string WitnessSource = "Bft.Node";
 
     /// <summary>A collector that does not answer delays the end of the process by at most this long for each signal.</summary>
     private const int ShutdownMs = 1000;
@@ -39,7 +40,7 @@ internal sealed class TelemetryExport : IDisposable
         {
             metrics.AddOtlpExporter(otlp => Aim(otlp, collector, "v1/metrics"));
             _traces = Sdk.CreateTracerProviderBuilder().SetResourceBuilder(resource)
-                .AddSource(NodeInstruments.Name, ClientSource)
+                .AddSource(WitnessSource, ClientSource)
                 .AddOtlpExporter(otlp => Aim(otlp, collector, "v1/traces"))
                 .Build();
         }

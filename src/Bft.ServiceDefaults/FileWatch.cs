@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
-/// <summary>Notices that cluster.yaml or the TLS files have changed, for hosts that cannot send SIGHUP.</summary>
+/// <summary>Notices that settings files have changed.</summary>
 /// <remarks>It compares contents, because Kubernetes replaces a mounted file by changing a link to its directory.</remarks>
 internal sealed class FileWatch
 {
@@ -11,12 +11,14 @@ internal sealed class FileWatch
     private string _seen;
 
     /// <summary>Create it before the files are first loaded, so that no change is missed.</summary>
-    public FileWatch(NodeOptions options)
+    public FileWatch(params string?[] paths)
     {
-        (string certificate, string key) = TlsCertificate.PathsOf(options);
-        _paths = [options.ClusterFile, certificate, key, options.KeyFile + NodeOptions.NextKeySuffix];
+        _paths = [.. paths.OfType<string>()];
         _applied = _seen = Fingerprint();
     }
+
+    /// <summary>Whether the files differ from those at the start, or at the last change that was returned.</summary>
+    public bool Differs => Fingerprint() != _applied;
 
     /// <summary>Returns true once for each change, when two calls in a row have read the same new contents.</summary>
     public bool HasChanged()
@@ -35,6 +37,12 @@ internal sealed class FileWatch
     {
         try
         {
+            // A pipe was read once already, and opening it again may wait for ever. It has no length.
+            if (new FileInfo(File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName ?? path).Length == 0)
+            {
+                return "";
+            }
+
             using FileStream file = File.OpenRead(path);
             return Convert.ToHexString(SHA256.HashData(file));
         }

@@ -1,11 +1,11 @@
 using System.Collections.Concurrent;
 using System.Text;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>
 /// Passes lines to the log's destination on a thread of its own, so that a destination that blocks or fails never stops
-/// the witness. Lines that do not fit into the queue, or that cannot be written, are dropped and counted.
+/// the process. Lines that do not fit into the queue, or that cannot be written, are dropped and counted.
 /// </summary>
 /// <remarks>Thread-safe. Only <see cref="WriteLine(string)"/> is supported.</remarks>
 internal sealed class LogQueue : TextWriter
@@ -15,7 +15,7 @@ internal sealed class LogQueue : TextWriter
     /// <summary>How long a stop waits for the last lines to be written.</summary>
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>How often a quiet witness tries to report the lines that it has dropped.</summary>
+    /// <summary>How often a quiet process tries to report the lines that it has dropped.</summary>
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private readonly BlockingCollection<string> _lines = new(LinesMax); // bound: LinesMax
@@ -55,7 +55,7 @@ internal sealed class LogQueue : TextWriter
         }
         catch (InvalidOperationException)
         {
-            // The witness has stopped, and one of its tasks ended late.
+            // The server has stopped, and one of its tasks ended late.
         }
     }
 
@@ -101,7 +101,7 @@ internal sealed class LogQueue : TextWriter
             _destination.Flush();
             _mayBeTorn = false;
         }
-#pragma warning disable CA1031 // No failure of the log may stop the witness.
+#pragma warning disable CA1031 // No failure of the log may stop the process.
         catch (Exception)
         {
             _mayBeTorn = true;

@@ -3,16 +3,17 @@ using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Bft.Node;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Microsoft.Extensions.Logging;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>Writes each event as one line of text or JSON, with control characters escaped. Thread-safe.</summary>
-/// <remarks>The events are in <see cref="LogEvents"/>. A running witness writes to a <see cref="LogQueue"/>.</remarks>
+/// <remarks>A running witness or gateway writes to a <see cref="LogQueue"/>.</remarks>
 /// <param name="output">Receives the lines.</param>
-/// <param name="self">The witness that logs. Null if the witness has not identified itself.</param>
+/// <param name="self">The witness that logs. Null for a gateway, or if the witness has not identified itself.</param>
 /// <param name="format">The format of the lines.</param>
 /// <param name="lowest">Events below this level are left out.</param>
 internal sealed class NodeLog(

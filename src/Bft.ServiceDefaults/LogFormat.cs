@@ -1,6 +1,8 @@
+// This type was released in this namespace, and Bft.Node forwards it here.
 namespace Bft.Node;
 
-/// <summary>How a witness writes the lines of its log.</summary>
+/// <summary>How a witness or a gateway writes the lines of its log.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum LogFormat
 {
     /// <summary>A sentence per event, for programs such as systemd's journal that add the time themselves.</summary>

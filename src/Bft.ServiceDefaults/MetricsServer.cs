@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>Serves the metrics and the health checks over HTTP, in plain text and to everybody who reaches the address: it is the operator's, and off unless one is given.</summary>
 internal static class MetricsServer
@@ -16,10 +16,10 @@ internal static class MetricsServer
 
     private const int ConnectionsMax = 16;
     private const int HeaderBytesMax = 8 * 1024;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Null without an address.</summary>
-    /// <exception cref="NodeFailure">The address is taken, or not this machine's.</exception>
+    /// <exception cref="MetricsAddressException">The address is taken, or not this machine's.</exception>
     public static async Task<WebApplication?> StartAsync(IPEndPoint? address, TelemetryExport? telemetry, Func<Probe> probe)
     {
         if (address is null || telemetry is null)
@@ -34,7 +34,7 @@ internal static class MetricsServer
             kestrel.Limits.MaxConcurrentConnections = ConnectionsMax;
             kestrel.Limits.MaxRequestBodySize = 0;
             kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytesMax;
-            kestrel.Limits.RequestHeadersTimeout = Patience;
+            kestrel.Limits.RequestHeadersTimeout = HeadersTimeout;
             kestrel.Listen(address, listen => listen.Protocols = HttpProtocols.Http1);
         });
         BoundedTransport.AddTo(builder.Services, SocketsMax);
@@ -52,8 +52,7 @@ internal static class MetricsServer
         catch (Exception error) when (error is IOException or SocketException)
         {
             await server.DisposeAsync();
-            int exitCode = error.InnerException is AddressInUseException ? NodeExitCode.PortTaken : NodeExitCode.Settings;
-            throw new NodeFailure(exitCode, $"Cannot serve metrics on {address}: {error.Message.TrimEnd('.')}. Choose "
+            throw new MetricsAddressException($"Cannot serve metrics on {address}: {error.Message.TrimEnd('.')}. Choose "
                 + "another address of this machine with --metrics IP:PORT.", error);
         }
     }
@@ -88,6 +87,12 @@ internal static class MetricsServer
         };
         return context.Response.WriteAsync(isGood is null ? "GET /metrics, /healthz or /readyz\n" : $"{probe.State}\n");
     }
+}
+
+/// <summary>The metrics cannot be served on their address. The message says what to do.</summary>
+internal sealed class MetricsAddressException(string message, Exception cause) : Exception(message, cause)
+{
+    public bool IsInUse => InnerException?.InnerException is AddressInUseException;
 }
 
 /// <summary>The answers to the health checks.</summary>

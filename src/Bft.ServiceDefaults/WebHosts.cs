@@ -3,7 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>Creates web hosts that do not handle signals, do not log, and do not use the working directory.</summary>
 internal static class WebHosts

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>Kestrel's socket transport, which accepts a connection only while fewer than a given number are open.</summary>
 /// <remarks>

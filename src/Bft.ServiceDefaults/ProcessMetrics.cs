@@ -1,7 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Reflection;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>The metrics that every server process of Bft has.</summary>
 internal static class ProcessMetrics

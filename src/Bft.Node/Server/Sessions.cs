@@ -13,26 +13,6 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Bft.Node;
 
-/// <summary>Who is at the other end of a call, proven for this call alone.</summary>
-internal sealed class Session(PublicKey client, WitnessIndex? peer, ConnectionLimiter limiter)
-{
-    public PublicKey Client { get; } = client;
-
-    /// <summary>The client is this witness; null for others.</summary>
-    public WitnessIndex? Peer { get; } = peer;
-
-    /// <summary>The settings and the committee under which the session was opened.</summary>
-    public ClusterFile? Cluster { get; init; }
-
-    /// <summary>Counts an offence against the key, whoever else has a session on the same connection.</summary>
-    /// <exception cref="RpcException">That was one too many: the call ends.</exception>
-    public void Offend(double weight, string why)
-    {
-        limiter.Offend(Client, weight, why);
-        Sessions.ThrowIfHeldOff(limiter, Client);
-    }
-}
-
 /// <summary>Opens sessions: challenge, hello, welcome.</summary>
 internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
 {
@@ -45,7 +25,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     /// <param name="cancellationToken">The call is over.</param>
     /// <param name="isForAnyEpoch">The call only reports on this witness, so the caller may be in another epoch.</param>
     /// <exception cref="RpcException">The caller did not prove who it is, or is nobody.</exception>
-    public async Task<Session> OpenAsync<TRequest, TReply>(
+    public async Task<AuthenticatedCaller> OpenAsync<TRequest, TReply>(
         IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TReply> replies, bool isForPeers, ServerCallContext context, CancellationToken cancellationToken,
         bool isForAnyEpoch = false)
         where TRequest : class, IFrame
@@ -124,7 +104,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             Close(hello.Client);
         };
         await replies.WriteAsync((TReply)(object)WelcomeFrame.Instance, cancellationToken);
-        return new Session(hello.Client, peer, limiter) { Cluster = cluster };
+        return new AuthenticatedCaller(hello.Client, peer, limiter) { Cluster = cluster };
     }
 
     /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>
