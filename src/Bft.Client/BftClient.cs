@@ -95,14 +95,14 @@ public sealed partial class BftClient : IBftClient
     {
         SubscriptionOptions chosen = options ?? SubscriptionOptions.Default;
         ThrowIfIllegal(chosen.WhyIllegal(), nameof(options));
-        ThrowIfUnreadable(topic, chosen.StartAt, chosen.Until);
+        ThrowIfUnreadable(topic, chosen.StartAt, chosen.Until, chosen.KnownEnd);
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
         CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => Cursors.Open(topic, name, chosen.ToFilter()), cancellationToken).ConfigureAwait(false) : null;
         Subscription opened;
         try
         {
-            chosen = await ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
+            chosen = await History.ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
             opened = await SubscriptionFactory.SubscribeAsync(_committees, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
@@ -116,16 +116,6 @@ public sealed partial class BftClient : IBftClient
         return await KeepAsync(opened).ConfigureAwait(false);
     }
 
-    /// <summary>Returns the present end of each stream of a topic, as far as f + 1 witnesses have stored it.</summary>
-    /// <remarks>It waits until n − f witnesses have answered. A message that was certified a moment ago may lie beyond it.</remarks>
-    /// <exception cref="SubscriptionException">The client may not read the topic.</exception>
-    public async Task<Cursor> GetHeadAsync(Topic topic, CancellationToken cancellationToken = default)
-    {
-        Subscription latest = await SubscribeAsync(topic, new SubscriptionOptions { From = StartFrom.Latest }, cancellationToken).ConfigureAwait(false);
-        await latest.DisposeAsync().ConfigureAwait(false);
-        return latest.Start;
-    }
-
     /// <inheritdoc/>
     public Task<WitnessHealth[]> GetStatusAsync(CancellationToken cancellationToken = default) =>
         AskAllAsync((view, connection) => WitnessHealth.AskAsync(connection, view.Session, cancellationToken));
@@ -137,6 +127,23 @@ public sealed partial class BftClient : IBftClient
     /// <inheritdoc/>
     public Task<WitnessEvidence[]> GetEvidenceAsync(CancellationToken cancellationToken = default) =>
         AskAllAsync((view, connection) => WitnessEvidence.AskAsync(connection, view.Session, view.Cluster, cancellationToken));
+
+    /// <summary>Asks the members, followers and leavers about the vote on the next change of committee, and about the last take-over.</summary>
+    /// <param name="proposal">A proposal whose <see cref="CommitteeSurvey.ReadinessOf"/> is wanted. Its newcomers must be listed as followers.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<CommitteeSurvey> SurveyCommitteeAsync(Votes? proposal = null, CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            ClusterFile cluster = Cluster;
+            CommitteeAnswer[] answers = await CommitteeAnswer.AskAllAsync(
+                _committees, cluster, new ReportRequest(proposal), cancellationToken).ConfigureAwait(false);
+            if (Committee.Epoch == cluster.Committee.Epoch)
+            {
+                return CommitteeAnswer.SurveyOf(cluster.Committee, answers);
+            }
+        }
+    }
 
     async Task<IPublisher> IBftClient.OpenPublisherAsync(Topic topic, PublisherOptions? options, CancellationToken cancellationToken) =>
         await OpenPublisherAsync(topic, options, cancellationToken).ConfigureAwait(false);
@@ -175,7 +182,7 @@ public sealed partial class BftClient : IBftClient
     private Task<T[]> AskAllAsync<T>(Func<CommitteeView, WitnessConnection, Task<T>> ask) =>
         _committees.AskAsync(view => Task.WhenAll(view.Connections.Select(connection => ask(view, connection))));
 
-    private void ThrowIfUnreadable(Topic topic, params Cursor?[] positions)
+    internal void ThrowIfUnreadable(Topic topic, params Cursor?[] positions)
     {
         ThrowIfIllegal(Array.Exists(positions, at => at is not null && at.Topic != topic) ? "The positions belong to another topic." : null, nameof(topic));
         if (!Cluster.MayRead(topic, Identity))
@@ -249,5 +256,5 @@ public sealed partial class BftClient : IBftClient
         }
     }
 
-    private void Notify(ClientNotice notice) => _options.OnNotice?.Invoke(notice);
+    internal void Notify(ClientNotice notice) => _options.OnNotice?.Invoke(notice);
 }

@@ -11,7 +11,8 @@ public readonly record struct CommitPoint
     /// <summary>The stream in which the cursor moves.</summary>
     public StreamId Stream { get; }
 
-    internal CursorPosition Position { get; }
+    /// <summary>The place in that stream, for a <see cref="Cursor"/> that the application keeps by itself.</summary>
+    public CursorPosition Position { get; }
 
     /// <summary>Tells whether a cursor at this point has passed a message.</summary>
     public bool IsAfter(MessagePosition message) => message.Stream == Stream

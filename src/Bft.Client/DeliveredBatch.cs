@@ -80,6 +80,9 @@ public sealed class DeliveredBatch
 
     internal ReceivedBatch Covered => _covered;
 
+    /// <summary>What the batch follows, which for a stream's first batch may be a link.</summary>
+    internal Ancestor Ancestor => _covered.Batch.Statement.Statement.Ancestor;
+
     /// <summary>The messages from the first position on that match the filter.</summary>
     internal int UnreadCount => _selected?.Count(position => position >= FirstPosition) ?? Count - FirstPosition;
 

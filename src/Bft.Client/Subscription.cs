@@ -58,6 +58,14 @@ public sealed class Subscription : ISubscription
     /// <summary>Where its loop ends, or null if it follows the topic for ever. Do not change it.</summary>
     public Cursor? End { get; internal init; }
 
+    /// <summary>
+    /// With <see cref="SubscriptionOptions.UntilEnd"/> or <see cref="SubscriptionOptions.Tail"/>, what single witnesses
+    /// claimed beyond the topic's end and did not deliver. The end may be short unless this list is empty.
+    /// </summary>
+    public IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; internal init; } = [];
+
+    internal TopicEnd? FoundEnd => _loop.Driver.FoundEnd;
+
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
     public async IAsyncEnumerator<Delivery> GetAsyncEnumerator(CancellationToken cancellationToken = default)

@@ -42,8 +42,9 @@ public sealed record SubscriptionOptions
 
     /// <summary>Begins with the messages that the witnesses stored at this time or later.</summary>
     /// <remarks>
-    /// This machine's clock turns the time into an age, and the witnesses' clocks say how old each batch is. Up to f
-    /// lying witnesses cannot make the subscription skip a message. It may begin about a second early.
+    /// This machine's clock turns the time into an age, and each witness says how old its batches are at least. Neither
+    /// wrong clocks at the witnesses nor f liars can make the subscription skip a message. It may begin about a second
+    /// early, and earlier by the time for which the witnesses' hosts were switched off.
     /// </remarks>
     /// <value>The default is null. A cursor that already exists takes precedence.</value>
     public DateTimeOffset? Since { get; init; }
@@ -55,6 +56,11 @@ public sealed record SubscriptionOptions
     /// <summary>Ends the loop before these batches. Streams that it does not list are not delivered.</summary>
     /// <value>The default is null, which follows the topic for ever.</value>
     public Cursor? Until { get; init; }
+
+    /// <summary>An end that <see cref="BftClient.GetHeadAsync"/> has returned. It does not end the loop.</summary>
+    /// <remarks>The subscription soon leaves a witness that does not serve up to it, even if the others that it watches lag too.</remarks>
+    /// <value>The default is null. <see cref="UntilEnd"/> and <see cref="Tail"/> need none.</value>
+    public Cursor? KnownEnd { get; init; }
 
     /// <summary>Delivers only messages whose subject matches one of these patterns, such as <c>fx/+/usd</c>.</summary>
     /// <remarks>
@@ -85,6 +91,17 @@ public sealed record SubscriptionOptions
     /// <summary>The witness to read from first, for example the nearest.</summary>
     /// <value>The default is null, which spreads subscriptions over the witnesses.</value>
     public WitnessIndex? FirstServing { get; init; }
+
+    /// <summary>The subscription delivers nothing, and its start is the topic's end (R9).</summary>
+    internal bool IsEndSearch { get; init; }
+
+    /// <summary>The subscription only counts messages, so what retention has deleted is no loss to report.</summary>
+    internal bool IsTailSearch { get; init; }
+
+    /// <summary>Only <see cref="OnSkipped"/> is told of what retention has deleted, because its caller knows what is a loss.</summary>
+    internal bool ExpectsGaps { get; init; }
+
+    internal IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; init; } = [];
 
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>

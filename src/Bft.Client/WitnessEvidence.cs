@@ -18,7 +18,7 @@ public sealed record WitnessEvidence(WitnessIndex Witness, IReadOnlyList<Verifie
     /// </summary>
     public bool IsRefusal { get; init; }
 
-    internal static async Task<WitnessEvidence> AskAsync(WitnessConnection connection, Session session, ClusterFile cluster, CancellationToken cancellationToken)
+    internal static async Task<WitnessEvidence> AskAsync(WitnessConnection connection, SessionOpener session, ClusterFile cluster, CancellationToken cancellationToken)
     {
         List<VerifiedEvidence> held = [];
         (string? problem, bool isRefusal) = await Question.AskAsync(connection, limit => ReadAsync(connection, session, cluster, held, limit), cancellationToken).ConfigureAwait(false);
@@ -26,13 +26,15 @@ public sealed record WitnessEvidence(WitnessIndex Witness, IReadOnlyList<Verifie
     }
 
     private static async Task<string?> ReadAsync(
-        WitnessConnection connection, Session session, ClusterFile cluster, List<VerifiedEvidence> held, CancellationToken cancellationToken)
+        WitnessConnection connection, SessionOpener session, ClusterFile cluster, List<VerifiedEvidence> held, CancellationToken cancellationToken)
     {
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
         int offendersMax = cluster.Committee.Size.Count + ((int)cluster.Committee.Epoch.Value * CommitteeSize.Max) + cluster.Clients.Count;
         Route route = connection.Receiving;
         using AsyncDuplexStreamingCall<IEvidenceRequest, IEvidenceReply> call = route.Client.Evidence(new CallOptions(cancellationToken: cancellationToken));
         await session.OpenAsync(call, route, cancellationToken).ConfigureAwait(false);
+        await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+        held.Clear();
         while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false))
         {
             if (call.ResponseStream.Current is not EvidenceFrame frame)

@@ -18,7 +18,7 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
     public bool IsRefusal { get; init; }
 
     internal static async Task<WitnessHealth> AskAsync(
-        WitnessConnection connection, Session session, CancellationToken cancellationToken, bool isBrief = false)
+        WitnessConnection connection, SessionOpener session, CancellationToken cancellationToken, bool isBrief = false)
     {
         long start = Environment.TickCount64;
         StatusFrame? status = null;
@@ -30,6 +30,7 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
                 using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Status(
                     new CallOptions(isBrief ? new Metadata { { WitnessClient.WithoutStreamsHeader, "1" } } : null, cancellationToken: limit));
                 await session.OpenAsync(call, route, limit).ConfigureAwait(false);
+                await call.RequestStream.CompleteAsync().ConfigureAwait(false);
                 status = await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) ? call.ResponseStream.Current as StatusFrame : null;
                 return status is null ? "The witness answered without a status." : null;
             },

@@ -5,6 +5,7 @@ using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
+using Bft.Storage;
 
 namespace Bft.Testing;
 
@@ -55,7 +56,7 @@ public sealed class BftTestCluster : IAsyncDisposable
         : throw new ArgumentException($"The test cluster has no client '{client}'. It has {string.Join(", ", _options.Clients)}.", nameof(client));
 
     /// <summary>Returns the folder in which a witness stores messages. The index is from 0 to 3.</summary>
-    public string DataDirectoryOf(int witness) => _witnesses[witness].DataDirectory;
+    public string DataDirectoryOf(int witness) => _witnesses[witness].Options.DataDirectory;
 
     /// <summary>Connects as a client.</summary>
     /// <exception cref="ArgumentException">The cluster has no such client.</exception>
@@ -70,7 +71,7 @@ public sealed class BftTestCluster : IAsyncDisposable
 
     /// <summary>Starts a stopped witness again with its data, and returns when it accepts connections.</summary>
     public Task StartWitnessAsync(int witness, CancellationToken cancellationToken = default) =>
-        _witnesses[witness].StartAsync(ClusterFilePath, _options.Log).WaitAsync(cancellationToken);
+        _witnesses[witness].StartAsync(_options.Log).WaitAsync(cancellationToken);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -99,8 +100,9 @@ public sealed class BftTestCluster : IAsyncDisposable
 
     private void CreateFiles()
     {
-        _witnesses.AddRange(Enumerable.Range(0, Count).Select(index => new TestWitness(index, Path.Combine(_root, $"witness-{index}"))));
-        ClientEntry[] clients = [.. _options.Clients.Select(name => new ClientEntry(name, TestWitness.CreateKey(KeyFileOf(name))))];
+        _witnesses.AddRange(Enumerable.Range(0, Count)
+            .Select(index => new TestWitness(index, Path.Combine(_root, $"witness-{index}"), ClusterFilePath)));
+        ClientEntry[] clients = [.. _options.Clients.Select(name => new ClientEntry(name, KeyGenerator.CreateSigningKey(KeyFileOf(name))))];
         ClusterFile cluster = NewCluster.Create(
             "test", RandomNumberGenerator.GetBytes(Genesis.NonceLength), [.. _witnesses.Select(witness => witness.Entry)], clients, ClusterLimits.Default);
         IEnumerable<string> topics = [

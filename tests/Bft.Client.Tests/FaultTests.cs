@@ -18,7 +18,7 @@ public sealed class FaultTests
     public async Task P5_one_witness_down_from_the_start_stops_nothing()
     {
         await using LocalCluster cluster = new();
-        await StartAsync(cluster, 3);
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(index => cluster.StartAsync(index)));
         Topic topic = Clients.NewTopic();
         await using BftClient client = cluster.Connect();
         await using Publisher publisher = await client.OpenPublisherAsync(topic);
@@ -57,6 +57,7 @@ public sealed class FaultTests
         await SendAsync(publisher, 20, 20);
 
         await cluster.StartAsync(0);
+        await cluster.AllAckAsync();
         await cluster.StopAsync(1);
         byte[][] last = await SendAsync(publisher, 40, 1);
 
@@ -164,8 +165,8 @@ public sealed class FaultTests
     [Fact]
     public async Task R4_a_witness_that_hides_one_stream_is_noticed_within_two_seconds()
     {
-        await using LocalCluster cluster = new();
-        await StartAsync(cluster, 3);
+        await using LocalCluster cluster = await LocalCluster.StartedAsync();
+        await cluster.StopAsync(3);
         StreamId? shown = null;
         await using ByzantineWitness liar = await ByzantineWitness.StartAsync(cluster, 3, honest: 0, reply =>
         {
@@ -298,8 +299,8 @@ public sealed class FaultTests
     /// <summary>Three honest witnesses and one that forges, and that serves first.</summary>
     private static async Task ForgedIsNotDelivered(Func<ISubscribeReply, ISubscribeReply> forge)
     {
-        await using LocalCluster cluster = new();
-        await StartAsync(cluster, 3);
+        await using LocalCluster cluster = await LocalCluster.StartedAsync();
+        await cluster.StopAsync(3);
         await using ByzantineWitness liar = await ByzantineWitness.StartAsync(cluster, 3, honest: 0, forge);
         Topic topic = Clients.NewTopic();
         await using BftClient client = cluster.Connect();
@@ -310,14 +311,6 @@ public sealed class FaultTests
 
         Assert.Equal(sent, await subscription.ReadAsync(50));
         Assert.NotEqual(0, liar.Forged);
-    }
-
-    private static async Task StartAsync(LocalCluster cluster, int count)
-    {
-        for (int index = 0; index < count; index++)
-        {
-            await cluster.StartAsync(index);
-        }
     }
 
     private static async Task<byte[][]> SendAsync(Publisher publisher, int first, int count)

@@ -10,7 +10,11 @@ internal sealed class ExportAudit
     public const int ProblemsMax = 100;
 
     private readonly OrderedDictionary<StreamId, Part> _streams = []; // bound: the certified streams
-    private readonly List<(Slot Target, long Offset)> _links = []; // bound: one for each stream
+    private readonly ExportLinks _links = new();
+    private readonly Dictionary<StreamId, long> _linkOffsets = []; // bound: one for each stream
+    private readonly Dictionary<StreamId, ExportedLink> _followers = []; // bound: the same; the highest link to each stream
+    private readonly HashSet<Slot> _targets = []; // bound: the same
+    private readonly HashSet<Slot> _omitted = []; // bound: the targets
     private readonly List<ExportProblem> _problems = []; // bound: ProblemsMax, at which the reader stops
     private readonly List<(Slot First, ulong Count, long Offset)> _gaps = [];
     private ExportProblem? _misplaced;
@@ -24,6 +28,9 @@ internal sealed class ExportAudit
 
     public IEnumerable<ExportedSpan> Spans =>
         _streams.Values.Where(part => part.Header is not null).Select(part => new ExportedSpan(part.Header!, part.First, part.Last, part.Messages));
+
+    public IEnumerable<ExportedLink> OutsideLinks =>
+        _links.All.Where(link => !_streams.TryGetValue(link.Target.Id, out Part? part) || link.Sequence < part.First);
 
     public static string NameOf(Slot slot) => $"batch {slot.Sequence} of stream {slot.Stream}";
 
@@ -72,9 +79,18 @@ internal sealed class ExportAudit
                 $"The {NameOf(batch.Reference.Slot)} follows another batch than the export has. More witnesses are faulty than the cluster tolerates.");
         }
 
-        if (batch.Ancestor is { Kind: AncestorKind.Link } link)
+        // R2: a stream is delivered after its link's target, so nothing up to that target may follow it.
+        if (_followers.TryGetValue(header.Id, out ExportedLink? follower) && batch.Sequence <= follower.Sequence)
         {
-            _links.Add((new Slot(new StreamHeader(header.Cluster, header.Publisher, header.Topic, link.Incarnation).Id, link.Sequence), offset));
+            _followers.Remove(header.Id);
+            Report(
+                ExportProblemKind.Order, batch.Reference.Slot, offset,
+                $"The {NameOf(batch.Reference.Slot)}, at byte {offset}, is out of order: it comes after stream {follower.Stream}, which continues it.");
+        }
+
+        if (_links.Add(batch) is { } link)
+        {
+            OnLink(link, batch.Ancestor.Digest, offset);
         }
 
         (part.Header, part.Digest, part.Messages) = (header, batch.Digest, part.Messages + batch.Body.MessageCount);
@@ -94,6 +110,18 @@ internal sealed class ExportAudit
         part.IsListed = !part.IsListed && first <= part.First && last >= part.Last;
     }
 
+    /// <summary>The file declares that it leaves out a link's target. Returns false if no link leads there.</summary>
+    public bool TryOmit(Slot target)
+    {
+        if (!_targets.Contains(target))
+        {
+            return false;
+        }
+
+        _omitted.Add(target);
+        return true;
+    }
+
     /// <summary>Makes the checks that need the whole file.</summary>
     public void OnEnd(long offset)
     {
@@ -103,11 +131,21 @@ internal sealed class ExportAudit
         }
 
         // R2: a publisher's next stream proves how far its previous one went.
-        foreach ((Slot target, long at) in _links.Where(link => _streams.ContainsKey(link.Target.Stream)))
+        foreach (ExportedLink link in _links.All.Where(link => _streams.ContainsKey(link.Target.Id)))
         {
-            if (_gaps.TrueForAll(gap => gap.First.Stream != target.Stream))
+            if (_gaps.TrueForAll(gap => gap.First.Stream != link.Target.Id))
             {
-                AddGap(target.Stream, _streams[target.Stream].Last.Following, target.Sequence.Following, at);
+                AddGap(link.Target.Id, _streams[link.Target.Id].Last.Following, link.Sequence.Following, _linkOffsets[link.Stream]);
+            }
+        }
+
+        foreach (ExportedLink link in _links.OverMissingStreams.Where(link => !_omitted.Contains(link.Slot)))
+        {
+            if (!IsHopeless && _gaps.TrueForAll(gap => gap.First.Stream != link.Target.Id))
+            {
+                Report(
+                    ExportProblemKind.Gap, new Slot(link.Target.Id, Sequence.Zero), _linkOffsets[link.Stream],
+                    $"The stream {link.Target.Id} is missing. Stream {link.Stream} continues it, and the export has an earlier stream of the same publisher.");
             }
         }
     }
@@ -126,6 +164,23 @@ internal sealed class ExportAudit
         if (_problems.Count == 0 && _misplaced is not null)
         {
             _problems.Add(_misplaced);
+        }
+    }
+
+    private void OnLink(ExportedLink link, Digest digest, long offset)
+    {
+        _linkOffsets[link.Stream] = offset;
+        _targets.Add(link.Slot);
+        if (!(_followers.GetValueOrDefault(link.Target.Id)?.Sequence >= link.Sequence))
+        {
+            _followers[link.Target.Id] = link;
+        }
+
+        if (_streams.GetValueOrDefault(link.Target.Id) is { Digest: { } last } target && target.Last == link.Sequence && last != digest)
+        {
+            Report(
+                ExportProblemKind.Altered, link.Slot, offset,
+                $"The stream {link.Stream} continues another {NameOf(link.Slot)} than the export has. More witnesses are faulty than the cluster tolerates.");
         }
     }
 

@@ -20,6 +20,9 @@ internal static class ExportFormat
     /// <summary>The chain of committees, before the first certificate that needs it.</summary>
     public const byte Chain = 5;
 
+    /// <summary>A link's target that the export's start left out, although it has an earlier stream of that publisher.</summary>
+    public const byte Omitted = 6;
+
     /// <summary>The kind and the length that start each record.</summary>
     public const int RecordHeadLength = 1 + 4;
 

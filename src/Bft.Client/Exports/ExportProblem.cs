@@ -31,3 +31,20 @@ public sealed record ExportProblem(ExportProblemKind Kind, Slot? Slot, long Offs
 /// <param name="Last">Its last batch in the export.</param>
 /// <param name="Messages">The number of messages in those batches.</param>
 public sealed record ExportedSpan(StreamHeader Header, Sequence First, Sequence Last, long Messages);
+
+/// <summary>A publisher's signed statement that one of its streams continues an earlier one.</summary>
+public sealed class ExportedLink
+{
+    internal ExportedLink(StreamId stream, StreamHeader target, Sequence sequence) => (Stream, Target, Sequence) = (stream, target, sequence);
+
+    /// <summary>The later stream, whose first batch holds the link.</summary>
+    public StreamId Stream { get; }
+
+    /// <summary>The earlier stream.</summary>
+    public StreamHeader Target { get; }
+
+    /// <summary>The batch of the earlier stream after which the later one began.</summary>
+    public Sequence Sequence { get; }
+
+    internal Slot Slot => new(Target.Id, Sequence);
+}

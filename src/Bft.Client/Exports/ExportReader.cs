@@ -11,7 +11,7 @@ namespace Bft.Client;
 
 /// <summary>Reads and verifies an export offline. It holds one batch at a time.</summary>
 /// <remarks>
-/// Each batch that it returns is certified. The export as a whole is complete and in order only if
+/// Each batch that it returns is certified. The export is complete and in order within its <see cref="Spans"/> only if
 /// <see cref="Problems"/> is empty after <see cref="ReadNext"/> has returned null.
 /// </remarks>
 public sealed class ExportReader
@@ -51,6 +51,9 @@ public sealed class ExportReader
 
     /// <summary>The first and last batch of each stream so far.</summary>
     public IEnumerable<ExportedSpan> Spans => _audit.Spans;
+
+    /// <summary>The links to batches that the export does not have. Each proves that the topic has more than the file.</summary>
+    public IEnumerable<ExportedLink> OutsideLinks => _audit.OutsideLinks;
 
     /// <summary>Tells whether a file that starts with these bytes is an export.</summary>
     public static bool IsExport(ReadOnlySpan<byte> start) => start.StartsWith(ExportFormat.Magic);
@@ -112,6 +115,14 @@ public sealed class ExportReader
             case ExportFormat.Span when length == ExportFormat.SlotFieldsLength:
                 Slot first = SlotIn(content.Span, out ulong last);
                 _audit.OnSpan(first.Stream, first.Sequence, Sequence.TryCreate(last, out Sequence at) ? at : throw Malformed(), _recordAt);
+                break;
+            case ExportFormat.Omitted when length == ExportFormat.SlotFieldsLength:
+                Slot omitted = SlotIn(content.Span, out ulong target);
+                if (!omitted.Sequence.IsFirst || !Sequence.TryCreate(target, out Sequence linked) || !_audit.TryOmit(omitted with { Sequence = linked }))
+                {
+                    throw Malformed();
+                }
+
                 break;
             case ExportFormat.Chain:
                 OnChain(content.Span);

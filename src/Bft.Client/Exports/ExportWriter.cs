@@ -12,6 +12,7 @@ public sealed class ExportWriter
     private readonly Stream _output;
     private readonly Topic _topic;
     private readonly Dictionary<StreamId, (Sequence First, Sequence Last, Sequence Proven)> _streams = []; // bound: the topic's streams
+    private readonly ExportLinks _links = new();
     private ulong _batches;
     private uint _epoch;
 
@@ -43,6 +44,7 @@ public sealed class ExportWriter
             stream.Proven = range.Last;
         }
 
+        _links.Add(whole.Statement.Statement);
         WriteSlot(ExportFormat.Batch, batch.Header.Id, batch.Sequence.Value, _batches++, whole.Body.Span);
         _streams[batch.Header.Id] = (isKnown ? stream.First : batch.Sequence, batch.Sequence, stream.Proven);
     }
@@ -53,6 +55,11 @@ public sealed class ExportWriter
         foreach ((StreamId id, (Sequence first, Sequence last, _)) in _streams)
         {
             WriteSlot(ExportFormat.Span, id, first.Value, last.Value, []);
+        }
+
+        foreach (ExportedLink link in _links.OverMissingStreams)
+        {
+            WriteSlot(ExportFormat.Omitted, link.Target.Id, 0, link.Sequence.Value, []);
         }
 
         WriteHead(ExportFormat.End, 0);

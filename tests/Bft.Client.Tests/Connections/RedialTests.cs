@@ -30,6 +30,7 @@ public sealed class RedialTests
 
         Assert.Equal(Good, clock.Pauses.Count); // none behind the good one
         Assert.InRange(clock.Pauses.Max(), TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2));
+        Assert.True(clock.Pauses[20..40].Distinct().Count() > 1, "The longest pauses have no jitter.");
         Assert.InRange(clock.Pauses[^1], TimeSpan.Zero, TimeSpan.FromMilliseconds(100));
 
         Task SessionAsync(CancellationToken cancellationToken)

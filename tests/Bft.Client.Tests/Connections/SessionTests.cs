@@ -68,7 +68,7 @@ public sealed class SessionTests : IDisposable
         bool isEnded = false;
         using Route route = NewRoute(TimeSpan.FromMilliseconds(50));
 
-        await Assert.ThrowsAsync<SessionEndedException>(() => new Session(_cluster.Committee.Cluster, _identity)
+        await Assert.ThrowsAsync<SessionEndedException>(() => new SessionOpener(_cluster.Committee.Cluster, _identity)
             .OpenAsync(_ => NewCall(new ScriptedRequests<IPublishRequest>(isReset: false), () => isEnded = true), route, CancellationToken.None).WaitAsync(Patience));
 
         Assert.True(isEnded);
@@ -77,7 +77,7 @@ public sealed class SessionTests : IDisposable
     private async Task OpenAsync(ScriptedRequests<IPublishRequest> requests, TimeSpan timeout)
     {
         using Route route = NewRoute(timeout);
-        await new Session(_cluster.Committee.Cluster, _identity).OpenAsync(NewCall(requests, () => { }), route, CancellationToken.None).WaitAsync(Patience);
+        await new SessionOpener(_cluster.Committee.Cluster, _identity).OpenAsync(NewCall(requests, () => { }), route, CancellationToken.None).WaitAsync(Patience);
     }
 
     private Route NewRoute(TimeSpan timeout) =>

@@ -152,7 +152,7 @@ public sealed class InquiryTests
     {
         using WitnessConnection connection = new(cluster.File.Witnesses[witness], ClusterLimits.Default, TimeSpan.FromSeconds(5), _ => { });
         using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = connection.Publishing.Client.Publish(new CallOptions(cancellationToken: Clients.Deadline));
-        await new Session(cluster.Committee.Cluster, cluster.Publisher).OpenAsync(call, connection.Publishing, Clients.Deadline);
+        await new SessionOpener(cluster.Committee.Cluster, cluster.Publisher).OpenAsync(call, connection.Publishing, Clients.Deadline);
         StandingFrame? standing = null;
         while (standing is null || !isEnough(standing))
         {

@@ -46,6 +46,7 @@ public sealed class JournalTests(SharedCluster shared)
         }
 
         await cluster.StartAsync(0);
+        await cluster.StartAsync(1);
         Incarnation second = await PublishAsync(data, topic, cluster, "next");
 
         Assert.Equal(first, second);

@@ -168,7 +168,7 @@ public sealed class PublisherLinkTests : IAsyncDisposable
         using WitnessConnection neighbour = new(_cluster.File.Witnesses[0], _cluster.File.Limits, connection.ConnectTimeout, _ => { });
         using CancellationTokenSource over = new(LocalCluster.Patience);
         PublisherLoop loop = new(_cluster.Committee, _cluster.Publisher, Topic, new BatchFiller(_cluster.File.Limits, Client.PublisherOptions.Default, _memory), null, _ => { });
-        PublisherLink link = new(connection, new Session(_cluster.Committee.Cluster, _cluster.Publisher), loop, _queue, Note, _ => _heldBack++);
+        PublisherLink link = new(connection, new SessionOpener(_cluster.Committee.Cluster, _cluster.Publisher), loop, _queue, Note, _ => _heldBack++);
 
         neighbour.Publishing.Allowance.Spend(_debt, (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds);
         await link.RunAsync(over.Token);

@@ -240,7 +240,7 @@ public sealed class PublisherLoopTests : IAsyncDisposable
 
     private PublisherLoop NewLoop(PublisherJournal? journal)
     {
-        Session session = new(_cluster.Committee.Cluster, _cluster.Publisher);
+        SessionOpener session = new(_cluster.Committee.Cluster, _cluster.Publisher);
         PublisherLoop loop = new(_cluster.Committee, _cluster.Publisher, Topic, _filler, journal, _notices.Add);
         loop.Links = [.. _connections.Select(connection => new PublisherLink(connection, session, loop, new SendQueue(1024, _memory), _ => { }, _ => { }))];
         return loop;
@@ -281,7 +281,7 @@ public sealed class PublisherLoopTests : IAsyncDisposable
     [Fact]
     public async Task Whoever_waits_for_a_batch_that_the_key_does_not_sign_is_told()
     {
-        Session session = new(_cluster.Committee.Cluster, _cluster.Publisher);
+        SessionOpener session = new(_cluster.Committee.Cluster, _cluster.Publisher);
         PublisherLoop loop = new(_cluster.Committee, new AbsentKey(_cluster.Publisher.PublicKey), Topic, _filler, null, _ => { });
         loop.Links = [.. _connections.Select(connection => new PublisherLink(connection, session, loop, new SendQueue(1024, _memory), _ => { }, _ => { }))];
         Task running = await StartAsync(loop, CancellationToken.None);

@@ -179,7 +179,7 @@ public sealed class HandOverTests
 
     private static WriteBackSender NewHandOvers(LocalCluster cluster, WitnessConnection connection, Action<ReceiverInput> post, Allowance? allowance = null) => new(
         [connection],
-        new Session(cluster.Committee.Cluster, cluster.Reader),
+        new SessionOpener(cluster.Committee.Cluster, cluster.Reader),
         (input, _) =>
         {
             post(input);

@@ -87,6 +87,23 @@ public sealed class ReceiverDriverTests : DriverFixture
     }
 
     [Fact]
+    public void R4_a_witness_that_names_a_floor_may_still_serve_another_stream()
+    {
+        Protocol.Tests.Support.TestStream shortened = Cluster.Stream(1);
+        (VerifiedBatch deleted, VerifiedBatch kept, VerifiedBatch other) = (shortened.Append(), shortened.Append(), Cluster.Stream(2).Append());
+        Run(100);
+        TipFromAll(other);
+
+        Driver.OnFrame(Server, SubscriptionChannel.Bodies, new FloorFrame(kept.Reference.Slot, Cluster.Certify(deleted.Reference).Certificate.Bytes));
+        Serve(Server, kept);
+        Serve(Server, other);
+
+        Assert.Equal([other.Reference], Outputs.Delivered.Select(delivery => delivery.Batch.Reference));
+        Run(240);
+        Assert.NotEqual(Server, Outputs.Serving);
+    }
+
+    [Fact]
     public void R4_who_begins_with_what_comes_knows_the_tips_that_it_began_behind()
     {
         Driver = NewDriver(Options with { From = StartFrom.Latest });

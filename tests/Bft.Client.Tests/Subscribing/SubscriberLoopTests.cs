@@ -64,7 +64,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
         await witness.Asked;
         (witness.Serves, witness.IsBrief) = (Task.CompletedTask, true);
         StartFrame start = new(new Topic("orders"), StartPosition.Earliest, [], WithBodies: true);
-        SubscribeSession left = new(_connections[Server.Value], new Session(_cluster.Committee.Cluster, _cluster.Reader), _loop, start, SubscriptionChannel.Bodies, _ending.Token);
+        SubscribeSession left = new(_connections[Server.Value], new SessionOpener(_cluster.Committee.Cluster, _cluster.Reader), _loop, start, SubscriptionChannel.Bodies, _ending.Token);
 
         await left.RunAsync().WaitAsync(LocalCluster.Patience);
 
@@ -191,7 +191,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
     }
 
     private SubscriberLoop NewLoop(string topic) => new(
-        _connections, new Session(_cluster.Committee.Cluster, _cluster.Reader), _committee.Committee, new Topic(topic), new SubscriptionOptions { FirstServing = Server, SilenceMax = LocalCluster.Patience }, null, Note);
+        _connections, new SessionOpener(_cluster.Committee.Cluster, _cluster.Reader), _committee.Committee, new Topic(topic), new SubscriptionOptions { FirstServing = Server, SilenceMax = LocalCluster.Patience }, null, Note);
 
     private void Run() => _running = Task.Run(() => _loop.RunAsync(_ending.Token));
 

@@ -67,7 +67,7 @@ internal sealed class ByzantineWitness : IAsyncDisposable
     public static Task<ByzantineWitness> StartAsync(LocalCluster cluster, int index, int honest, Func<ISubscribeReply, ISubscribeReply> forge)
     {
         WitnessEntry source = cluster.File.Witnesses[honest];
-        return StartAsync(cluster, index, new Service(new WitnessConnection(source, ClusterLimits.Default, TimeSpan.FromSeconds(5), _ => { }), new Session(cluster.Committee.Cluster, cluster.Publisher), forge, []));
+        return StartAsync(cluster, index, new Service(new WitnessConnection(source, ClusterLimits.Default, TimeSpan.FromSeconds(5), _ => { }), new SessionOpener(cluster.Committee.Cluster, cluster.Publisher), forge, []));
     }
 
     /// <summary>One that makes up all that it serves: these frames to each subscription, then heartbeats.</summary>
@@ -109,7 +109,7 @@ internal sealed class ByzantineWitness : IAsyncDisposable
         return new ByzantineWitness(app, service);
     }
 
-    internal sealed class Service(WitnessConnection? honest, Session? session, Func<ISubscribeReply, ISubscribeReply> forge, IReadOnlyList<ISubscribeReply> frames) : WitnessServiceBase
+    internal sealed class Service(WitnessConnection? honest, SessionOpener? session, Func<ISubscribeReply, ISubscribeReply> forge, IReadOnlyList<ISubscribeReply> frames) : WitnessServiceBase
     {
         private int _forged;
 

@@ -9,7 +9,7 @@ namespace Bft.Client;
 /// <param name="Session">Opens calls in its epoch.</param>
 /// <param name="Connections">One for each member, in index order.</param>
 /// <param name="Replaced">Fires when a later committee is known.</param>
-internal sealed record CommitteeView(ClusterFile Cluster, Session Session, IReadOnlyList<WitnessConnection> Connections, CancellationToken Replaced)
+internal sealed record CommitteeView(ClusterFile Cluster, SessionOpener Session, IReadOnlyList<WitnessConnection> Connections, CancellationToken Replaced)
 {
     public Committee Committee => Cluster.Committee;
 }
@@ -102,7 +102,7 @@ internal sealed class CommitteeTracker : IDisposable
     private CommitteeView ViewOf(Committee committee)
     {
         ClusterFile cluster = committee.Epoch == _options.Cluster.Committee.Epoch ? _options.Cluster : _options.Cluster.With(committee);
-        Session session = new(committee.Cluster, _identity) { Committee = committee, OnLearned = Learn };
+        SessionOpener session = new(committee.Cluster, _identity) { Committee = committee, OnLearned = Learn };
         return new CommitteeView(cluster, session, [.. cluster.Witnesses.Select(ConnectionTo)], _replaced.Token);
     }
 

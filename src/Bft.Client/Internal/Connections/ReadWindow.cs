@@ -14,8 +14,4 @@ internal static class ReadWindow
         int.TryParse(Environment.GetEnvironmentVariable(Variable), CultureInfo.InvariantCulture, out int widest)
             ? Math.Max(ushort.MaxValue, widest / 4)
             : 4 * MiB;
-
-    /// <summary>A process with a single reader can afford a wider window. Call this before the first connection.</summary>
-    public static void WidenForSingleReader() => Environment.SetEnvironmentVariable(
-        Variable, Environment.GetEnvironmentVariable(Variable) ?? (48 * MiB).ToString(CultureInfo.InvariantCulture));
 }

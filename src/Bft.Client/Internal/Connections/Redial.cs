@@ -1,16 +1,11 @@
+using Bft.Wire.Dialing;
 using Polly;
-using Polly.Retry;
 
 namespace Bft.Client;
 
 /// <summary>Runs sessions with one witness for ever: a session that ends is followed by the next, with jittered exponential back-off.</summary>
 internal static class Redial
 {
-    /// <summary>A session that lasted this long was a good one: the back-off begins anew.</summary>
-    private static readonly TimeSpan GoodSession = TimeSpan.FromSeconds(5);
-
-    private static readonly ResiliencePipeline Pipeline = NewPipeline(TimeProvider.System);
-
     /// <summary>Ends with <paramref name="cancellationToken"/> only, and quietly.</summary>
     /// <param name="session">One session, from dialling to its end; may throw whatever it likes.</param>
     /// <param name="onEnded">Told of each end.</param>
@@ -21,7 +16,7 @@ internal static class Redial
     /// <summary>The same by another clock.</summary>
     internal static async Task RunAsync(Func<CancellationToken, Task> session, Action<Exception> onEnded, TimeProvider time, CancellationToken cancellationToken)
     {
-        ResiliencePipeline pipeline = time == TimeProvider.System ? Pipeline : NewPipeline(time);
+        ResiliencePipeline pipeline = RedialPolicy.Create(_ => true, time);
         while (!cancellationToken.IsCancellationRequested)
         {
             try
@@ -35,18 +30,6 @@ internal static class Redial
         }
     }
 
-    private static ResiliencePipeline NewPipeline(TimeProvider time) => new ResiliencePipelineBuilder { TimeProvider = time }
-        .AddRetry(new RetryStrategyOptions
-        {
-            MaxRetryAttempts = int.MaxValue,
-            BackoffType = DelayBackoffType.Exponential,
-            UseJitter = true,
-            Delay = TimeSpan.FromMilliseconds(50),
-            MaxDelay = TimeSpan.FromSeconds(2),
-            ShouldHandle = arguments => ValueTask.FromResult(arguments.Outcome.Exception is not null && !arguments.Context.CancellationToken.IsCancellationRequested),
-        })
-        .Build();
-
     private static async Task OneAsync(Func<CancellationToken, Task> session, Action<Exception> onEnded, TimeProvider time, CancellationToken cancellationToken)
     {
         long start = time.GetTimestamp();
@@ -58,7 +41,7 @@ internal static class Redial
         catch (Exception error) when (!cancellationToken.IsCancellationRequested)
         {
             onEnded(error);
-            if (time.GetElapsedTime(start) < GoodSession)
+            if (time.GetElapsedTime(start).TotalMilliseconds < RedialPolicy.GoodSessionMs)
             {
                 throw;
             }

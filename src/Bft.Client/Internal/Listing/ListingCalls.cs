@@ -1,12 +1,11 @@
 using Bft.Protocol.Membership;
-using Bft.Protocol.Receiving;
 using Bft.Wire.Frames;
 using Grpc.Core;
 
 namespace Bft.Client;
 
 /// <summary>Sends one query to all witnesses, and collects the answers of at least n − f.</summary>
-internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections, Session session, CommitteeSize size)
+internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections, SessionOpener session, CommitteeSize size)
 {
     /// <summary>The remaining witnesses get this long, because more answers make the figures more current.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(100);
@@ -75,19 +74,15 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
         using AsyncDuplexStreamingCall<IListRequest, IListReply> call = route.Client.List(new CallOptions(cancellationToken: cancellationToken));
         await session.OpenAsync(call, route, cancellationToken).ConfigureAwait(false);
         await call.RequestStream.WriteAsync(query, cancellationToken).ConfigureAwait(false);
-        List<TopicFigures> topics = []; // bound: the limit of the query
-        List<StreamFigures> streams = []; // bound: the streams that a subscription follows
-        while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false)
-            && call.ResponseStream.Current is ListingFrame part
-            && streams.Count + part.Streams.Count <= ReceiverOptions.Default.StreamsMax
-            && topics.Count + part.Topics.Count <= query.Limit
-            && (part.IsLast || part.Streams.Count + part.Topics.Count > 0))
+
+        // A witness tracks a call for 5 s after its answer unless the client has closed its side.
+        await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+        ListingParts parts = new(query);
+        while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false) && parts.TryAdd(call.ResponseStream.Current))
         {
-            topics.AddRange(part.Topics);
-            streams.AddRange(part.Streams);
-            if (part.IsLast)
+            if (parts.Whole is { } whole)
             {
-                return part with { Topics = topics, Streams = streams };
+                return whole;
             }
         }
 

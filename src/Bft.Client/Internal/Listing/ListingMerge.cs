@@ -1,5 +1,6 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 using Bft.Wire.Frames;
 
 namespace Bft.Client;
@@ -38,10 +39,17 @@ internal static class ListingMerge
     [
         .. answers.SelectMany(answer => answer.Streams.DistinctBy(stream => stream.Stream))
             .GroupBy(stream => (stream.Stream, stream.Publisher))
+#if PLANTED
+            .Where(claims => claims.Count() >= (Crypto.Planted.Is("listing-trusts-one-witness") ? 1 : size.OneCorrect))
+#else
             .Where(claims => claims.Count() >= size.OneCorrect)
+#endif
             .Select(claims => new StreamFigures(
                 claims.Key.Stream,
                 claims.Key.Publisher,
+#if PLANTED
+                Crypto.Planted.Is("start-trusts-one-listing") ? claims.Max(claim => claim.Start) :
+#endif
                 size.HighestCredible(claims.Select(claim => claim.Start)),
                 size.HighestCredible(claims.Select(claim => claim.End)),
                 size.HighestCredible(claims.Select(claim => claim.Messages)),
@@ -49,6 +57,34 @@ internal static class ListingMerge
                 size.LowestCredible(claims.Select(claim => claim.LastAge)),
                 size.HighestCredible(claims.Select(claim => claim.IsEstimate)))),
     ];
+
+    /// <summary>Tells whether a witness lists more than the merged figures have, so that the end must be searched for.</summary>
+    public static bool IsDisputed(IReadOnlyList<ListingFrame> answers, IEnumerable<StreamFigures> merged)
+    {
+        Dictionary<StreamId, Sequence> ends = merged.DistinctBy(stream => stream.Stream).ToDictionary(stream => stream.Stream, stream => stream.End);
+        return answers.SelectMany(answer => answer.Streams).Any(claim => claim.End > ends.GetValueOrDefault(claim.Stream));
+    }
+
+    /// <summary>Extends figures that stop short of a confirmed end. Each missing batch is estimated as one message.</summary>
+    /// <param name="merged">The figures.</param>
+    /// <param name="from">The reader's positions.</param>
+    /// <param name="end">The end.</param>
+    public static StreamFigures[] Reaching(IEnumerable<StreamFigures> merged, Cursor from, Cursor end)
+    {
+        OrderedDictionary<StreamId, StreamFigures> streams = new(
+            merged.DistinctBy(stream => stream.Stream).Select(stream => KeyValuePair.Create(stream.Stream, stream)));
+        foreach ((StreamId id, CursorPosition last) in end.Positions)
+        {
+            if (streams.GetValueOrDefault(id) is var stream && stream.End < last.Next)
+            {
+                Sequence start = new(Math.Clamp(from.PositionOf(id).Next.Value, stream.Start.Value, last.Next.Value));
+                long missing = (long)(last.Next.Value - Math.Max(start.Value, stream.End.Value));
+                streams[id] = stream with { Stream = id, Start = start, End = last.Next, Messages = stream.Messages + missing, IsEstimate = true };
+            }
+        }
+
+        return [.. streams.Values];
+    }
 
     public static DateTimeOffset TimeOf(long ageMs, DateTimeOffset now) =>
         DateTimeOffset.FromUnixTimeMilliseconds(Math.Max(0, now.ToUnixTimeMilliseconds() - ageMs));

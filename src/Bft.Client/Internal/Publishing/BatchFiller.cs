@@ -34,10 +34,10 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
     private readonly Queue<FilledBatch> _full = new();
     private readonly Stack<BodyBuilder> _spare = new();
     private readonly BodyBuilder _judge = new(limits);
+    private readonly Signal _room = new();
     private BodyBuilder _builder = NewBuilder(limits, options);
     private PendingBatch? _pending;
     private PendingBatch? _last;
-    private TaskCompletionSource? _room; // somebody waits for it
     private Exception? _closed;
     private volatile int _count; // messages in the batch that is being filled
     private bool _wasRow; // the last batch had more than one
@@ -67,7 +67,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
         {
             lock (_gate)
             {
-                return HasRoom || _closed is not null ? Task.CompletedTask : (_room ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+                return HasRoom || _closed is not null ? Task.CompletedTask : _room.Next;
             }
         }
     }
@@ -149,7 +149,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             // Nobody tells of memory that others gave back: without this look a batch would wait in the scheduler and not grow.
             if (HasRoom)
             {
-                OnRoomFreed();
+                _room.Set();
             }
 
             batch = default;
@@ -172,7 +172,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             }
             else
             {
-                OnRoomFreed();
+                _room.Set();
             }
 
             batch = _full.Dequeue();
@@ -204,7 +204,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             _pending?.Fail(reason);
             _pending = null;
             memory.Scheduler.Leave(memory);
-            OnRoomFreed();
+            _room.Set();
         }
     }
 
@@ -235,14 +235,8 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
         over.SendPermit?.End();
         lock (_gate)
         {
-            OnRoomFreed();
+            _room.Set();
         }
-    }
-
-    private void OnRoomFreed()
-    {
-        _room?.TrySetResult();
-        _room = null;
     }
 
     /// <summary>Most messages need no second look at their texts.</summary>

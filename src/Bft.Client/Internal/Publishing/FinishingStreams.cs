@@ -22,6 +22,8 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
 
     public bool Has(Incarnation incarnation) => _streams.ContainsKey(incarnation);
 
+    public IEnumerable<PublisherRole> Roles => _streams.Values.Select(stream => stream.Role);
+
     /// <summary>Takes a stream over.</summary>
     /// <param name="role">Owns the bodies of its batches; a <see cref="SharedBody"/> each.</param>
     /// <param name="bodiless">What follows its batches; the bodies are fetched.</param>

@@ -88,6 +88,12 @@ internal sealed class PublisherDriver
     /// <summary>Nothing more is signed, and no input changes anything.</summary>
     public bool IsEnded { get; private set; }
 
+    /// <summary>For the simulator's checkers.</summary>
+    public PublisherRecovery Recovery => _recovery;
+
+    /// <summary>The current stream and those that are being finished, for the simulator's checkers.</summary>
+    public IEnumerable<PublisherRole> Roles => _role is null ? _recovery.Finishing : _recovery.Finishing.Prepend(_role);
+
     /// <summary>Whether a batch of the current stream is covered. On any thread; a moment late at worst.</summary>
     public bool IsCovered(Slot slot)
     {

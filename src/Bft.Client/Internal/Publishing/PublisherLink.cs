@@ -8,7 +8,7 @@ using Grpc.Core;
 namespace Bft.Client;
 
 /// <summary>A publisher's sessions with one witness: what waits is written, what comes is verified here, outside the driver's task, and posted.</summary>
-internal sealed class PublisherLink(WitnessConnection connection, Session session, PublisherLoop loop, SendQueue queue, Action<ClientNotice> notify, Action<WitnessIndex> onHeldBack)
+internal sealed class PublisherLink(WitnessConnection connection, SessionOpener session, PublisherLoop loop, SendQueue queue, Action<ClientNotice> notify, Action<WitnessIndex> onHeldBack)
 {
     /// <summary>What a batch is answered with: an ack bundle, whose root is perhaps its own, and a tip.</summary>
     private const long AnswerCost = Allowance.Signature + (6 * Allowance.Frame);
@@ -38,7 +38,7 @@ internal sealed class PublisherLink(WitnessConnection connection, Session sessio
                 string? otherCluster = (error as OtherClusterException)?.Status.Detail;
                 _ = loop.PostAsync(driver => driver.OnNotAdmitted(Witness, otherCluster), cancellationToken).AsTask();
             }
-            else if (Session.IsFull(error))
+            else if (SessionOpener.IsFull(error))
             {
                 _ = loop.PostAsync(driver => driver.OnFull(Witness, CallFailures.Describe(error)), cancellationToken).AsTask();
             }

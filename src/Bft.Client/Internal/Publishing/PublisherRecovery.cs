@@ -61,6 +61,14 @@ internal sealed class PublisherRecovery
     /// <summary>Enough have.</summary>
     public bool IsAnswered => _inquiry.IsAnswered;
 
+    /// <summary>The older incarnations that are being finished.</summary>
+    public IEnumerable<PublisherRole> Finishing => _finishing.Roles;
+
+    /// <summary>What the witnesses have shown of the publisher's incarnations.</summary>
+    public IReadOnlyCollection<ShownStream> Shown => _inquiry.Shown;
+
+    public bool AwaitsStanding(WitnessIndex witness) => _questions[witness.Value] > 0;
+
     public StreamHeader HeaderOf(Incarnation incarnation) => new(_committee.Cluster, _signer.PublicKey, _topic, incarnation);
 
     public void OnConnected(WitnessIndex witness)
@@ -105,7 +113,7 @@ internal sealed class PublisherRecovery
     /// <returns>False when nobody asked: what it shows costs more than to send it.</returns>
     public bool TryStanding(WitnessIndex witness, CheckedStanding standing)
     {
-        if (_questions[witness.Value] == 0)
+        if (!AwaitsStanding(witness))
         {
             return false;
         }

@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Bft.Protocol.Model;
 using Bft.Wire.Frames;
 
@@ -16,7 +15,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     private readonly Lock _gate = new();
     private readonly LinkedList<Entry> _entries = new();
     private readonly Dictionary<Slot, LinkedListNode<Entry>> _batches = []; // the batches in _entries
-    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(1);
+    private readonly Signal _signal = new();
     private long _bytes;
     private int _others;
     private Slot? _writing; // the batch that was taken last, until the writer comes back for more
@@ -64,7 +63,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
             _entries.AddLast(new Entry(frame, null, null));
         }
 
-        _signal.Writer.TryWrite(true);
+        _signal.Set();
     }
 
     /// <summary>Adds a batch, unless it waits already or is still being written, which takes long on a slow line.</summary>
@@ -91,7 +90,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
             }
         }
 
-        _signal.Writer.TryWrite(true);
+        _signal.Set();
     }
 
     /// <summary>The next frame to write; its body is the caller's to dispose once written.</summary>
@@ -109,7 +108,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
                 }
             }
 
-            await _signal.Reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+            await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -7,7 +7,7 @@ internal sealed class ByteCredit(long max)
     private const int HeldPatienceMs = 500;
 
     private readonly Lock _gate = new();
-    private TaskCompletionSource _room = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Signal _room = new();
     private long _moving;
     private long _held;
     private long _fullSince = long.MaxValue; // also while nobody waits: patience is for what is held, not for each frame
@@ -39,7 +39,7 @@ internal sealed class ByteCredit(long max)
         lock (_gate)
         {
             _moving -= bytes;
-            Signal();
+            WakeIfRoom();
         }
     }
 
@@ -49,7 +49,7 @@ internal sealed class ByteCredit(long max)
         lock (_gate)
         {
             _held = bytes;
-            Signal();
+            WakeIfRoom();
         }
     }
 
@@ -73,12 +73,7 @@ internal sealed class ByteCredit(long max)
             Task room;
             lock (_gate)
             {
-                if (_room.Task.IsCompleted && _moving + _held >= max)
-                {
-                    _room = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                }
-
-                room = _room.Task;
+                room = _moving + _held < max ? Task.CompletedTask : _room.Next;
             }
 
             await room.WaitAsync(TimeSpan.FromMilliseconds(HeldPatienceMs), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -96,12 +91,12 @@ internal sealed class ByteCredit(long max)
         }
     }
 
-    private void Signal()
+    private void WakeIfRoom()
     {
         if (_moving + _held < max)
         {
             _fullSince = long.MaxValue;
-            _room.TrySetResult();
+            _room.Set();
         }
     }
 }

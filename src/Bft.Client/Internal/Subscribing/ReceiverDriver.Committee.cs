@@ -36,10 +36,17 @@ internal sealed partial class ReceiverDriver
 
     private void OnAnswer(WitnessIndex from, CommitteeFrame frame)
     {
-        if (CommitteeMessage.TryParse(_committee.Cluster, frame.Message.Span, out CommitteeMessage? message) && message is BatchAnswer answer)
+        switch (CommitteeMessage.TryParse(_committee.Cluster, frame.Message.Span, out CommitteeMessage? message) ? message : null)
         {
-            _unconfirmed.OnAnswer(from, answer);
-            HandleConfirmed();
+            case BatchAnswer answer:
+                _unconfirmed.OnAnswer(from, answer);
+                HandleConfirmed();
+                break;
+            case StatementsAnswer statements:
+                _unconfirmed.OnStatements(from, statements);
+                break;
+            default:
+                break;
         }
     }
 

@@ -18,11 +18,19 @@ internal sealed partial class ReceiverDriver
 
     private void TryBegin()
     {
-        if (_latest is { IsComplete: true } latest)
+        if (_latest is { IsComplete: true } latest && (_search is null || !IsAwaitingLastLists()))
         {
             _latest = null;
             Cursor start = latest.ToCursor(_topic);
-            _outputs.Started(start);
+            if (_search is null)
+            {
+                _outputs.Started(start);
+            }
+            else if (TryEndAtOnce(latest, start))
+            {
+                return;
+            }
+
             Begin(start);
             foreach ((WitnessIndex from, QuorumCertificate tip) in latest.Shown)
             {
@@ -44,6 +52,13 @@ internal sealed partial class ReceiverDriver
             BufferedBytesMax = (2 * _options.QueueBytesMax) + _committee.Limits.BatchBytesMax,
             BatchOverheadBytes = BatchOverhead,
         });
+        foreach ((StreamId stream, CursorPosition end) in (_options.KnownEnd ?? new Cursor(_topic)).Positions)
+        {
+            if (end.Next > start.PositionOf(stream).Next)
+            {
+                _role.OnKnownStored(new Slot(stream, end.Next.Preceding));
+            }
+        }
     }
 
     private StartFrame StartOf(Cursor cursor)

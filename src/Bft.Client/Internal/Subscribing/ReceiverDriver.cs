@@ -91,8 +91,10 @@ internal sealed partial class ReceiverDriver
         LineSpeeds speeds = new(committee.Size, committee.Limits.BatchBytesMax);
         _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs, speeds);
         _turn = new ServingTurn(_serving, speeds);
-        _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds);
-        if (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null)
+        _search = previous?._search ?? (options.IsEndSearch ? new EndSearch(2 * (long)options.SilenceMax.TotalMilliseconds) : null);
+        int places = _search is null ? committee.Size.Responsive : committee.Size.Count;
+        _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);
+        if (_search is not null || (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null))
         {
             _latest = new LatestTips(committee, _verifier);
         }
@@ -110,6 +112,12 @@ internal sealed partial class ReceiverDriver
 
     /// <summary>Statements that wait for delivery, in the stream with the most of them.</summary>
     public int BufferedSlotsMax => _role?.BufferedSlotsMax ?? 0;
+
+    /// <summary>For the simulator's checkers. It is null until the start position is known.</summary>
+    public ReceiverRole? Role => _role;
+
+    /// <summary>The tips of a witness that wait to be verified, for the simulator's checkers.</summary>
+    public int WaitingTipsOf(WitnessIndex witness) => _tips.WaitingOf(witness);
 
     /// <summary>For a task that verifies what it reads before it posts it here.</summary>
     public ReceiverValidator NewValidator() => new(_committee, _scheme, Credit);
@@ -212,6 +220,7 @@ internal sealed partial class ReceiverDriver
     public void OnTick(long nowMs)
     {
         _nowMs = nowMs;
+        _askedAt ??= nowMs;
         if (_full.WhyOver(nowMs) is { } why)
         {
             _outputs.Refused($"the witnesses refuse further calls from this subscription: {why}");
@@ -222,6 +231,11 @@ internal sealed partial class ReceiverDriver
             Close(_watched.LinkOf(silent)!, $"The witness sent nothing for {_options.SilenceMax.TotalSeconds} s.");
         }
 
+        if (FoundEnd is not null)
+        {
+            return;
+        }
+
         if (_role is null)
         {
             foreach (WitnessIndex slow in _committee.Members.Where(IsListLate).ToArray())
@@ -230,6 +244,12 @@ internal sealed partial class ReceiverDriver
                 Close(_watched.LinkOf(slow)!, "Timed out waiting for the witness to list its streams.");
             }
 
+            TryBegin();
+            return;
+        }
+
+        if (_search is not null && OnSearchTick())
+        {
             return;
         }
 
@@ -334,7 +354,7 @@ internal sealed partial class ReceiverDriver
     {
         if (_role is null)
         {
-            if (!_latest!.OnTip(from, tip) && LinkOf(from, channel) is { } link)
+            if (_latest?.OnTip(from, tip) == false && LinkOf(from, channel) is { } link)
             {
                 Close(link, "The witness's latest certificate for a stream fails verification.");
             }
@@ -347,7 +367,10 @@ internal sealed partial class ReceiverDriver
             _role.OnTold(from, tip.Batch);
         }
 
-        _tips.OnTip(from, tip, _role, _effects);
+        if (_search?.IsOpen(tip.Batch.Stream) != false)
+        {
+            _tips.OnTip(from, tip, _role, _effects);
+        }
     }
 
     /// <summary>A watched witness has told all its tips.</summary>
@@ -407,6 +430,10 @@ internal sealed partial class ReceiverDriver
             // R4: its floors of all streams are heard before it is left: each counts, and the first is not always the same stream's.
             _cutBy = _cutBy is { } before && before.From == _serving.Witness ? before : (_serving.Witness!.Value, _nowMs);
         }
+        else if (wanted.Reason == WantedReason.Withheld && _cutBy?.From == _serving.Witness)
+        {
+            // Its floor explains the gap, and it is left soon. Until then it may serve what it alone keeps of another stream.
+        }
         else if (wanted.Reason == WantedReason.Withheld && _serving.IsProgressing(_nowMs))
         {
             _turn.OnLag(wanted.Stream);
@@ -457,6 +484,7 @@ internal sealed partial class ReceiverDriver
 
         if (channel == SubscriptionChannel.Tips)
         {
+            _failedToList = _failedToList.With(witness);
             _latest?.OnClosed(witness);
             _role?.OnUnwatched(witness);
             return;
@@ -488,6 +516,12 @@ internal sealed partial class ReceiverDriver
         foreach (ReceivedBatch delivery in _effects.Deliveries)
         {
             _turn.OnDelivered();
+            if (_search is not null)
+            {
+                Discard(delivery.Batch);
+                continue;
+            }
+
             Credit.Add(CostOf(delivery.Batch));
             _outputs.Deliver(delivery, _cursor?.MayBeRepeat(delivery.Batch.Reference.Stream, delivery.Batch.Sequence) ?? false);
         }

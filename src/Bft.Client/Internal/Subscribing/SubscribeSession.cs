@@ -7,7 +7,7 @@ using Grpc.Core;
 namespace Bft.Client;
 
 /// <summary>One call to one witness: dials, reads, verifies what is read, and tells the loop.</summary>
-internal sealed class SubscribeSession(WitnessConnection connection, Session session, SubscriberLoop loop, StartFrame start, SubscriptionChannel channel, CancellationToken ending)
+internal sealed class SubscribeSession(WitnessConnection connection, SessionOpener session, SubscriberLoop loop, StartFrame start, SubscriptionChannel channel, CancellationToken ending)
 {
     /// <summary>Dial permit, connection, session and start each have a <see cref="WitnessConnection.ConnectTimeout"/> at most, or all of them these together: nobody else serves meanwhile.</summary>
     private const int OpeningTimeouts = 3;
@@ -45,10 +45,10 @@ internal sealed class SubscribeSession(WitnessConnection connection, Session ses
         {
             await ReadAsync(_over.Token).ConfigureAwait(false);
         }
-        catch (RpcException refused) when (refused.StatusCode is StatusCode.Unauthenticated or StatusCode.PermissionDenied || Session.IsFull(refused))
+        catch (RpcException refused) when (refused.StatusCode is StatusCode.Unauthenticated or StatusCode.PermissionDenied || SessionOpener.IsFull(refused))
         {
             reason = CallFailures.Describe(refused);
-            isFull = Session.IsFull(refused);
+            isFull = SessionOpener.IsFull(refused);
             isRefusal = !isFull;
         }
         catch (Exception error)

@@ -28,6 +28,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly Topic _topic;
     private readonly Action<ClientNotice> _notify;
     private readonly Action<SlotsSkipped>? _onSkipped;
+    private readonly bool _reportsSkips;
     private readonly ReadingEnd? _until;
     private readonly Channel<ReceiverInput> _inputs = Channel.CreateBounded<ReceiverInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateUnbounded<DeliveryInOrder>(new UnboundedChannelOptions { SingleReader = true, SingleWriter = true });
@@ -36,17 +37,18 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly List<Task> _running = []; // also those that were closed, until they are over
     private IReadOnlyList<WitnessConnection> _connections;
     private long[] _bytesReceived; // from each witness, at the last tick
-    private Session _session;
+    private SessionOpener _session;
     private WriteBackSender _writeBacks;
     private SubscriptionException? _end;
     private CancellationToken _ending;
 
     public SubscriberLoop(
-        IReadOnlyList<WitnessConnection> connections, Session session, Committee committee, Topic topic, SubscriptionOptions options, CursorStore? cursor, Action<ClientNotice> notify)
+        IReadOnlyList<WitnessConnection> connections, SessionOpener session, Committee committee, Topic topic, SubscriptionOptions options, CursorStore? cursor, Action<ClientNotice> notify)
     {
         _allowances = [.. Enumerable.Range(0, CommitteeSize.Max).Select(_ => new Allowance())];
         _topic = topic;
         _notify = notify;
+        _reportsSkips = options is { IsEndSearch: false, IsTailSearch: false, ExpectsGaps: false };
         _onSkipped = options.OnSkipped;
         _until = options.Until is { } end ? new ReadingEnd(cursor?.Cursor ?? options.StartAt ?? new Cursor(topic), end) : null;
         Use(connections, session);
@@ -85,7 +87,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
                         throw _end;
                     }
 
-                    if (_until is { IsReached: true })
+                    if (_until is { IsReached: true } || Driver.FoundEnd is not null)
                     {
                         return;
                     }
@@ -183,7 +185,11 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Notify(ClientNotice notice)
     {
-        _notify(notice);
+        if (_reportsSkips || notice is not SlotsSkipped)
+        {
+            _notify(notice);
+        }
+
         if (notice is SlotsSkipped skipped)
         {
             _onSkipped?.Invoke(skipped);
@@ -194,7 +200,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private static ulong NewChance() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
     [MemberNotNull(nameof(_connections), nameof(_bytesReceived), nameof(_session), nameof(_writeBacks))]
-    private void Use(IReadOnlyList<WitnessConnection> connections, Session session)
+    private void Use(IReadOnlyList<WitnessConnection> connections, SessionOpener session)
     {
         (_connections, _session) = (connections, session);
         _bytesReceived = [.. connections.Select(connection => connection.BytesReceived)];

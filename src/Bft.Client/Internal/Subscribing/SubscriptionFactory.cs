@@ -33,7 +33,11 @@ internal static class SubscriptionFactory
                 await cursor.BeginAsync(start).ConfigureAwait(false);
             }
 
-            return new Subscription(topic, view.Committee.Limits, loop, cursor, start, ending, running, onDisposed) { End = options.Until };
+            return new Subscription(topic, view.Committee.Limits, loop, cursor, start, ending, running, onDisposed)
+            {
+                End = options.Until,
+                UnconfirmedTips = options.UnconfirmedTips,
+            };
         }
         catch
         {

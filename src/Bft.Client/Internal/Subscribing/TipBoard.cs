@@ -19,9 +19,11 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
     private const int WaitingMax = 1024;
 
     private readonly Dictionary<StreamId, QuorumCertificate?[]> _waiting = [];
-    private readonly Queue<(StreamId Stream, WitnessIndex From, long Since)> _order = new();
-    private readonly int[] _waitingOf = new int[committee.IndexEnd];
+    private readonly Queue<(StreamId Stream, long Since)>?[] _queues = new Queue<(StreamId, long)>?[committee.IndexEnd]; // bound: WaitingMax each
+    private int _turn;
     private long _now;
+
+    public int WaitingOf(WitnessIndex witness) => _queues[witness.Value]?.Count ?? 0;
 
     public void OnTip(WitnessIndex from, QuorumCertificate tip, ReceiverRole role, ReceiverEffects effects)
     {
@@ -32,7 +34,7 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
         }
 
         bool isKnownStream = _waiting.TryGetValue(tip.Batch.Stream, out QuorumCertificate?[]? tips);
-        if (_waitingOf[from.Value] >= WaitingMax && tips?[from.Value] is null)
+        if (WaitingOf(from) >= WaitingMax && tips?[from.Value] is null)
         {
             Judge(from, tip, role, effects);
             return;
@@ -46,8 +48,7 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
 
         if (tips![from.Value] is null)
         {
-            _order.Enqueue((tip.Batch.Stream, from, _now));
-            _waitingOf[from.Value]++;
+            (_queues[from.Value] ??= new()).Enqueue((tip.Batch.Stream, _now));
         }
 
         tips[from.Value] = tip;
@@ -75,10 +76,8 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
     public void OnTick(ReceiverRole role, ReceiverEffects effects)
     {
         _now++;
-        for (int i = 0; i < VerifiedPerTickMax && _order.TryPeek(out (StreamId Stream, WitnessIndex From, long Since) oldest) && oldest.Since + PatienceTicks < _now; i++)
+        for (int i = 0; i < VerifiedPerTickMax && TakeTurn() is { } oldest; i++)
         {
-            _order.Dequeue();
-            _waitingOf[oldest.From.Value]--;
             if (!_waiting.TryGetValue(oldest.Stream, out QuorumCertificate?[]? tips))
             {
                 continue;
@@ -95,6 +94,25 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
                 _waiting.Remove(oldest.Stream);
             }
         }
+    }
+
+    /// <summary>R4: the witnesses take turns, so that one witness's flood of tips does not keep the others' tips waiting.</summary>
+    private (StreamId Stream, WitnessIndex From)? TakeTurn()
+    {
+        for (int tried = 0; tried < _queues.Length; tried++)
+        {
+            int witness = _turn;
+            _turn = (_turn + 1) % _queues.Length;
+            if (_queues[witness] is { Count: > 0 } queue && queue.Peek().Since + PatienceTicks < _now)
+            {
+#if PLANTED
+                _turn = Crypto.Planted.Is("tips-take-no-turns") ? witness : _turn;
+#endif
+                return (queue.Dequeue().Stream, new WitnessIndex(witness));
+            }
+        }
+
+        return null;
     }
 
     private void Judge(WitnessIndex from, QuorumCertificate tip, ReceiverRole role, ReceiverEffects effects)

@@ -27,7 +27,7 @@ internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, 
         credit.Add(CostOf(received));
         _waiting.Enqueue(received);
         WaitingSinceMs ??= nowMs;
-        Ask();
+        Ask([]);
         return true;
     }
 
@@ -36,7 +36,7 @@ internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, 
     {
         if (!_waiting.TryPeek(out received) || !IsConfirmed(received))
         {
-            Ask();
+            Ask([]);
             return false;
         }
 
@@ -47,7 +47,13 @@ internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, 
 
     public void OnAnswer(WitnessIndex from, BatchAnswer answer) => _confirmations.OnAnswer(from, answer);
 
-    public void OnTick() => _confirmations.OnTick();
+    public void OnStatements(WitnessIndex from, StatementsAnswer answer) => _confirmations.OnStatements(from, answer);
+
+    public void OnTick()
+    {
+        _confirmations.OnTick();
+        Ask(_confirmations.TakeWalkQuestions());
+    }
 
     /// <summary>The call has ended, so its frames are dropped.</summary>
     public void Clear(Action<ReceivedFrame> drop)
@@ -73,12 +79,14 @@ internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, 
         return received.Range is not { } range || range.Certificate.Epoch == committee.Epoch || _confirmations.Await(range.Certificate.Batch);
     }
 
-    private void Ask()
+    /// <summary>A member's questions leave together, because a call that is still opening takes no further ones.</summary>
+    private void Ask(List<(WitnessIndex Witness, BatchQuestion Question)> single)
     {
-        if (_confirmations.TakeQuestions() is { Count: > 0 } questions)
+        IReadOnlyList<BatchQuestion> common = _confirmations.TakeQuestions();
+        foreach (WitnessIndex member in common.Count + single.Count > 0 ? committee.Members : [])
         {
-            IPublishRequest[] frames = [.. questions.Select(CommitteeFrame.From)];
-            foreach (WitnessIndex member in committee.Members)
+            IEnumerable<BatchQuestion> own = single.Where(each => each.Witness == member).Select(each => each.Question);
+            if (common.Concat(own).Select(CommitteeFrame.From).ToArray() is { Length: > 0 } frames)
             {
                 outputs.HandOver(member, frames);
             }

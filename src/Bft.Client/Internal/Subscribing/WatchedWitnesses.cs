@@ -15,13 +15,16 @@ internal sealed class WatchedWitnesses
     private readonly SubscriptionLink[] _links;
     private WitnessIndex _next;
 
-    public WatchedWitnesses(Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, WitnessIndex first, IReceiverOutputs outputs, LineSpeeds speeds)
+    public WatchedWitnesses(
+        Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, WitnessIndex first, IReceiverOutputs outputs,
+        LineSpeeds speeds, int places)
     {
         _committee = committee;
         _topic = topic;
         _silenceMax = silenceMax;
         _next = first;
-        _links = [.. Enumerable.Range(1, committee.Size.Responsive).Select(place => new SubscriptionLink(SubscriptionChannel.Tips, unchecked(chance + (ulong)place), outputs, speeds))];
+        _links = [.. Enumerable.Range(1, places)
+            .Select(place => new SubscriptionLink(SubscriptionChannel.Tips, unchecked(chance + (ulong)place), outputs, speeds))];
     }
 
     /// <summary>Null when the witness is not watched.</summary>
@@ -47,7 +50,7 @@ internal sealed class WatchedWitnesses
         return silent;
     }
 
-    /// <summary>In turn; there are f more witnesses than places.</summary>
+    /// <summary>In turn; there are at least as many witnesses as places.</summary>
     private WitnessIndex NextFree()
     {
         WitnessIndex witness;

@@ -13,7 +13,7 @@ namespace Bft.Client;
 internal sealed class SessionEndedException(string message) : Exception(message);
 
 /// <summary>Who the client is: opens the session that each duplex call begins with (challenge, hello, welcome).</summary>
-internal sealed class Session(ClusterId cluster, ISigner identity)
+internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
 {
     public PublicKey Client => identity.PublicKey;
 
@@ -71,7 +71,7 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
             await call.RequestStream.WriteHelloAsync(new HelloFrame(identity.PublicKey, hello.Sign(identity)) { Epoch = Committee?.Epoch ?? default }, limit.Token).ConfigureAwait(false);
             if (first is not null)
             {
-                await WriteEarlyAsync(call.RequestStream, first, limit.Token).ConfigureAwait(false);
+                await call.RequestStream.WriteEarlyAsync(first, limit.Token).ConfigureAwait(false);
             }
 
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
@@ -97,18 +97,6 @@ internal sealed class Session(ClusterId cluster, ISigner identity)
 
         OnLearned?.Invoke(newest);
         throw new SessionEndedException("The committee has changed.");
-    }
-
-    private static async Task WriteEarlyAsync<TRequest>(IClientStreamWriter<TRequest> requests, TRequest first, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await requests.WriteAsync(first, cancellationToken).ConfigureAwait(false);
-        }
-        catch (RpcException)
-        {
-            // The witness has refused the hello, and its reply says why.
-        }
     }
 
     private static async Task<TFrame> ReadAsync<TFrame, TReply>(IAsyncStreamReader<TReply> replies, CancellationToken cancellationToken)

@@ -1,0 +1,82 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Wire.Frames;
+using Grpc.Core;
+
+namespace Bft.Client;
+
+/// <summary>What one witness says about changes of committee.</summary>
+/// <param name="Witness">The witness that was asked.</param>
+/// <param name="Report">Its report, or null if it gave none. The votes in it are not verified.</param>
+/// <param name="Problem">Why it gave none.</param>
+public sealed record CommitteeAnswer(WitnessEntry Witness, CommitteeReport? Report, string? Problem)
+{
+    /// <summary>The witness runs a version that cannot change its committee.</summary>
+    public bool IsTooOld { get; private init; }
+
+    /// <summary>The witness does not know the caller's key.</summary>
+    public bool IsRefusal { get; private init; }
+
+    /// <summary>Returns a sentence that names the witness and says why it gave no report.</summary>
+    public string DescribeProblem() => $"Witness {Witness.Index} ({Witness.Address.Authority}): {(Problem ?? "no answer").TrimEnd('.')}.";
+
+    /// <exception cref="CommitteeException">The witness gave no report, or refused what it was asked.</exception>
+    internal CommitteeReport RequireReport() =>
+        Report is null ? throw new CommitteeException(CommitteeFailure.Unreachable, $"{DescribeProblem()} It is safe to try again.")
+        : Report.Refusal.Length > 0 ? throw new CommitteeException(CommitteeFailure.Refused, Report.Refusal)
+        : Report;
+
+    /// <exception cref="CommitteeException">One of these witnesses could not follow a change.</exception>
+    internal static void RequireNoneTooOld(IEnumerable<CommitteeAnswer> answers)
+    {
+        if (answers.Where(answer => answer.IsTooOld).Select(answer => answer.Witness.Index).Distinct().ToArray() is [_, ..] old)
+        {
+            throw new CommitteeException(
+                CommitteeFailure.Refused, $"witness {string.Join(", ", old)} is too old to follow a change of committee. Upgrade it first.");
+        }
+    }
+
+    internal static CommitteeSurvey SurveyOf(Committee committee, IEnumerable<CommitteeAnswer> answers) => new(
+        committee, answers.Where(answer => answer.Report is not null).ToDictionary(answer => answer.Witness.Index, answer => answer.Report!),
+        RememberedSignatures.Instance);
+
+    /// <summary>Asks the members, the followers and the leavers.</summary>
+    internal static Task<CommitteeAnswer[]> AskAllAsync(
+        CommitteeTracker committees, ClusterFile cluster, CommitteeMessage request, CancellationToken cancellationToken) =>
+        Task.WhenAll(Enumerable.Range(0, CommitteeSize.Max).Select(index => new WitnessIndex(index)).Where(index => cluster.StandingOf(index) is not null)
+            .Select(index => AskAsync(committees, committees.Current.Session, cluster.EntryOf(index)!, request, cancellationToken)));
+
+    internal static async Task<CommitteeAnswer> AskAsync(
+        CommitteeTracker committees, SessionOpener session, WitnessEntry witness, CommitteeMessage request, CancellationToken cancellationToken)
+    {
+        WitnessConnection connection = committees.ConnectionTo(witness);
+        CommitteeMessage? reply = null;
+        bool isTooOld = false;
+        (string? problem, bool isRefusal) = await Question.AskAsync(
+            connection,
+            async limit =>
+            {
+                Route route = connection.Receiving;
+                using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Committee(new CallOptions(cancellationToken: limit));
+                try
+                {
+                    await session.OpenAsync(call, route, limit).ConfigureAwait(false);
+                }
+                catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
+                {
+                    isTooOld = true;
+                    return "The witness runs a version that cannot change its committee.";
+                }
+
+                await call.RequestStream.WriteAsync(CommitteeFrame.From(request), limit).ConfigureAwait(false);
+                await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+                return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) && call.ResponseStream.Current is CommitteeFrame frame
+                    && frame.TryParse(committees.Current.Committee.Cluster, out reply) && reply is CommitteeReport
+                    ? null
+                    : "The witness answered without a report.";
+            },
+            cancellationToken).ConfigureAwait(false);
+        return new CommitteeAnswer(witness, reply as CommitteeReport, problem) { IsTooOld = isTooOld, IsRefusal = isRefusal };
+    }
+}

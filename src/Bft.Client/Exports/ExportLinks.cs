@@ -1,0 +1,38 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>The links between the streams of an export (R2). The writer and the reader judge them alike.</summary>
+internal sealed class ExportLinks
+{
+    private readonly List<ExportedLink> _links = []; // bound: one for each stream
+    private readonly HashSet<StreamId> _streams = []; // bound: the certified streams
+    private readonly Dictionary<PublicKey, Incarnation> _earliest = []; // bound: the same; of streams that have their first batch
+
+    public IReadOnlyList<ExportedLink> All => _links;
+
+    /// <summary>The links whose target stream is missing between two streams of one publisher that the export has from their start.</summary>
+    public IEnumerable<ExportedLink> OverMissingStreams =>
+        _links.Where(link => !_streams.Contains(link.Target.Id) && _earliest[link.Target.Publisher] < link.Target.Incarnation);
+
+    /// <summary>Takes the next batch, and returns its link if it has one.</summary>
+    public ExportedLink? Add(BatchStatement batch)
+    {
+        StreamHeader header = batch.Header;
+        _streams.Add(header.Id);
+        if (batch.Sequence.IsFirst && !(_earliest.TryGetValue(header.Publisher, out Incarnation earliest) && earliest < header.Incarnation))
+        {
+            _earliest[header.Publisher] = header.Incarnation;
+        }
+
+        if (batch.Ancestor is not { Kind: AncestorKind.Link } link)
+        {
+            return null;
+        }
+
+        _links.Add(new ExportedLink(header.Id, new StreamHeader(header.Cluster, header.Publisher, header.Topic, link.Incarnation), link.Sequence));
+        return _links[^1];
+    }
+}

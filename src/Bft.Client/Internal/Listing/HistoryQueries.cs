@@ -1,0 +1,144 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Wire;
+using Bft.Wire.Frames;
+
+namespace Bft.Client;
+
+/// <summary>R9: finds out what the witnesses keep, and where reading starts and ends. It has no sockets, timers or threads.</summary>
+internal sealed class HistoryQueries(IHistoryHost host)
+{
+    /// <summary>Batches grow older while a query by age travels. The margin must cover that, or the query is repeated.</summary>
+    private const long FirstMarginMs = 250;
+
+    public async Task<TopicPage> GetTopicsAsync(QueryFrame query, CancellationToken cancellationToken)
+    {
+        Listings listings = await host.ListAsync(query, cancellationToken).ConfigureAwait(false);
+        return ListingMerge.Topics(listings.Size, listings.Answers, query, host.UtcNow);
+    }
+
+    public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Cursor from, CancellationToken cancellationToken)
+    {
+        (StreamFigures[] streams, bool isDisputed) = await CountFromAsync(from, cancellationToken).ConfigureAwait(false);
+        if (isDisputed)
+        {
+            // The search also hands over what too few witnesses store, so they can count it afterwards.
+            TopicEnd end = await FindEndAsync(from.Topic, SubscriptionOptions.Default, cancellationToken).ConfigureAwait(false);
+            streams = ListingMerge.Reaching((await CountFromAsync(from, cancellationToken).ConfigureAwait(false)).Streams, from, end.Positions);
+        }
+
+        return [.. streams.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
+    }
+
+    /// <exception cref="EndNotReachedException">The topic goes on, and too few witnesses take its last batches.</exception>
+    public async Task<TopicEnd> FindEndAsync(Topic topic, SubscriptionOptions reader, CancellationToken cancellationToken)
+    {
+        SubscriptionOptions options = new() { From = StartFrom.Latest, IsEndSearch = true, SilenceMax = reader.SilenceMax };
+        TopicEnd end = await host.SearchAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        if (end.Stuck is { } stuck)
+        {
+            throw new EndNotReachedException(topic, stuck);
+        }
+
+        if (end.Unconfirmed.Count > 0)
+        {
+            host.Notify(new EndUnconfirmed(topic, end.Unconfirmed));
+        }
+
+        return end;
+    }
+
+    /// <summary>Replaces the options that need the witnesses' answers with the positions that they stand for.</summary>
+    public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, bool isResumed, CancellationToken cancellationToken)
+    {
+        int? tail = isResumed ? null : options.Tail;
+        Cursor? start = !isResumed && options.Since is { } since
+            ? await PositionsSinceAsync(topic, since, cancellationToken).ConfigureAwait(false)
+            : options.StartAt;
+        bool isFromEnd = !isResumed && options.From == StartFrom.Latest && (options.UntilEnd || options.Until is not null);
+        if (options.UntilEnd || tail is not null || isFromEnd)
+        {
+            TopicEnd end = await FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
+            start = tail is { } count ? await PositionsOfTailAsync(end.Positions, count, options, cancellationToken).ConfigureAwait(false)
+                : isFromEnd ? end.Positions
+                : start;
+            options = options with
+            {
+                From = isFromEnd ? StartFrom.Earliest : options.From,
+                Until = options.UntilEnd ? end.Positions : options.Until,
+                KnownEnd = end.Positions,
+                UnconfirmedTips = end.Unconfirmed,
+            };
+        }
+
+        return options with { StartAt = start, Tail = null, Since = null, UntilEnd = false };
+    }
+
+    private StreamInfo InfoOf(StreamFigures stream, CursorPosition reader)
+    {
+        long messages = Math.Max(0, stream.Messages - (reader.Next == stream.Start ? reader.MessagesTaken : 0));
+        DateTimeOffset? oldest = messages == 0 ? null : ListingMerge.TimeOf(stream.FirstAge, host.UtcNow);
+        return new StreamInfo(stream.Stream, stream.Publisher, stream.Start, stream.End, messages, oldest, stream.IsEstimate);
+    }
+
+    private async Task<(StreamFigures[] Streams, bool IsDisputed)> CountFromAsync(Cursor from, CancellationToken cancellationToken)
+    {
+        Slot[] slots = [.. from.Positions.Select(stream => new Slot(stream.Key, stream.Value.Next))];
+        Dictionary<StreamId, StreamFigures> streams = [];
+        bool isDisputed = false;
+        foreach (Slot[] part in slots.Chunk(FrameLimits.CursorsMax).DefaultIfEmpty([]))
+        {
+            Listings listings = await host.ListAsync(new QueryFrame { Topic = from.Topic, Cursors = part }, cancellationToken).ConfigureAwait(false);
+            StreamFigures[] merged = listings.MergeStreams();
+            isDisputed |= ListingMerge.IsDisputed(listings.Answers, merged);
+
+            // Each answer has all streams, but counts from the reader's position only in those that the query named.
+            HashSet<StreamId> named = [.. part.Select(slot => slot.Stream)];
+            foreach (StreamFigures stream in merged)
+            {
+                streams[stream.Stream] = named.Contains(stream.Stream) ? stream : streams.GetValueOrDefault(stream.Stream, stream);
+            }
+        }
+
+        return ([.. streams.Values], isDisputed);
+    }
+
+    private async Task<Cursor> PositionsSinceAsync(Topic topic, DateTimeOffset since, CancellationToken cancellationToken)
+    {
+        // The wall clock is read once, so that a jump during the search changes nothing.
+        long sinceMs = host.MonotonicMs - (long)(host.UtcNow - since).TotalMilliseconds;
+        for (long marginMs = FirstMarginMs, tries = 1; ; tries++)
+        {
+            long asked = host.MonotonicMs;
+            QueryFrame query = new() { Topic = topic, SinceMs = Math.Max(0, asked - sinceMs) + marginMs };
+            Listings listings = await host.ListAsync(query, cancellationToken).ConfigureAwait(false);
+            long tookMs = host.MonotonicMs - asked;
+            if (tookMs <= marginMs)
+            {
+                Cursor start = new(topic);
+                Array.ForEach(listings.MergeStreams(), stream => start.Set(stream.Stream, new CursorPosition(stream.Start)));
+                return start;
+            }
+
+            // The first query also had to connect, so its time says little about the next.
+            marginMs = tries == 1 ? marginMs : 2 * tookMs;
+        }
+    }
+
+    private async Task<Cursor> PositionsOfTailAsync(Cursor end, int count, SubscriptionOptions reader, CancellationToken cancellationToken)
+    {
+        SubscriptionOptions options = new() { Until = end, KnownEnd = end, Subjects = reader.Subjects, SilenceMax = reader.SilenceMax, IsTailSearch = true };
+        TailSearch search = new(end, count);
+        while (search.Start is null)
+        {
+            Listings listings = await host.ListAsync(search.Query, cancellationToken).ConfigureAwait(false);
+            if (search.OnListed(listings.MergeStreams()) is { } from)
+            {
+                await host.ReadAsync(end.Topic, options with { StartAt = from }, search.OnBatch, cancellationToken).ConfigureAwait(false);
+                search.OnRead();
+            }
+        }
+
+        return search.Start;
+    }
+}

@@ -1,0 +1,196 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Roles;
+
+namespace Bft.Client;
+
+/// <summary>The result of a search for a topic's end.</summary>
+/// <param name="Positions">What f + 1 witnesses store, so that every reader can get it.</param>
+/// <param name="Unconfirmed">The tips that witnesses showed above these positions.</param>
+/// <param name="Stuck">A certified batch above them that was read whole, and that the other witnesses did not take.</param>
+internal sealed record TopicEnd(Cursor Positions, IReadOnlyList<UnconfirmedTip> Unconfirmed, Slot? Stuck = null);
+
+/// <summary>R9: settles the tips that fewer than f + 1 witnesses have reached, before a topic's end is named.</summary>
+/// <remarks>
+/// Such a tip may be the truth about a topic whose other witnesses lag. It may also belong to another topic, stand above
+/// a slot that is never certified, or be forged with retired keys. Only reading tells these apart, so each witness with
+/// such a tip gets one turn to serve it, and R5 hands the batches to the others. Only certified batches extend a turn.
+/// </remarks>
+internal sealed class EndSearch(long turnMs)
+{
+    /// <summary>How long the batches of one search may wait for the other witnesses, beside the time that they earn.</summary>
+    private const long HandOverMs = 15_000;
+
+    /// <summary>A hand-over that makes no progress for this long has failed. It is not merely slow.</summary>
+    private const long StuckMs = 10_000;
+
+    /// <summary>A longer time between two ticks was a pause of this process, which is not the witnesses' fault.</summary>
+    private const long StepMaxMs = 250;
+
+    private const long EarnedPerBatchMs = 20;
+    private const long BytesPerEarnedMs = 128;
+
+    private readonly OrderedDictionary<StreamId, Claims> _open = []; // bound: the tips that the witnesses listed
+    private Cursor? _end;
+    private WitnessSet _hadTurn;
+    private long _turnLeftMs;
+    private long _handOverLeftMs;
+    private long _stuckForMs;
+    private long? _tickedAt;
+
+    /// <summary>The witness whose turn it is to serve.</summary>
+    public WitnessIndex? Claimant { get; private set; }
+
+    /// <summary>Null until the search is over.</summary>
+    public TopicEnd? Result { get; private set; }
+
+    public bool IsOpen(StreamId stream) => _open.ContainsKey(stream);
+
+    /// <summary>Takes the witnesses' lists. It is called again after a change of committee, and keeps what was shown before.</summary>
+    /// <param name="agreed">What f + 1 of the lists reach.</param>
+    /// <param name="shown">The verified tips, and whether each is of the present epoch.</param>
+    public void Begin(Cursor agreed, IEnumerable<(WitnessIndex From, Slot Tip, bool IsOfEpoch)> shown)
+    {
+        (_hadTurn, Claimant, _handOverLeftMs, _stuckForMs) = (WitnessSet.Empty, null, HandOverMs, 0);
+        _end ??= new Cursor(agreed.Topic);
+        foreach ((StreamId stream, CursorPosition position) in agreed.Positions)
+        {
+            Raise(stream, position);
+        }
+
+        foreach (Claims claims in _open.Values)
+        {
+            claims.Proven = null;
+        }
+
+        foreach ((WitnessIndex from, Slot tip, bool isOfEpoch) in shown.Where(one => one.Tip.Sequence >= EndOf(one.Tip.Stream)))
+        {
+#if PLANTED
+            if (Crypto.Planted.Is("end-ignores-single-tips"))
+            {
+                continue;
+            }
+
+            if (Crypto.Planted.Is("end-trusts-single-tips"))
+            {
+                Raise(tip.Stream, new CursorPosition(tip.Sequence.Following));
+            }
+#endif
+            Claims claims = _open.TryGetValue(tip.Stream, out Claims? known) ? known : _open[tip.Stream] = new Claims();
+            claims.Tips.Add((from, tip.Sequence));
+            if (isOfEpoch && !(claims.Proven >= tip.Sequence))
+            {
+                claims.Proven = tip.Sequence;
+            }
+        }
+
+        if (_open.Count == 0)
+        {
+            Finish(null);
+        }
+    }
+
+    /// <summary>A batch is held by f + 1 witnesses. Batches that are published meanwhile earn no time.</summary>
+    public void OnDelivered(Slot slot, int bytes)
+    {
+        if (_open.TryGetValue(slot.Stream, out Claims? claims) && slot.Sequence <= claims.Proven)
+        {
+            long earnedMs = EarnedPerBatchMs + (bytes / BytesPerEarnedMs);
+            _turnLeftMs = Math.Min(_turnLeftMs + earnedMs, turnMs);
+            _handOverLeftMs = Math.Min(_handOverLeftMs + earnedMs, HandOverMs);
+            _stuckForMs = 0;
+        }
+    }
+
+    public void OnTick(long nowMs, ReceiverRole role)
+    {
+        long stepMs = Math.Min(nowMs - (_tickedAt ?? nowMs), StepMaxMs);
+        _tickedAt = nowMs;
+        if (Settle(role) is { } waiting)
+        {
+            // The claimant has done its part, so its turn does not run out.
+            (_handOverLeftMs, _stuckForMs) = (_handOverLeftMs - stepMs, _stuckForMs + stepMs);
+            if (_handOverLeftMs <= 0)
+            {
+                Finish(_stuckForMs >= StuckMs ? waiting : null);
+            }
+
+            return;
+        }
+
+        (_turnLeftMs, _stuckForMs) = (_turnLeftMs - stepMs, 0);
+#if PLANTED
+        _turnLeftMs = Crypto.Planted.Is("end-waits-for-any-tip") ? turnMs : _turnLeftMs;
+#endif
+        WitnessIndex[] claimants = [.. _open.Values.SelectMany(claims => claims.Tips).Select(tip => tip.From).Distinct()];
+        if (Claimant is { } present && _turnLeftMs > 0 && claimants.Contains(present))
+        {
+            return;
+        }
+
+        if (Array.FindIndex(claimants, witness => !_hadTurn.Contains(witness)) is >= 0 and int next)
+        {
+            (Claimant, _hadTurn, _turnLeftMs) = (claimants[next], _hadTurn.With(claimants[next]), turnMs);
+        }
+        else
+        {
+            Finish(null);
+        }
+    }
+
+    private Sequence EndOf(StreamId stream) => _end!.PositionOf(stream).Next;
+
+    /// <summary>Moves the end over what f + 1 witnesses have reached. Returns a batch that waits for its hand-over.</summary>
+    private Slot? Settle(ReceiverRole role)
+    {
+        Slot? waiting = null;
+        for (int i = _open.Count - 1; i >= 0; i--)
+        {
+            (StreamId stream, Claims claims) = _open.GetAt(i);
+            if (role.StoredTipOf(stream) is { } stored)
+            {
+                Sequence highest = claims.Tips.Max(tip => tip.Sequence);
+                Raise(stream, new CursorPosition((stored < highest ? stored : highest).Following));
+            }
+
+            claims.Tips.RemoveAll(tip => tip.Sequence < EndOf(stream));
+            if (claims.Tips.Count == 0)
+            {
+                _open.RemoveAt(i);
+            }
+            else if (role.WaitingForHandOver(stream) is { } batch && batch <= claims.Proven)
+            {
+                waiting = new Slot(stream, batch);
+            }
+        }
+
+        return waiting;
+    }
+
+    private void Raise(StreamId stream, CursorPosition position)
+    {
+        if (position.Next > EndOf(stream))
+        {
+            _end!.Set(stream, position);
+        }
+    }
+
+    private void Finish(Slot? stuck)
+    {
+        UnconfirmedTip[] unconfirmed =
+        [
+            .. _open.SelectMany(stream => stream.Value.Tips.Distinct()
+                .Select(tip => new UnconfirmedTip(tip.From, stream.Key, EndOf(stream.Key), tip.Sequence))),
+        ];
+        Result = new TopicEnd(_end!, unconfirmed, stuck);
+    }
+
+    private sealed class Claims
+    {
+        public List<(WitnessIndex From, Sequence Sequence)> Tips { get; } = []; // bound: one for each witness and epoch
+
+        /// <summary>The highest of them with a certificate of the present epoch, which no thief of retired keys can forge.</summary>
+        public Sequence? Proven { get; set; }
+    }
+}

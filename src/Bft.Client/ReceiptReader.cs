@@ -1,0 +1,64 @@
+using System.Collections;
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>Verifies a file of receipts offline, as `bft verify` does. It holds one receipt at a time.</summary>
+public sealed class ReceiptReader
+{
+    private readonly ReceiptFileReader _file;
+    private readonly ReceiptVerifier _verifier;
+    private readonly Dictionary<Slot, BitArray> _proven = []; // bound: the certified batches in the file
+
+    /// <summary>Creates a reader, after the self-test of the signature library.</summary>
+    /// <param name="file">It is read once, from its present position. The caller closes it.</param>
+    /// <param name="committee">The committee of cluster.yaml.</param>
+    /// <exception cref="CryptoLibraryException">libsodium cannot be loaded, or failed the self-test.</exception>
+    public ReceiptReader(Stream file, Committee committee)
+    {
+        ArgumentNullException.ThrowIfNull(file);
+        ArgumentNullException.ThrowIfNull(committee);
+        Ed25519.EnsureStrict();
+        (_file, _verifier) = (new ReceiptFileReader(file), new ReceiptVerifier(committee, Ed25519.Instance));
+    }
+
+    /// <summary>The number of different batches that the receipts so far belong to.</summary>
+    public int Batches => _proven.Count;
+
+    /// <summary>Returns the next receipt, which is valid until the next call, or null at the end of the file.</summary>
+    /// <exception cref="InvalidDataException">The file is damaged, or the receipt is invalid or repeats a message.</exception>
+    public VerifiedReceipt? ReadNext()
+    {
+        if (_file.Next() is not { } receipt)
+        {
+            return null;
+        }
+
+        VerifiedReceipt verified = _verifier.TryVerify(receipt, out VerifiedReceipt? valid, out RejectReason reason)
+            ? valid
+            : throw Refusal($"is invalid: {RejectSentence.Of(reason)}.");
+        if (!_proven.TryGetValue(verified.Statement.Reference.Slot, out BitArray? proven))
+        {
+            _proven.Add(verified.Statement.Reference.Slot, proven = new BitArray(0));
+        }
+
+        foreach (int position in verified.Messages.Select(message => message.Position))
+        {
+            proven.Length = Math.Max(proven.Length, position + 1);
+            if (proven[position])
+            {
+                throw Refusal($"repeats message {position} of its batch. A receipt file may contain each message only once.");
+            }
+
+            proven[position] = true;
+        }
+
+        return verified;
+    }
+
+    private InvalidDataException Refusal(string why) => new($"receipt {_file.Count} (at byte {_file.Offset}) {why}");
+}
