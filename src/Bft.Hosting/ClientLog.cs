@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Microsoft.Extensions.Logging;
 
@@ -20,6 +21,7 @@ internal static partial class ClientLog
             EvidenceSeen => (LogLevel.Error, 7, "A publisher or witness was proven faulty. Run `bft evidence` for details."),
             JournalTrouble trouble => (LogLevel.Warning, 8, $"The publisher's journal for '{trouble.Topic}' has a problem: {trouble.What}"),
             ClockAhead clock => (LogLevel.Warning, 9, $"This machine's clock is ahead of the clock of witness {clock.Witness.Value}."),
+            EndUnconfirmed end => (LogLevel.Warning, 11, end.Description),
             _ => (LogLevel.Debug, 10, notice.ToString()),
         };
         if (logger.IsEnabled(level))
@@ -28,10 +30,24 @@ internal static partial class ClientLog
         }
     }
 
+    /// <summary>The id is 100 and the kind's number. What happens in ordinary use, and loses nothing, is no warning.</summary>
+    public static void Notice(this ILogger logger, BusNotice notice)
+    {
+        LogLevel level = notice.Kind is BusNoticeKind.Duplicate or BusNoticeKind.Unexpected ? LogLevel.Information : LogLevel.Warning;
+        if (logger.IsEnabled(level))
+        {
+            string text = PlainText.Escape($"Topic '{notice.Topic}': {notice.Description}");
+            logger.Log(level, new EventId(100 + (int)notice.Kind, notice.Kind.ToString()), text, null, (line, _) => line);
+        }
+    }
+
     public static void DeadLetter(this ILogger logger, MessagePosition job, string reason) => LogDeadLetter(logger, job, PlainText.Escape(reason));
 
     [LoggerMessage(20, LogLevel.Warning, "Delivery {Delivery} of job {Job} failed.")]
     public static partial void JobFailed(this ILogger logger, Exception error, int delivery, MessagePosition job);
+
+    [LoggerMessage(22, LogLevel.Critical, "The consumer of {Topic} stops, because a service of its handler cannot be constructed.")]
+    public static partial void NotConstructed(this ILogger logger, Exception error, string topic);
 
     [LoggerMessage(21, LogLevel.Error, "Job {Job} was moved to the dead letters: {Reason}")]
     private static partial void LogDeadLetter(ILogger logger, MessagePosition job, string reason);

@@ -1,43 +1,136 @@
+using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
+using Bft.Client;
 using Bft.Messaging;
+using Bft.Protocol.Model;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Hosting;
 
-/// <summary>Passes a topic's jobs to a handler, and logs those that fail.</summary>
-internal sealed class HostedConsumer<THandler>(IServiceProvider services, string topic, ConsumeOptions options) : BackgroundService
-    where THandler : class, IJobHandler
+/// <summary>Passes a topic's jobs to a handler, and logs those that fail. If it cannot work, the process ends with an error.</summary>
+/// <remarks>The handler's type is null for a function, whose services are not known before it runs.</remarks>
+internal sealed class HostedConsumer(
+    IServiceProvider services, string topic, ConsumeOptions options, Func<IServiceProvider, Job, CancellationToken, Task> handler,
+    Type? handlerType) : BackgroundService
 {
     private readonly ILogger _logger = services.GetRequiredService<ILogger<Consumer>>();
+    private readonly ConcurrentDictionary<Type, bool> _constructed = []; // bound: the application's services
+#pragma warning disable CA2213 // It has no timer, and the consumer may still read its token while the host is disposed.
+    private readonly CancellationTokenSource _stopping = new();
+#pragma warning restore CA2213
+    private Task _consuming = Task.CompletedTask;
+    private ExceptionDispatchInfo? _failure;
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => services.GetRequiredService<MessageBus>().ConsumeAsync(
-        topic,
-        HandleAsync,
-        options with
+    public override async Task StartAsync(CancellationToken cancellationToken)
+    {
+        try
         {
-            OnDeadLetter = (job, reason) =>
-            {
-                _logger.DeadLetter(job, reason);
-                options.OnDeadLetter?.Invoke(job, reason);
-            },
-        },
-        stoppingToken);
+            MessageBus bus = services.GetRequiredService<MessageBus>();
+            await CheckAsync(bus.Client).ConfigureAwait(false);
+
+            // The consumer checks cluster.yaml and takes its locks before it first waits.
+            _consuming = bus.ConsumeAsync(topic, HandleAsync, options with { OnDeadLetter = OnDeadLetter }, _stopping.Token);
+            await (_consuming.IsFaulted ? _consuming : Task.CompletedTask).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is not OperationCanceledException)
+        {
+            // The host stops no service after a failed start, and a consumer that is not stopped counts as crashed.
+            FailProcess();
+            await Task.WhenAll(services.GetServices<IHostedService>().OfType<HostedConsumer>().Select(one => one.EndAsync(cancellationToken)))
+                .ConfigureAwait(false);
+            throw;
+        }
+
+        await base.StartAsync(CancellationToken.None).ConfigureAwait(false);
+    }
+
+    /// <summary>The host only logs a failed service. Throwing here makes its <c>RunAsync</c> fail too.</summary>
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await EndAsync(cancellationToken).ConfigureAwait(false);
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        Interlocked.Exchange(ref _failure, null)?.Throw();
+    }
+
+    public override void Dispose()
+    {
+        _stopping.Cancel();
+        base.Dispose();
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            await _consuming.ConfigureAwait(false);
+        }
+        catch (Exception error) when (!_stopping.IsCancellationRequested)
+        {
+            _failure = ExceptionDispatchInfo.Capture(error);
+            FailProcess();
+            throw;
+        }
+    }
+
+    /// <summary>Many programs catch what the host throws, log it, and would then exit with 0.</summary>
+    private static void FailProcess() => Environment.ExitCode = Environment.ExitCode == 0 ? 1 : Environment.ExitCode;
+
+    private async Task EndAsync(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _consuming.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task CheckAsync(BftClient client)
+    {
+        if (!client.Cluster.MayRead(new Topic(topic), client.Identity))
+        {
+            throw new SubscriptionRefusedException(
+                new Topic(topic), "cluster.yaml does not let this key read the jobs. Add it to the topic's 'read' list in every copy.");
+        }
+
+        if (handlerType is not null)
+        {
+            await InScopeAsync(scope => Task.FromResult(scope.GetRequiredService(handlerType))).ConfigureAwait(false);
+        }
+    }
 
     private async Task HandleAsync(Job job, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await InScopeAsync(scope => handler(scope, job, cancellationToken)).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is not WorkerSetupException && !_stopping.IsCancellationRequested)
+        {
+            _logger.JobFailed(error, job.DeliveryCount, job.Position);
+            throw;
+        }
+    }
+
+    private async Task InScopeAsync(Func<IServiceProvider, Task> work)
     {
         AsyncServiceScope scope = services.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
         {
+            HandlerServices scoped = new(scope.ServiceProvider, topic, _constructed);
             try
             {
-                await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(job, cancellationToken).ConfigureAwait(false);
+                await work(scoped).ConfigureAwait(false);
             }
-            catch (Exception error) when (!cancellationToken.IsCancellationRequested)
+            catch (WorkerSetupException) when (scoped.Failure is { } cause)
             {
-                _logger.JobFailed(error, job.DeliveryCount, job.Position);
+                _logger.NotConstructed(cause, topic);
                 throw;
             }
         }
+    }
+
+    private void OnDeadLetter(MessagePosition job, string reason)
+    {
+        _logger.DeadLetter(job, reason);
+        options.OnDeadLetter?.Invoke(job, reason);
     }
 }

@@ -10,7 +10,6 @@ public static class BusExtensions
     public static MessageBus CreateBus(this BftClient client, BusOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(client);
-        options ??= new BusOptions();
-        return options.Publishing.WhyIllegal() is { } reason ? throw new ArgumentException(reason, nameof(options)) : new MessageBus(client, options);
+        return new MessageBus(BusOptions.Checked(options), client, ownsClient: false);
     }
 }

@@ -34,6 +34,7 @@ public sealed record Envelope
     private const string InReplyToHeader = "bft-re";
     private const string TimeHeader = "bft-time";
     private const string ExpiresHeader = "bft-expires";
+    private const string DueHeader = "bft-due";
     private const string AckHeader = "bft-ack";
     private const string FailedHeader = "bft-failed";
     private const string DeleteHeader = "bft-delete";
@@ -41,12 +42,13 @@ public sealed record Envelope
     private const string TransferHeader = "bft-transfer";
     private const string PartHeader = "bft-part";
     private const string RoundHeader = "bft-round";
+    private const string ReplyKeyHeader = "bft-reply-key";
     private const string Yes = "1";
 
     private static readonly string[] Reserved =
     [
         TypeHeader, IdHeader, InReplyToHeader, TimeHeader, ExpiresHeader, AckHeader, FailedHeader, DeleteHeader, SealHeader,
-        TransferHeader, PartHeader, RoundHeader,
+        TransferHeader, PartHeader, RoundHeader, ReplyKeyHeader, DueHeader,
     ];
 
     private static readonly string[] TypeNames = ["data", "request", "response", "control"];
@@ -70,6 +72,9 @@ public sealed record Envelope
     /// <summary>When the message becomes worthless. Readers compare it with their own clock.</summary>
     public DateTimeOffset? Expires { get; init; }
 
+    /// <summary>When a work queue may deliver the message. Consumers compare it with their own clock.</summary>
+    public DateTimeOffset? Due { get; init; }
+
     /// <summary>Whether the sender waits until the recipient acknowledges the message.</summary>
     public bool IsAckRequested { get; init; }
 
@@ -78,6 +83,12 @@ public sealed record Envelope
 
     /// <summary>Whether the message removes its key from a <see cref="LastValueTable"/>.</summary>
     public bool IsDelete { get; init; }
+
+    /// <summary>Whether the message's content is encrypted.</summary>
+    public bool IsEncrypted => IsSealed;
+
+    /// <summary>Whether the message is a part or the manifest of a large message.</summary>
+    public bool IsLarge => Transfer is not null;
 
     internal bool IsSealed { get; init; }
 
@@ -89,6 +100,9 @@ public sealed record Envelope
 
     /// <summary>Marks the <c>begin</c> or <c>end</c> of a round in which a writer publishes all its live keys again.</summary>
     internal string? Round { get; init; }
+
+    /// <summary>A further X25519 key for the answer to an encrypted request, as 64 hexadecimal digits.</summary>
+    internal string? ReplyKey { get; init; }
 
     /// <summary>Tells whether a header name belongs to the envelope.</summary>
     public static bool IsReserved(string name) => Reserved.Contains(name, StringComparer.Ordinal);
@@ -136,6 +150,7 @@ public sealed record Envelope
         Add(InReplyToHeader, InReplyTo);
         Add(TimeHeader, Time?.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture));
         Add(ExpiresHeader, Expires?.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture));
+        Add(DueHeader, Due?.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture));
         Add(AckHeader, IsAckRequested ? Yes : null);
         Add(FailedHeader, IsFailure ? Yes : null);
         Add(DeleteHeader, IsDelete ? Yes : null);
@@ -143,6 +158,7 @@ public sealed record Envelope
         Add(TransferHeader, Transfer);
         Add(PartHeader, Part?.ToString(CultureInfo.InvariantCulture));
         Add(RoundHeader, Round);
+        Add(ReplyKeyHeader, ReplyKey);
         headers.AddRange(message.Headers ?? []);
         return message with { Headers = headers };
 
@@ -184,6 +200,7 @@ public sealed record Envelope
         InReplyToHeader when IdOf(value) is { } id => this with { InReplyTo = id },
         TimeHeader when TimeOf(value) is { } time => this with { Time = time },
         ExpiresHeader when TimeOf(value) is { } time => this with { Expires = time },
+        DueHeader when TimeOf(value) is { } time => this with { Due = time },
         AckHeader when IdOf(value) is Yes => this with { IsAckRequested = true },
         FailedHeader when IdOf(value) is Yes => this with { IsFailure = true },
         DeleteHeader when IdOf(value) is Yes => this with { IsDelete = true },
@@ -191,6 +208,7 @@ public sealed record Envelope
         TransferHeader when IdOf(value) is { } id => this with { Transfer = id },
         PartHeader when int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out int part) => this with { Part = part },
         RoundHeader when IdOf(value) is { } mark => this with { Round = mark },
+        ReplyKeyHeader when IdOf(value) is { Length: 2 * Hpke.KeyBytes } key && key.All(char.IsAsciiHexDigit) => this with { ReplyKey = key },
         _ => null,
     };
 }

@@ -20,10 +20,11 @@ public sealed class MessageBus : IAsyncDisposable
     private readonly ConcurrentDictionary<Topic, Lazy<TableWriter>> _tables = new(); // bound: the tables that the application writes
     private readonly PrivateTopics _topics;
     private readonly Requester _requester;
+    private readonly bool _ownsClient;
 
-    internal MessageBus(BftClient client, BusOptions options)
+    internal MessageBus(BusOptions options, BftClient client, bool ownsClient)
     {
-        Client = client;
+        (Client, _ownsClient) = (client, ownsClient);
         Options = options;
         Publishers = new PublisherPool(client, options.Publishing);
         _topics = new PrivateTopics(client.Cluster);
@@ -31,7 +32,8 @@ public sealed class MessageBus : IAsyncDisposable
         Encryption = new Encryption(this);
     }
 
-    internal BftClient Client { get; }
+    /// <summary>The client through which the bus publishes and reads.</summary>
+    public BftClient Client { get; }
 
     internal BusOptions Options { get; }
 
@@ -40,6 +42,14 @@ public sealed class MessageBus : IAsyncDisposable
     internal Encryption Encryption { get; }
 
     internal DateTimeOffset Now => Options.Time.GetUtcNow();
+
+    /// <summary>Creates a bus with a client of its own, which it disposes. Its state is kept in the key file's folder.</summary>
+    /// <param name="clusterFile">The path of cluster.yaml.</param>
+    /// <param name="keyFile">The path of the client's key file.</param>
+    /// <param name="options">The settings of the bus.</param>
+    /// <inheritdoc cref="BftClient.Connect(string, string)"/>
+    public static MessageBus Connect(string clusterFile, string keyFile, BusOptions? options = null) =>
+        new(BusOptions.Checked(options), BftClient.Connect(clusterFile, keyFile), ownsClient: true);
 
     /// <summary>Publishes a message with the present time, and waits until a quorum has certified it.</summary>
     /// <remarks>If the call is cancelled, the message may still be certified. Concurrent calls share batches.</remarks>
@@ -64,23 +74,27 @@ public sealed class MessageBus : IAsyncDisposable
         string topic, Stream content, SendOptions? options = null, IProgress<long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(content);
-        Sealer sealer = await SealerAsync(new Topic(topic), options, null, cancellationToken).ConfigureAwait(false);
-        return await LargeSender.PublishAsync(
-            this, new Topic(topic), content, EnvelopeOf(options), With(default, options), sealer, progress, cancellationToken).ConfigureAwait(false);
+        return await PublishPartsAsync(new Topic(topic), content, default, options, progress, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Returns a function that prepares messages for a <see cref="Publisher"/>, which can keep many in flight and in order.</summary>
-    /// <remarks>It applies the options to each message. Ask for a new one every minute or so, to follow the recipients' keys.</remarks>
+    /// <remarks>
+    /// It applies the options to each message, and follows the recipients' keys for as long as the bus is open. If the keys
+    /// can no longer be read, it throws <see cref="MissingKeyException"/> until this method has succeeded again.
+    /// </remarks>
     public async Task<Func<Message, Message>> CreateEncoderAsync(string topic, SendOptions options, CancellationToken cancellationToken = default)
     {
         Sealer sealer = await SealerAsync(new Topic(topic), options, null, cancellationToken).ConfigureAwait(false);
-        return message => sealer.Wrap(EnvelopeOf(options), With(message, options));
+        Func<Sealer> present = sealer.Key is null ? () => sealer
+            : Encryption.Follow(new Topic(topic), [.. options.EncryptTo!.Select(_topics.ClientNamed).Distinct()]);
+        return message => present().Wrap(EnvelopeOf(options), With(message, options));
     }
 
     /// <summary>Publishes this client's encryption key, after making one if there is none. Senders need it before they can encrypt.</summary>
     /// <param name="rotate">Whether to make a new key. The old ones are kept for old messages.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The X25519 public key.</returns>
+    /// <exception cref="MissingKeyException">Another host has published a newer key, which this one lacks. That key stays.</exception>
     public Task<byte[]> PublishEncryptionKeyAsync(bool rotate = false, CancellationToken cancellationToken = default) =>
         Encryption.PublishKeyAsync(rotate, cancellationToken);
 
@@ -96,16 +110,24 @@ public sealed class MessageBus : IAsyncDisposable
     /// <summary>Reads a topic up to its present end, and returns the last value for each key. The table then follows the topic.</summary>
     /// <exception cref="SubscriptionException">The key may not read the topic.</exception>
     public Task<LastValueTable> OpenTableAsync(string topic, CancellationToken cancellationToken = default) =>
-        LastValueTable.OpenAsync(this, new Topic(topic), TableBytesPerPublisherMax, cancellationToken);
+        OpenFilteredTableAsync(topic, subjects: null, cancellationToken);
+
+    /// <summary>Opens a table of only those messages whose subjects match one of some filters, or of all if there are none.</summary>
+    /// <inheritdoc cref="OpenTableAsync"/>
+    public Task<LastValueTable> OpenFilteredTableAsync(string topic, IReadOnlyList<string>? subjects, CancellationToken cancellationToken = default) =>
+        LastValueTable.OpenAsync(this, new Topic(topic), TableBytesPerPublisherMax, cancellationToken, subjects);
 
     /// <summary>Serializes a value and publishes it. See <see cref="BusOptions.Serializer"/>.</summary>
+    /// <remarks>
+    /// As JSON, a string gets quotes and a byte array becomes base64. <see cref="TextExtensions.PublishTextAsync"/> and
+    /// <see cref="TextExtensions.PublishBytesAsync"/> publish them as they are.
+    /// </remarks>
     /// <inheritdoc cref="PublishAsync(string, Message, SendOptions?, CancellationToken)"/>
     public Task<PublishedMessage> PublishAsync<T>(string topic, T value, SendOptions? options = null, CancellationToken cancellationToken = default)
         where T : notnull
     {
         ArgumentNullException.ThrowIfNull(value);
-        IMessageSerializer serializer = Options.SerializerFor<T>();
-        return PublishAsync(topic, new Message(serializer.Serialize(value)) { ContentType = serializer.ContentType }, options, cancellationToken);
+        return PublishAsync(topic, Values.Write(this, value), options, cancellationToken);
     }
 
     /// <summary>Reads a topic until the loop ends or the token is cancelled. Expired messages are skipped.</summary>
@@ -117,11 +139,13 @@ public sealed class MessageBus : IAsyncDisposable
 
     /// <summary>Reads a topic and deserializes each payload, whatever content type its sender claims.</summary>
     /// <inheritdoc cref="ReadAsync(string, ReadOptions?, CancellationToken)"/>
-    public IAsyncEnumerable<ReceivedMessage<T>> ReadAsync<T>(string topic, ReadOptions? options = null, CancellationToken cancellationToken = default)
-    {
-        IMessageSerializer serializer = Options.SerializerFor<T>();
-        return ReadAsync(topic, options, cancellationToken).Select(message => ReceivedMessage<T>.Of(message, serializer));
-    }
+    public IAsyncEnumerable<ReceivedMessage<T>> ReadAsync<T>(string topic, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+        ReadAsync(topic, options, cancellationToken).Select(ReceivedMessage<T>.Of);
+
+    /// <summary>Copies and decrypts a delivery of a <see cref="Subscription"/> that the application reads by itself.</summary>
+    /// <returns>Null for a table's bookkeeping or a part of a large message. The large message comes with an error.</returns>
+    public ReceivedMessage? Decode(in Delivery delivery) =>
+        MessageDecoder.DecodeWhole(this, delivery) is { Envelope: { Part: null, Round: null } } message ? message : null;
 
     /// <summary>Puts a message into a client's inbox, which only that client may read.</summary>
     /// <remarks>The call returns when the message is certified, or with <see cref="SendOptions.WaitForAck"/> when it is accepted.</remarks>
@@ -190,10 +214,10 @@ public sealed class MessageBus : IAsyncDisposable
         Read(
             topic is null ? OwnInbox() : new Topic(topic),
             WithCursor(options, ServeCursor),
-            message => message.Envelope is { Type: MessageType.Request, Id: not null, IsAckRequested: false } && CanAnswer(message),
+            message => IsRequest(message) && CanAnswer(message),
             cancellationToken);
 
-    /// <summary>Closes the bus's publishers, after waiting briefly for messages in flight. The client stays open.</summary>
+    /// <summary>Closes the bus's publishers, after waiting briefly for messages in flight. A client that you passed stays open.</summary>
     public async ValueTask DisposeAsync()
     {
         await _requester.DisposeAsync().ConfigureAwait(false);
@@ -207,6 +231,10 @@ public sealed class MessageBus : IAsyncDisposable
 
         await Encryption.DisposeAsync().ConfigureAwait(false);
         await Publishers.DisposeAsync().ConfigureAwait(false);
+        if (_ownsClient)
+        {
+            await Client.DisposeAsync().ConfigureAwait(false);
+        }
     }
 
     /// <summary>Returns a folder in the client's data directory for the state that belongs to a topic and a name.</summary>
@@ -222,12 +250,22 @@ public sealed class MessageBus : IAsyncDisposable
         options switch
         {
             { WaitForAck: not null } => throw new ArgumentException("WaitForAck works only with SendAsync.", nameof(options)),
+            { DeliverAfter: not null } when options.WhyNotDelayable(Now, Client.Cluster.PolicyFor(topic), isMail: recipients is not null) is { } reason =>
+                throw new ArgumentException(reason, nameof(options)),
             { Encrypt: true, EncryptTo: null } when recipients is null =>
                 throw new ArgumentException("A topic has no recipient to encrypt for. Set EncryptTo.", nameof(options)),
             { Encrypt: true } or { EncryptTo: not null } => Encryption.SealerAsync(
                 topic, [.. (recipients ?? []).Union((options.EncryptTo ?? []).Select(_topics.ClientNamed))], cancellationToken),
             _ => new ValueTask<Sealer>(Sealer.Plain),
         };
+
+    internal async Task<PublishedMessage> PublishPartsAsync(
+        Topic topic, Stream content, Message template, SendOptions? options, IProgress<long>? progress, CancellationToken cancellationToken)
+    {
+        Sealer sealer = await SealerAsync(topic, options, null, cancellationToken).ConfigureAwait(false);
+        return await LargeSender.PublishAsync(
+            this, topic, content, EnvelopeOf(options), With(template, options), sealer, progress, cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>A requester without a key is told so, because the answer to an encrypted request must not be readable.</summary>
     internal async Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
@@ -236,8 +274,12 @@ public sealed class MessageBus : IAsyncDisposable
         Sealer sealer = Sealer.Plain;
         try
         {
-            SendOptions options = new() { Encrypt = request is { IsEncrypted: true, Error: null } };
-            sealer = await SealerAsync(replies, options, [_topics.ClientWith(request.Sender)], cancellationToken).ConfigureAwait(false);
+            // A request that opened but is of another type is answered in secret too, because the reason may quote it.
+            if (request is { IsEncrypted: true, Error: null or { Kind: MessageErrorKind.NotDeserializable or MessageErrorKind.RequestFailed } })
+            {
+                sealer = await Encryption.SealerAsync(
+                    replies, [_topics.ClientWith(request.Sender)], cancellationToken, request.Envelope.ReplyKey).ConfigureAwait(false);
+            }
         }
         catch (MissingKeyException missing)
         {
@@ -278,11 +320,12 @@ public sealed class MessageBus : IAsyncDisposable
             Id = options?.MsgId,
             Time = now,
             Expires = options?.TimeToLive is { } life && life < DateTimeOffset.MaxValue - now ? now + life : null,
+            Due = options?.DeliverAfter is { Ticks: > 0 } delay && delay < DateTimeOffset.MaxValue - now ? now + delay : null,
         };
     }
 
     private IAsyncEnumerable<ReceivedMessage> Read(Topic topic, ReadOptions options, Predicate<ReceivedMessage>? isWanted, CancellationToken cancellationToken) =>
-        options.MaxAckPending < 1 || options.DuplicateWindow is < 0 or > DuplicateFilter.WindowMax
+        options.MaxAckPending < 1 || options.DuplicateWindow is < 0 or > ReadOptions.DuplicateWindowMax
             ? throw new ArgumentException("MaxAckPending must be at least 1, and DuplicateWindow from 0 to 10,000,000.", nameof(options))
             : TopicReader.ReadAsync(this, topic, options, isWanted, cancellationToken);
 
@@ -297,6 +340,19 @@ public sealed class MessageBus : IAsyncDisposable
 
     private Topic RepliesTo(ReceivedMessage request) => _topics.RepliesOf(_topics.ClientWith(request.Sender), Client.Identity);
 
+    private bool IsRequest(ReceivedMessage message)
+    {
+        if (message.Envelope is { Type: MessageType.Request, Id: not null, IsAckRequested: false })
+        {
+            return true;
+        }
+
+        this.ReportSkipped(BusNoticeKind.Unexpected, message, message.Error is { } error
+            ? $"it is no valid request. {error.Description}"
+            : "it is no request. Readers with another cursor still get it.");
+        return false;
+    }
+
     private bool CanAnswer(ReceivedMessage request)
     {
         try
@@ -307,6 +363,8 @@ public sealed class MessageBus : IAsyncDisposable
         catch (PolicyException problem)
         {
             Options.OnUnanswerable?.Invoke(request, problem);
+            this.Report(BusNoticeKind.Unanswerable, request.Topic, request.Position, PlainText.Escape(
+                $"The sender of the message {request.Position} cannot be answered. {problem.Message.Replace("\n ", "", StringComparison.Ordinal)}"));
             return false;
         }
     }

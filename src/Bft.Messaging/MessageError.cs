@@ -20,6 +20,9 @@ public enum MessageErrorKind
 
     /// <summary>Parts of a large message are missing or differ from its manifest, or there was no room for them.</summary>
     IncompleteParts,
+
+    /// <summary>The message is an answer that reports a failure, so it has no value. The description has the reason.</summary>
+    RequestFailed,
 }
 
 /// <summary>Why one message cannot be used. The messages before and after it are not affected.</summary>

@@ -18,8 +18,26 @@ public sealed class NoAgreementException(string message, IReadOnlyList<ReceivedM
     public IReadOnlyList<ReceivedMessage> Answers { get; } = answers;
 }
 
-/// <summary>A recipient has not published an encryption key, so nothing was sent.</summary>
+/// <summary>The responder has answered that the request failed.</summary>
+public sealed class RequestFailedException(string message, ReceivedMessage answer) : MessagingException(message)
+{
+    /// <summary>The answer. Its text is the responder's reason.</summary>
+    public ReceivedMessage Answer { get; } = answer;
+}
+
+/// <summary>A message or an answer has no value of the expected type.</summary>
+public sealed class InvalidMessageException(string message, MessageError error) : MessagingException(message)
+{
+    /// <summary>What is wrong with it.</summary>
+    public MessageError Error { get; } = error;
+}
+
+/// <summary>A recipient has not published an encryption key, or this host lacks its own client's present key.</summary>
 public sealed class MissingKeyException(string message) : MessagingException(message);
 
 /// <summary>The saved state of a consumer or reader cannot be used.</summary>
 public sealed class MessagingStateException(string message) : MessagingException(message);
+
+/// <summary>A worker cannot handle any job, because of a mistake in its deployment.</summary>
+/// <remarks>A handler that throws it stops its consumer. The job goes back to the queue, and the delivery is not counted.</remarks>
+public sealed class WorkerSetupException(string message) : MessagingException(message);

@@ -1,28 +1,66 @@
 using Bft.Client;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receiving;
 
 namespace Bft.Messaging;
 
-/// <summary>Shows how far a consumer group is, and moves or deletes the cursors of a bus.</summary>
+/// <summary>Shows how far a consumer or a group is, and moves or deletes the cursors of a bus.</summary>
 public static class ProgressExtensions
 {
     /// <summary>Returns each stream of a topic with the jobs that a group has not finished.</summary>
+    /// <remarks>
+    /// Retried dead letters count. Expired jobs and the parts of large ones do not, as far as the first 16 MiB of the open
+    /// jobs go. Beyond those, the witnesses count.
+    /// </remarks>
     /// <returns>Null if the group has never worked on the topic.</returns>
     /// <exception cref="PolicyException">This client may not read the group's topic.</exception>
+    /// <exception cref="MessagingStateException">Retention has deleted the group's progress.</exception>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public static async Task<IReadOnlyList<StreamInfo>?> GetGroupLagAsync(
         this MessageBus bus, string topic, string group, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(bus);
         Topic jobs = new(topic);
-        GroupTopic progress = new(bus.Client, jobs, group, isMember: false);
-        await using (progress.ConfigureAwait(false))
+        GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
+        history.ThrowIfLost(jobs);
+        return await LagAsync(bus, jobs, history.Log, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns the same for a consumer without a group, whose progress is in this client's data directory. It may be running.</summary>
+    /// <param name="bus">The bus.</param>
+    /// <param name="topic">The topic of the jobs.</param>
+    /// <param name="name">The consumer's <see cref="ConsumeOptions.Name"/>.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>Null if no consumer of that name has worked on the topic.</returns>
+    /// <exception cref="MessagingStateException">The saved progress is damaged.</exception>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public static async Task<IReadOnlyList<StreamInfo>?> GetConsumerLagAsync(
+        this MessageBus bus, string topic, string name, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        (Topic jobs, GroupLog log) = (new Topic(topic), new GroupLog());
+        foreach ((int number, byte[] record) in ProgressFile.Read(bus.FolderFor("consumers", jobs, name)).Index())
         {
-            return await progress.ReadDoneAsync(cancellationToken).ConfigureAwait(false) is { } done
-                ? await LagAsync(bus.Client, jobs, done, cancellationToken).ConfigureAwait(false)
-                : null;
+            if (log.OnMessage(new GroupMessage(default, (ulong)number, GroupTopic.SubjectOf(jobs), record, record.Length)).IsMalformed)
+            {
+                throw new MessagingStateException("The consumer's saved progress cannot be read. A newer version may have written it.");
+            }
         }
+
+        return await LagAsync(bus, jobs, log, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns those of some topics that a group has worked on. A name that is no group's gives none.</summary>
+    /// <exception cref="SubscriptionException">This client may not read the group's topic.</exception>
+    public static Task<IReadOnlyList<Topic>> GetGroupTopicsAsync(
+        this MessageBus bus, string group, IEnumerable<Topic> among, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+
+        // A topic that only looks like a group's has no policy of its own.
+        return bus.Client.Cluster.PolicyFor(GroupHistory.TopicOf(group)) is null or { Pattern: "*" }
+            ? Task.FromResult<IReadOnlyList<Topic>>([])
+            : ConsumedAmongAsync(bus, group, among, cancellationToken);
     }
 
     /// <summary>Resets a cursor, and forgets the ids and the parts of large messages that were kept beside it.</summary>
@@ -31,7 +69,7 @@ public static class ProgressExtensions
     {
         ArgumentNullException.ThrowIfNull(bus);
         await bus.Client.Cursors.ResetAsync(topic, to, cancellationToken).ConfigureAwait(false);
-        ReaderState.Delete(bus, topic, to.CursorName!, to.Subjects);
+        MessageReader.Delete(bus, topic, to.CursorName!, to.Subjects);
     }
 
     /// <summary>Deletes a cursor with all that was kept beside it. Returns false if there is no such cursor.</summary>
@@ -40,39 +78,21 @@ public static class ProgressExtensions
     {
         ArgumentNullException.ThrowIfNull(bus);
         bool existed = bus.Client.Cursors.Delete(topic, name, subjects);
-        ReaderState.Delete(bus, topic, name, subjects);
+        MessageReader.Delete(bus, topic, name, subjects);
         return existed;
     }
 
-    /// <summary>The partitions of a stream are at different offsets. The jobs between the slowest and the fastest are read.</summary>
-    private static async Task<IReadOnlyList<StreamInfo>> LagAsync(BftClient client, Topic jobs, OffsetTable done, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyList<Topic>> ConsumedAmongAsync(
+        MessageBus bus, string group, IEnumerable<Topic> topics, CancellationToken cancellationToken)
     {
-        Cursor slowest = new(jobs), fastest = new(jobs);
-        foreach (StreamInfo stream in await client.GetStreamsAsync(jobs, null, cancellationToken).ConfigureAwait(false))
-        {
-            Offset[] offsets = [.. Partitions.In(Partitions.All).Select(partition => done[stream.Stream, partition]).OrderBy(at => (at.Sequence, at.Index))];
-            ulong above = offsets[0] == offsets[^1] ? 0 : offsets[^1].Sequence + (offsets[^1].Index > 0 ? 1UL : 0);
-            slowest.Set(stream.Stream, new CursorPosition(new Sequence(offsets[0].Sequence), MessagesTaken: offsets[0].Index));
-            fastest.Set(stream.Stream, new CursorPosition(new Sequence(Math.Min(above, stream.End.Value))));
-        }
-
-        Dictionary<StreamId, long> finished = [];
-        Subscription between = await client.SubscribeAsync(jobs, new() { StartAt = slowest, Until = fastest }, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)between).ConfigureAwait(false))
-        {
-            await foreach (Delivery job in between.WithCancellation(cancellationToken).ConfigureAwait(false))
-            {
-                bool isDone = done.Covers(job.MessagePosition, JobReader.PartitionOf(job));
-                finished[job.Stream] = finished.GetValueOrDefault(job.Stream) + (isDone ? 1 : 0);
-            }
-        }
-
-        return
-        [
-            .. (await client.GetStreamsAsync(jobs, slowest, cancellationToken).ConfigureAwait(false)).Select(stream =>
-                stream.Messages - finished.GetValueOrDefault(stream.Stream) is > 0 and long left
-                    ? stream with { Messages = left }
-                    : stream with { Messages = 0, Oldest = null }),
-        ];
+        // Callers expect the client's refusal here, and not the PolicyException of a group.
+        bus.Client.ThrowIfUnreadable(GroupHistory.TopicOf(group));
+        GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
+        return [.. topics.Where(topic => history.Log.Knows(GroupTopic.SubjectOf(topic)))];
     }
+
+    private static async Task<IReadOnlyList<StreamInfo>?> LagAsync(MessageBus bus, Topic jobs, GroupLog log, CancellationToken cancellationToken) =>
+        GroupTopic.SubjectOf(jobs) is var subject && log.Knows(subject)
+            ? (await Backlog.CountAsync(bus, jobs, log.ProgressOf(subject), Backlog.DefaultReadBytesMax, cancellationToken).ConfigureAwait(false)).Streams
+            : null;
 }

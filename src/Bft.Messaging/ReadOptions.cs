@@ -5,6 +5,9 @@ namespace Bft.Messaging;
 /// <summary>How a <see cref="MessageBus"/> reads a topic.</summary>
 public sealed record ReadOptions
 {
+    /// <summary>The largest <see cref="DuplicateWindow"/>.</summary>
+    public const int DuplicateWindowMax = 10_000_000;
+
     /// <inheritdoc cref="SubscriptionOptions.From"/>
     public StartFrom From { get; init; }
 

@@ -82,6 +82,8 @@ public class ReceivedMessage
     /// <summary>The application's headers, in order, without those of the <see cref="Envelope"/>.</summary>
     public IReadOnlyList<MessageHeader> Headers => Content.Headers!;
 
+    internal MessageBus Bus => _bus;
+
     internal Message Content { get; }
 
     /// <summary>The hash of the payload as it was certified, if the sender waits for a confirmation.</summary>

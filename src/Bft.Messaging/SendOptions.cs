@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Bodies;
 
 namespace Bft.Messaging;
@@ -12,6 +13,11 @@ public sealed record SendOptions
     /// <summary>How long the message is worth reading. Readers skip it afterwards, but witnesses keep it.</summary>
     /// <value>The default is null, which means for ever.</value>
     public TimeSpan? TimeToLive { get; init; }
+
+    /// <summary>How long work queues hold the job back. Plain readers get it at once, with <see cref="Envelope.Due"/>.</summary>
+    /// <remarks>Mail and requests cannot be delayed. The time counts from the call, by this machine's clock.</remarks>
+    /// <value>At least 0, and less than <see cref="TimeToLive"/> and the topic's <c>retainAge</c>. The default is null.</value>
+    public TimeSpan? DeliverAfter { get; init; }
 
     /// <summary>Makes <c>SendAsync</c> wait at most this long until the recipient has acknowledged the message.</summary>
     /// <remarks>The message expires with the timeout. There is no waiting for ever, so senders cannot deadlock.</remarks>
@@ -33,4 +39,14 @@ public sealed record SendOptions
 
     /// <summary>Further headers, after the message's own.</summary>
     public IReadOnlyList<MessageHeader>? Headers { get; init; }
+
+    /// <summary>Returns why a job with this delay would never run or would not wait, or null.</summary>
+    internal string? WhyNotDelayable(DateTimeOffset now, TopicPolicy? policy, bool isMail) =>
+        DeliverAfter is not { Ticks: not 0 } delay ? null
+        : delay < TimeSpan.Zero ? "DeliverAfter must not be negative."
+        : isMail ? "Mail and requests cannot be delayed, because only work queues honour DeliverAfter. Publish a job instead."
+        : delay >= DateTimeOffset.MaxValue - now ? "DeliverAfter must end before the year 10000."
+        : delay >= TimeToLive ? "DeliverAfter must be less than TimeToLive, or the job would expire before it is due."
+        : delay >= policy?.RetainAge ? "DeliverAfter must be less than the topic's retainAge, or the job would be deleted before it is due."
+        : null;
 }

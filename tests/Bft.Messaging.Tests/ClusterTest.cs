@@ -10,10 +10,11 @@ public abstract class ClusterTest : IAsyncLifetime
 
     protected CancellationToken Limit { get; } = new CancellationTokenSource(TimeSpan.FromMinutes(3)).Token;
 
+    protected virtual TestClusterOptions Options => new() { Topics = ["short: {publish: ['*'], read: ['*'], retainAge: 4s}"] };
+
     protected static Message Text(string text, string key = "") => new(Encoding.UTF8.GetBytes(text)) { Key = Encoding.UTF8.GetBytes(key) };
 
-    public async Task InitializeAsync() => Cluster = await BftTestCluster.StartAsync(
-        new TestClusterOptions { Topics = ["short: {publish: ['*'], read: ['*'], retainAge: 4s}"] }, Limit);
+    public virtual async Task InitializeAsync() => Cluster = await BftTestCluster.StartAsync(Options, Limit);
 
-    public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public virtual Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
 }

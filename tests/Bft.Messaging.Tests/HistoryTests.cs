@@ -10,6 +10,19 @@ namespace Bft.Messaging.Tests;
 public sealed class HistoryTests : ClusterTest
 {
     [Fact]
+    public async Task Many_listings_in_quick_succession_all_succeed()
+    {
+        await Cluster.CreateBus("alice").PublishAsync("a", Text("x"), cancellationToken: Limit);
+        await StoredAsync("a", 1);
+        BftClient carol = Cluster.Connect("carol");
+
+        for (int i = 0; i < 250; i++)
+        {
+            Assert.Single(await carol.GetStreamsAsync(new Topic("a"), null, Limit));
+        }
+    }
+
+    [Fact]
     public async Task Topics_are_counted_paged_and_shown_only_to_their_readers()
     {
         MessageBus alice = Cluster.CreateBus("alice"), bob = Cluster.CreateBus("bob");
@@ -55,6 +68,22 @@ public sealed class HistoryTests : ClusterTest
         Assert.Equal(["07", "08", "09", "10", "11"], await ReadAsync("mixed", new ReadOptions { Tail = 5 }));
         Assert.Equal(["00", "05", "10"], await ReadAsync("mixed", new ReadOptions { Tail = 4, Subjects = ["rare"] }));
         Assert.Empty(await ReadAsync("mixed", new ReadOptions { Tail = 4, Subjects = ["none"] }));
+    }
+
+    [Fact]
+    public async Task A_tail_has_the_newest_messages_however_unevenly_two_publishers_wrote()
+    {
+        MessageBus alice = Cluster.CreateBus("alice"), bob = Cluster.CreateBus("bob");
+        for (int i = 0; i < 8; i++)
+        {
+            SendOptions options = new() { Subject = i is 3 or 5 or 6 ? "rare" : "usual" };
+            await (i is 0 or 6 or 7 ? alice : bob).PublishAsync("uneven", Text($"{i}"), options, Limit);
+            await StoredAsync("uneven", i + 1);
+        }
+
+        Assert.Equal(["6"], await ReadAsync("uneven", new ReadOptions { Tail = 1, Subjects = ["rare"] }));
+        Assert.Equal(["5", "6"], await ReadAsync("uneven", new ReadOptions { Tail = 2, Subjects = ["rare"] }));
+        Assert.Equal(["2", "4", "7"], await ReadAsync("uneven", new ReadOptions { Tail = 3, Subjects = ["usual"] }));
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Bft.Client;
 using Bft.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -10,6 +11,95 @@ namespace Bft.Messaging.Tests;
 
 public sealed class HostingTests : ClusterTest
 {
+    protected override TestClusterOptions Options => new() { Topics = ["closed: {publish: [alice], read: [alice]}"] };
+
+    public override Task DisposeAsync()
+    {
+        Environment.ExitCode = 0;
+        return base.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_typed_handler_gets_values_and_what_is_skipped_or_dead_is_logged()
+    {
+        Recorder recorder = new();
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services
+            .AddSingleton(recorder).AddSingleton<ILoggerProvider>(recorder).AddBftConsumer<TypedTests.Resize, Resizer>("jobs"));
+        await host.StartAsync(Limit);
+        MessageBus bus = host.Services.GetRequiredService<MessageBus>();
+
+        await bus.PublishAsync("jobs", new TypedTests.Ask("EURUSD"), cancellationToken: Limit);
+        Assert.Contains("none of the members of Resize", await recorder.LineAsync("21 ", Limit), StringComparison.Ordinal);
+        await bus.PublishAsync("jobs", new TypedTests.Resize("a.png", 1), cancellationToken: Limit);
+        Assert.Equal("a.png", await recorder.Done.Task.WaitAsync(Limit));
+        await bus.PublishAsync("old", 1, new() { TimeToLive = TimeSpan.FromTicks(1) }, Limit);
+        Assert.Empty(await bus.ReadAsync("old", new() { UntilEnd = true }, Limit).ToListAsync(Limit));
+
+        Assert.StartsWith("100 Topic 'old': The message ", await recorder.LineAsync("100 ", Limit), StringComparison.Ordinal);
+        await host.StopAsync(Limit);
+        Assert.Equal(0, Environment.ExitCode);
+    }
+
+    [Fact]
+    public async Task A_mistake_of_deployment_stops_the_start_and_sets_the_exit_code()
+    {
+        await RefusedAsync<WorkerSetupException>("Recorder", services => services.AddBftConsumer<Handler>("jobs", null));
+        await RefusedAsync<WorkerSetupException>("Recorder", services => services.AddBftConsumer<TypedTests.Resize, Resizer>("jobs"));
+        await RefusedAsync<SubscriptionRefusedException>("'read' list", services => services.AddBftConsumer("closed", (_, _, _) => Task.CompletedTask));
+        await RefusedAsync<PolicyException>(
+            "group/unknown", services => services.AddBftConsumer<int>("jobs", (_, _, _) => Task.CompletedTask, new() { Group = "unknown" }));
+
+        async Task RefusedAsync<T>(string reason, Action<IServiceCollection> add)
+            where T : Exception
+        {
+            Environment.ExitCode = 0;
+            using IHost host = Build(Cluster.KeyFileOf("bob"), add);
+            Assert.Contains(reason, (await Assert.ThrowsAsync<T>(() => host.StartAsync(Limit))).Message, StringComparison.Ordinal);
+            Assert.Equal(1, Environment.ExitCode);
+        }
+    }
+
+    [Fact]
+    public async Task A_consumer_that_cannot_start_stops_those_before_it()
+    {
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services
+            .AddBftConsumer("jobs", (_, _, _) => Task.CompletedTask).AddBftConsumer<Handler>("others"));
+
+        await Assert.ThrowsAsync<WorkerSetupException>(() => host.StartAsync(Limit));
+
+        // The name of a consumer that still ran would be in use.
+        await (await Cluster.CreateBus("bob").OpenConsumerAsync("jobs")).DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_service_that_a_function_lacks_ends_the_host_with_an_error_and_fails_no_job()
+    {
+        MessageBus bus = Cluster.CreateBus("bob");
+        await bus.PublishAsync("jobs", Text("work"), cancellationToken: Limit);
+        IHost host = Build(Cluster.KeyFileOf("bob"), services => services.AddBftConsumer(
+            "jobs", (scope, _, _) => Task.FromResult(scope.GetRequiredService<Recorder>()), new() { MaxDeliver = 1 }));
+
+        await Assert.ThrowsAsync<WorkerSetupException>(() => host.RunAsync(Limit));
+
+        Assert.Equal(1, Environment.ExitCode);
+        Assert.Equal(1, (await bus.ConsumeAsync("jobs", cancellationToken: Limit).FirstAsync(Limit)).DeliveryCount);
+    }
+
+    [Fact]
+    public async Task A_handler_whose_constructor_fails_only_for_a_moment_fails_the_delivery_and_not_the_host()
+    {
+        (Recorder recorder, int constructed) = (new(), 0);
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services
+            .AddScoped(_ => ++constructed == 2 ? throw new IOException("The database is down.") : recorder)
+            .AddBftConsumer<Handler>("jobs", new() { RetryDelay = TimeSpan.Zero }));
+        await host.StartAsync(Limit);
+
+        await host.Services.GetRequiredService<MessageBus>().PublishAsync("jobs", Text("work"));
+
+        Assert.Equal("work", await recorder.Done.Task.WaitAsync(Limit));
+        await host.StopAsync(Limit);
+    }
+
     [Fact]
     public async Task A_hosted_consumer_retries_a_job_and_logs_the_failure()
     {
@@ -21,6 +111,20 @@ public sealed class HostingTests : ClusterTest
         await host.Services.GetRequiredService<MessageBus>().PublishAsync("jobs", Text("work"));
 
         Assert.StartsWith("20 Delivery 1 of job ", await recorder.Lines.Reader.ReadAllAsync(Limit).FirstAsync(line => line.StartsWith("20 ", StringComparison.Ordinal), Limit), StringComparison.Ordinal);
+        Assert.Equal("work", await recorder.Done.Task.WaitAsync(Limit));
+        await host.StopAsync(Limit);
+    }
+
+    [Fact]
+    public async Task A_handler_can_be_a_function_that_takes_the_services_of_its_scope()
+    {
+        Recorder recorder = new();
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services.AddScoped(_ => recorder).AddBftConsumer(
+            "jobs", (scope, job, _) => Task.FromResult(scope.GetRequiredService<Recorder>().Done.TrySetResult(job.GetText()))));
+        await host.StartAsync(Limit);
+
+        await host.Services.GetRequiredService<MessageBus>().PublishAsync("jobs", Text("work"));
+
         Assert.Equal("work", await recorder.Done.Task.WaitAsync(Limit));
         await host.StopAsync(Limit);
     }
@@ -64,11 +168,20 @@ public sealed class HostingTests : ClusterTest
             job.DeliveryCount == 1 ? throw new InvalidDataException("Not yet.") : Task.FromResult(recorder.Done.TrySetResult(job.GetText()));
     }
 
+    private sealed class Resizer(Recorder recorder) : IJobHandler<TypedTests.Resize>
+    {
+        public Task HandleAsync(Job<TypedTests.Resize> job, CancellationToken cancellationToken) =>
+            Task.FromResult(recorder.Done.TrySetResult(job.Value.File));
+    }
+
     private sealed class Recorder : ILoggerProvider, ILogger
     {
         public Channel<string> Lines { get; } = Channel.CreateUnbounded<string>();
 
         public TaskCompletionSource<string> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public ValueTask<string> LineAsync(string start, CancellationToken limit) =>
+            Lines.Reader.ReadAllAsync(limit).FirstAsync(line => line.StartsWith(start, StringComparison.Ordinal), limit);
 
         public ILogger CreateLogger(string categoryName) => this;
 

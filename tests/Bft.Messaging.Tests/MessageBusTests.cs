@@ -1,31 +1,32 @@
 using System.Text;
 using Bft.Client;
-using Bft.Client.Tests.Support;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Google.Protobuf.WellKnownTypes;
 
 namespace Bft.Messaging.Tests;
 
-[Collection(SharedClusterTests.Name)]
-public sealed class MessageBusTests : IAsyncLifetime
+public sealed class MessageBusTests : ClusterTest
 {
-    private readonly string _topic = Clients.NewTopic().Name;
-    private readonly BftClient _client;
-    private readonly MessageBus _bus;
+    private const string Quotes = "quotes";
 
-    public MessageBusTests(SharedCluster shared)
+    private BftClient _client = null!;
+    private MessageBus _bus = null!;
+
+    protected override TestClusterOptions Options =>
+        new() { Clients = ["publisher", "other"], Topics = ["closed: {publish: [other], read: [other]}"] };
+
+    public override async Task InitializeAsync()
     {
-        _client = shared.Cluster.Connect(data: shared.Folder(_topic));
+        await base.InitializeAsync();
+        _client = Cluster.Connect("publisher");
         _bus = _client.CreateBus();
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    public async Task DisposeAsync()
+    public override async Task DisposeAsync()
     {
         await _bus.DisposeAsync();
-        await _client.DisposeAsync();
+        await base.DisposeAsync();
     }
 
     [Fact]
@@ -40,10 +41,10 @@ public sealed class MessageBusTests : IAsyncLifetime
             TimeToLive = TimeSpan.FromHours(1),
             Headers = [new MessageHeader("from", "mallory"u8.ToArray())],
         };
-        await _bus.PublishAsync(_topic, new Quote("other", 1), new SendOptions { Subject = "bond/1" }, Clients.Deadline);
-        PublishedMessage sent = await _bus.PublishAsync(_topic, new Quote("EURUSD", 1.08m), options, Clients.Deadline);
+        await _bus.PublishAsync(Quotes, new Quote("other", 1), new SendOptions { Subject = "bond/1" }, Limit);
+        PublishedMessage sent = await _bus.PublishAsync(Quotes, new Quote("EURUSD", 1.08m), options, Limit);
 
-        ReceivedMessage<Quote> read = await _bus.ReadAsync<Quote>(_topic, new ReadOptions { Subjects = ["fx/#"] }, Clients.Deadline).FirstAsync();
+        ReceivedMessage<Quote> read = await _bus.ReadAsync<Quote>(Quotes, new ReadOptions { Subjects = ["fx/#"] }, Limit).FirstAsync();
 
         Assert.Equal(new Quote("EURUSD", 1.08m), read.Value);
         Assert.Equal(("""{"pair":"EURUSD","rate":1.08}""", "application/json"), (read.GetText(), read.ContentType));
@@ -58,11 +59,11 @@ public sealed class MessageBusTests : IAsyncLifetime
     public async Task Protobuf_classes_are_sent_as_Protobuf_and_another_serializer_can_be_plugged_in()
     {
         await using MessageBus custom = _client.CreateBus(new BusOptions { Serializer = new ShoutingSerializer() });
-        await _bus.PublishAsync(_topic, new Duration { Seconds = 5 }, cancellationToken: Clients.Deadline);
-        await custom.PublishAsync($"{_topic}.loud", "hello", cancellationToken: Clients.Deadline);
+        await _bus.PublishAsync(Quotes, new Duration { Seconds = 5 }, cancellationToken: Limit);
+        await custom.PublishAsync($"{Quotes}.loud", "hello", cancellationToken: Limit);
 
-        ReceivedMessage<Duration> protobuf = await _bus.ReadAsync<Duration>(_topic, cancellationToken: Clients.Deadline).FirstAsync();
-        ReceivedMessage<string> loud = await custom.ReadAsync<string>($"{_topic}.loud", cancellationToken: Clients.Deadline).FirstAsync();
+        ReceivedMessage<Duration> protobuf = await _bus.ReadAsync<Duration>(Quotes, cancellationToken: Limit).FirstAsync();
+        ReceivedMessage<string> loud = await custom.ReadAsync<string>($"{Quotes}.loud", cancellationToken: Limit).FirstAsync();
 
         Assert.Equal((5, "application/protobuf", "0805"), (protobuf.Value.Seconds, protobuf.ContentType, Convert.ToHexString(protobuf.Payload.Span)));
         Assert.Equal(("HELLO", "text/loud"), (loud.Value, loud.ContentType));
@@ -72,16 +73,16 @@ public sealed class MessageBusTests : IAsyncLifetime
     public async Task A_bad_message_gets_a_typed_error_and_an_expired_one_is_skipped_and_neither_affects_the_next()
     {
         byte[] quote = """{"pair":"x","rate":2}"""u8.ToArray();
-        await using (Publisher plain = await _client.OpenPublisherAsync(_topic))
+        await using (Publisher plain = await _client.OpenPublisherAsync(Quotes))
         {
             await plain.SendAsync(new Message(quote) { Headers = [new MessageHeader("bft-time", "soon"u8.ToArray())] });
             await plain.SendAsync("{\"rate\":\"\u001b[2J");
             await plain.SendAsync("null");
             await plain.SendAsync(new Envelope { Expires = DateTimeOffset.UnixEpoch }.Wrap(new Message(quote)));
-            await plain.PublishAsync(new Message(quote), Clients.Deadline);
+            await plain.PublishAsync(new Message(quote), Limit);
         }
 
-        List<ReceivedMessage<Quote>> read = await _bus.ReadAsync<Quote>(_topic, cancellationToken: Clients.Deadline).Take(4).ToListAsync();
+        List<ReceivedMessage<Quote>> read = await _bus.ReadAsync<Quote>(Quotes, cancellationToken: Limit).Take(4).ToListAsync();
 
         Assert.Equal(
             [MessageErrorKind.MalformedHeader, MessageErrorKind.NotDeserializable, MessageErrorKind.NotDeserializable, null],
@@ -93,10 +94,10 @@ public sealed class MessageBusTests : IAsyncLifetime
     [Fact]
     public async Task The_next_run_resumes_at_the_first_message_that_was_not_acknowledged()
     {
-        await Task.WhenAll(Enumerable.Range(0, 5).Select(number => _bus.PublishAsync(_topic, number, cancellationToken: Clients.Deadline)));
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(number => _bus.PublishAsync(Quotes, number, cancellationToken: Limit)));
         ReadOptions options = new() { CursorName = "c" };
         List<ReceivedMessage<int>> first = [];
-        await foreach (ReceivedMessage<int> message in _bus.ReadAsync<int>(_topic, options, Clients.Deadline).Take(5))
+        await foreach (ReceivedMessage<int> message in _bus.ReadAsync<int>(Quotes, options, Limit).Take(5))
         {
             first.Add(message);
             if (first.Count == 5)
@@ -105,7 +106,7 @@ public sealed class MessageBusTests : IAsyncLifetime
             }
         }
 
-        List<ReceivedMessage<int>> second = await _bus.ReadAsync<int>(_topic, options, Clients.Deadline).Take(3).ToListAsync();
+        List<ReceivedMessage<int>> second = await _bus.ReadAsync<int>(Quotes, options, Limit).Take(3).ToListAsync();
 
         Assert.Equal(first[2..].Select(message => message.Value), second.Select(message => message.Value));
         Assert.All(second, message => Assert.True(message.IsRedelivery));
@@ -114,9 +115,9 @@ public sealed class MessageBusTests : IAsyncLifetime
     [Fact]
     public async Task Reading_pauses_while_too_many_messages_are_pending()
     {
-        await Task.WhenAll(Enumerable.Range(0, 3).Select(number => _bus.PublishAsync(_topic, number, cancellationToken: Clients.Deadline)));
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(number => _bus.PublishAsync(Quotes, number, cancellationToken: Limit)));
         await using IAsyncEnumerator<ReceivedMessage> reading =
-            _bus.ReadAsync(_topic, new ReadOptions { CursorName = "c", MaxAckPending = 2 }, Clients.Deadline).GetAsyncEnumerator();
+            _bus.ReadAsync(Quotes, new ReadOptions { CursorName = "c", MaxAckPending = 2 }, Limit).GetAsyncEnumerator();
         Assert.True(await reading.MoveNextAsync() && await reading.MoveNextAsync());
         ReceivedMessage second = reading.Current;
 
@@ -137,17 +138,18 @@ public sealed class MessageBusTests : IAsyncLifetime
         PublishedMessage[] again = await Task.WhenAll(Enumerable.Range(0, 4).Select(Publish));
 
         Assert.Equal(sent.Select(one => one.MessagePosition with { Sequence = new Sequence(1) }), again.Select(one => one.MessagePosition));
+        Assert.Throws<ArgumentOutOfRangeException>(() => new PublisherPool(_client, PublisherOptions.Default, publishersMax: 0));
 
-        Task<PublishedMessage> Publish(int number) => pool.PublishAsync(new Topic($"{_topic}.{number}"), new Message(new byte[1]), Clients.Deadline);
+        Task<PublishedMessage> Publish(int number) => pool.PublishAsync(new Topic($"{Quotes}.{number}"), new Message(new byte[1]), Limit);
     }
 
     [Fact]
     public async Task A_refused_topic_or_an_oversized_message_leaves_the_bus_usable()
     {
-        await Assert.ThrowsAsync<PublishRefusedException>(() => _bus.PublishAsync("no-policy", 1));
-        await Assert.ThrowsAsync<ArgumentException>(() => _bus.PublishAsync(_topic, new Message(new byte[3 << 20])));
+        await Assert.ThrowsAsync<PublishRefusedException>(() => _bus.PublishAsync("closed", 1));
+        await Assert.ThrowsAsync<ArgumentException>(() => _bus.PublishAsync(Quotes, new Message(new byte[3 << 20])));
 
-        Assert.Equal(Sequence.Zero, (await _bus.PublishAsync(_topic, 1, cancellationToken: Clients.Deadline)).Sequence);
+        Assert.Equal(Sequence.Zero, (await _bus.PublishAsync(Quotes, 1, cancellationToken: Limit)).Sequence);
     }
 
     public sealed record Quote(string Pair, decimal Rate);

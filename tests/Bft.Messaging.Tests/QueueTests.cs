@@ -111,6 +111,37 @@ public sealed class QueueTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_writer_that_continues_a_stream_does_not_wait_for_a_delayed_job_in_it()
+    {
+        await using (MessageBus earlier = Cluster.Connect("alice").CreateBus())
+        {
+            await earlier.PublishAsync("jobs", Text("tomorrow"), new() { DeliverAfter = TimeSpan.FromDays(1) });
+        }
+
+        await using BoundedChannel channel = await Cluster.CreateBus("alice").OpenChannelAsync("jobs", "workers", capacity: 8);
+        await using Consumer consumer = await Cluster.CreateBus("bob").OpenConsumerAsync("jobs", Workers);
+        Assert.False((await (await channel.WriteAsync(Text("a"), Limit)).Certified).Sequence.IsFirst);
+        await (await NextAsync(consumer)).AckAsync();
+
+        await channel.WriteAsync(Text("b"), Limit);
+        Assert.Equal("b", (await NextAsync(consumer)).GetText());
+    }
+
+    [Fact]
+    public async Task A_job_that_is_given_back_waits_behind_the_others()
+    {
+        MessageBus bus = Cluster.CreateBus("alice");
+        await bus.PublishAsync("jobs", Text("not yet"));
+        await bus.PublishAsync("jobs", Text("other"));
+        await using Consumer consumer = await bus.OpenConsumerAsync("jobs", Workers with { MaxDeliver = int.MaxValue });
+
+        for (Job job = await NextAsync(consumer); job.GetText() != "other"; job = await NextAsync(consumer))
+        {
+            await job.NakAsync();
+        }
+    }
+
+    [Fact]
     public async Task A_group_without_a_policy_is_refused_with_the_lines_to_add()
     {
         PolicyException refused = await Assert.ThrowsAsync<PolicyException>(() => Cluster.CreateBus("bob").OpenConsumerAsync("jobs", new() { Group = "mill" }));

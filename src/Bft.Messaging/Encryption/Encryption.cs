@@ -4,6 +4,7 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using PublicKey = Bft.Crypto.PublicKey;
 
 namespace Bft.Messaging;
 
@@ -28,53 +29,121 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
 #pragma warning disable CA2213 // It holds nothing, and a late caller may still wait on it.
     private readonly SemaphoreSlim _turn = new(1);
 #pragma warning restore CA2213
-    private LastValueTable? _directory;
+    private readonly PublishedKeys _published = new();
+    private readonly byte[] _replyKey = RandomNumberGenerator.GetBytes(Hpke.KeyBytes);
+    private volatile LastValueTable? _directory;
+    private volatile bool _usesReplyKey;
+    private long _version;
 
-    /// <summary>Makes sure that the topic has this client's newest key, and returns it.</summary>
+    /// <summary>Makes sure that the topic has a present key of this client, which this host has too, and returns it.</summary>
+    /// <exception cref="MissingKeyException">Another host has published a newer key.</exception>
     public async Task<byte[]> PublishKeyAsync(bool rotate, CancellationToken cancellationToken)
     {
-        LastValueTable directory = bus.Client.Cluster.MayPublish(KeysTopic, bus.Client.Identity)
-            ? await DirectoryAsync(cancellationToken).ConfigureAwait(false)
-            : throw PolicyLines.ForKeys(bus.Client, KeysTopic);
+        LastValueTable directory = await OwnDirectoryAsync(cancellationToken).ConfigureAwait(false);
+        PublicKey self = bus.Client.Identity;
+        byte[]? present = _published.PresentOf(self);
+        bool isNew = rotate || _ring.PrivateKeys.Count == 0;
         byte[] key = _ring.Newest(rotate);
-        if (directory.Get(bus.Client.Identity, KeyName)?.Payload.Span.SequenceEqual(key) != true)
+
+        // A key that was made and never published is a rotation that a crash interrupted.
+        if (isNew || present is null || (IsHeld(present) && !_published.Knows(self, ContentKey.IdOf(key))))
         {
-            await bus.Publishers.SendAsync(KeysTopic, new Message(key) { Key = KeyName }, cancellationToken).ConfigureAwait(false);
+            // The topic may not show this host's last rotation yet, so its own keys are named too.
+            present = await PublishAsync(key, [.. _ring.Ids.Where(id => id != ContentKey.IdOf(key)).TakeLast(8), .. _published.IdsOf(self)])
+                .ConfigureAwait(false);
+        }
+        else if (IsHeld(present) && directory.Get(self, KeyName)?.Payload.Span.SequenceEqual(present) != true)
+        {
+            // The last message is a deletion, or has an old key, which senders of version 0.2.0 would use.
+            present = await PublishAsync(present, []).ConfigureAwait(false);
         }
 
-        return key;
+        return IsHeld(present) ? present : throw new MissingKeyException(
+            $"Another host has published a newer encryption key for this client, and {_ring.Folder} lacks it. New messages do not open "
+            + "here until you copy that host's key files there, under names that are not taken. If they are lost, make a new key "
+            + "with `bft encryption-key --rotate`.");
+
+        async Task<byte[]> PublishAsync(byte[] publicKey, ulong[] replaced)
+        {
+            Message message = new Envelope { Time = bus.Now }.Wrap(new Message(publicKey) { Key = KeyName, Headers = PublishedKeys.Replacing(replaced) });
+            PublishedMessage published = await bus.Publishers.PublishAsync(KeysTopic, message, cancellationToken).ConfigureAwait(false);
+            await directory.WhenPassedAsync(published.MessagePosition, cancellationToken).ConfigureAwait(false);
+            return directory.HasPassed(published.MessagePosition) ? _published.PresentOf(self) ?? publicKey : publicKey;
+        }
     }
 
+    /// <summary>Makes sure that this host can open the answer to an encrypted request, without replacing a published key.</summary>
+    /// <returns>A key for the answer, if this host lacks the client's present one. Only this bus has it, and only in memory.</returns>
+    public async Task<string?> PrepareForAnswerAsync(CancellationToken cancellationToken)
+    {
+        await DirectoryAsync(cancellationToken).ConfigureAwait(false);
+        if (PresentOf(bus.Client.Identity) is not { } present)
+        {
+            try
+            {
+                await PublishKeyAsync(rotate: false, cancellationToken).ConfigureAwait(false);
+                return null;
+            }
+            catch (MissingKeyException)
+            {
+                // Another host has published a key at the same moment.
+            }
+        }
+        else if (IsHeld(present))
+        {
+            return null;
+        }
+
+        _usesReplyKey = true;
+        return Convert.ToHexStringLower(Hpke.PublicKeyOf(_replyKey));
+    }
+
+    /// <param name="topic">The topic of the messages.</param>
+    /// <param name="recipients">Who may read them.</param>
+    /// <param name="cancellationToken">Ends the wait for the keys.</param>
+    /// <param name="replyKey">A further key, which a request has named for its answer.</param>
     /// <exception cref="MissingKeyException">A recipient has published no usable key.</exception>
-    public async ValueTask<Sealer> SealerAsync(Topic topic, IReadOnlyList<ClientEntry> recipients, CancellationToken cancellationToken)
+    public async ValueTask<Sealer> SealerAsync(
+        Topic topic, IReadOnlyList<ClientEntry> recipients, CancellationToken cancellationToken, string? replyKey = null)
     {
         if (recipients.Count is 0 or > ContentKey.RecipientsMax)
         {
             throw new ArgumentException($"A message can be encrypted for 1 to {ContentKey.RecipientsMax} recipients.", nameof(recipients));
         }
 
-        LastValueTable directory = await DirectoryAsync(cancellationToken).ConfigureAwait(false);
-        if (recipients.Any(recipient => directory.Get(recipient.Key, KeyName) is null))
+        await DirectoryAsync(cancellationToken).ConfigureAwait(false);
+        if (recipients.Any(recipient => PresentOf(recipient.Key) is null))
         {
             await Task.Delay(KeyWait, cancellationToken).ConfigureAwait(false);
         }
 
-        byte[][] keys = [.. recipients.Select(recipient => directory.Get(recipient.Key, KeyName)?.Payload.ToArray() ?? [])];
-        string name = $"{string.Join(',', keys.Select(Convert.ToBase64String))}\n{topic.Name}";
-        if (_sealers.TryGetValue(name, out (Sealer Sealer, long MadeAt) known) && bus.Options.Time.GetElapsedTime(known.MadeAt) < ContentKeyLife)
-        {
-            return known.Sealer;
-        }
+        return SealerOf(topic, recipients, replyKey is null ? null : Convert.FromHexString(replyKey));
+    }
 
-        if (Array.FindIndex(keys, key => !ContentKey.IsUsable(key)) is >= 0 and int missing)
+    /// <summary>Returns a function that gives the sealer for the recipients' present keys. Call <see cref="SealerAsync"/> first.</summary>
+    public Func<Sealer> Follow(Topic topic, IReadOnlyList<ClientEntry> recipients)
+    {
+        // Looking the keys up takes longer than encrypting a small message, so it is done only when the topic has news.
+        Tuple<Sealer, long, long>? last = null;
+        return () =>
         {
-            throw new MissingKeyException(
-                $"{PolicyLines.Quoted(recipients[missing].Name)} has published no usable encryption key. That client must first run "
-                + "`bft encryption-key`, or call PublishEncryptionKeyAsync.");
-        }
+            // A table that has stopped would miss a rotation, and messages would be encrypted for a replaced key.
+            if (_directory!.Failure is { } failure)
+            {
+                throw new MissingKeyException(
+                    "The recipients' encryption keys may have changed, and the topic 'keys' could no longer be read. "
+                    + $"Correct that, and then run the command or call CreateEncoderAsync again. The cause: {failure.Message}");
+            }
 
-        byte[] context = SealedMessage.ContextOf(bus.Client.Cluster.Committee.Cluster, bus.Client.Identity, topic);
-        return Keep(_sealers, name, (Sealer: new Sealer(ContentKey.Create(keys, context), context), MadeAt: bus.Options.Time.GetTimestamp())).Sealer;
+            long version = Interlocked.Read(ref _version);
+            if (last is not (var sealer, var seen, var madeAt) || seen != version || !IsFresh(madeAt))
+            {
+                sealer = SealerOf(topic, recipients, replyKey: null);
+                last = Tuple.Create(sealer, version, bus.Options.Time.GetTimestamp());
+            }
+
+            return sealer;
+        };
     }
 
     /// <summary>Returns the decrypted message without its envelope, or sets the error.</summary>
@@ -85,7 +154,7 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         string name = Convert.ToBase64String(SHA256.HashData([.. context, 0, .. header]));
         bool isRecipient = true;
         if (!_opened.TryGetValue(name, out ContentKey? key) && !header.IsEmpty
-            && ContentKey.TryOpen(header, context, _ring.PrivateKeys, out isRecipient) is { } opened)
+            && ContentKey.TryOpen(header, context, PrivateKeys(), out isRecipient) is { } opened)
         {
             key = Keep(_opened, name, opened);
         }
@@ -109,6 +178,51 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         return cache[name] = value;
     }
 
+    private bool IsHeld(byte[] key) => _ring.PrivateKeys.ContainsKey(ContentKey.IdOf(key));
+
+    private IReadOnlyDictionary<ulong, byte[]> PrivateKeys() => _usesReplyKey
+        ? new Dictionary<ulong, byte[]>(_ring.PrivateKeys) { [ContentKey.IdOf(Hpke.PublicKeyOf(_replyKey))] = _replyKey }
+        : _ring.PrivateKeys;
+
+    /// <summary>A client whose last write deleted the entry has no key.</summary>
+    private byte[]? PresentOf(PublicKey client) => _directory!.IsDeleted(client, KeyName) ? null : _published.PresentOf(client);
+
+    private Sealer SealerOf(Topic topic, IReadOnlyList<ClientEntry> recipients, byte[]? replyKey)
+    {
+        byte[][] keys = [.. recipients.Select(recipient => PresentOf(recipient.Key) ?? [])];
+        string name = $"{string.Join(',', keys.Append(replyKey ?? []).Select(Convert.ToBase64String))}\n{topic.Name}";
+        if (_sealers.TryGetValue(name, out (Sealer Sealer, long MadeAt) known) && IsFresh(known.MadeAt))
+        {
+            return known.Sealer;
+        }
+
+        if (Array.FindIndex(keys, key => !ContentKey.IsUsable(key)) is >= 0 and int missing)
+        {
+            throw new MissingKeyException(
+                $"{PolicyLines.Quoted(recipients[missing].Name)} has published no usable encryption key. That client must first run "
+                + "`bft encryption-key`, or call PublishEncryptionKeyAsync.");
+        }
+
+        byte[] context = SealedMessage.ContextOf(bus.Client.Cluster.Committee.Cluster, bus.Client.Identity, topic);
+        ContentKey content = ContentKey.Create(replyKey is not null && ContentKey.IsUsable(replyKey) ? [.. keys, replyKey] : keys, context);
+        return Keep(_sealers, name, (Sealer: new Sealer(content, context), MadeAt: bus.Options.Time.GetTimestamp())).Sealer;
+    }
+
+    private bool IsFresh(long madeAt) => bus.Options.Time.GetElapsedTime(madeAt) < ContentKeyLife;
+
+    private void Observe(ReceivedMessage message, Write write)
+    {
+        if (message.Key.Span.SequenceEqual(KeyName) && !message.Envelope.IsDelete)
+        {
+            _published.Add(write, message.Payload.Span, message.Headers);
+        }
+
+        Interlocked.Increment(ref _version);
+    }
+
+    private ValueTask<LastValueTable> OwnDirectoryAsync(CancellationToken cancellationToken) =>
+        bus.Client.Cluster.MayPublish(KeysTopic, bus.Client.Identity) ? DirectoryAsync(cancellationToken) : throw PolicyLines.ForKeys(bus.Client, KeysTopic);
+
     private async ValueTask<LastValueTable> DirectoryAsync(CancellationToken cancellationToken)
     {
         if (!bus.Client.Cluster.MayRead(KeysTopic, bus.Client.Identity))
@@ -121,7 +235,8 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         {
             // A table that has stopped would miss a rotation.
             return _directory is { IsFollowing: true } ? _directory
-                : _directory = await LastValueTable.OpenAsync(bus, KeysTopic, bytesPerPublisherMax: 64 * 1024, cancellationToken).ConfigureAwait(false);
+                : _directory = await LastValueTable.OpenAsync(bus, KeysTopic, bytesPerPublisherMax: 64 * 1024, cancellationToken, observer: Observe)
+                    .ConfigureAwait(false);
         }
         finally
         {

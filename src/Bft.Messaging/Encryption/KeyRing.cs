@@ -13,11 +13,16 @@ internal sealed class KeyRing(string? folder, KeyPermissions permissions)
     private const string Tag = "bft-x25519-key-v1 ";
 
     private readonly Lock _gate = new();
-    private (int Files, Dictionary<ulong, byte[]> Keys, byte[]? Newest) _loaded = (0, [], null);
+    private (string Files, Dictionary<ulong, byte[]> Keys, byte[]? Newest) _loaded = ("", [], null);
 
     /// <summary>The private keys by the id of their public keys. Another process may have added one, so the folder is listed.</summary>
     /// <exception cref="KeyFileException">A key file is open to others or malformed.</exception>
     public IReadOnlyDictionary<ulong, byte[]> PrivateKeys => Load().Keys;
+
+    /// <summary>The ids of the keys, from the oldest file to the newest.</summary>
+    public IEnumerable<ulong> Ids => Load().Keys.Keys;
+
+    public string Folder => folder ?? "this client";
 
     /// <summary>Returns the public key of the newest private key, after making one if there is none or if asked to.</summary>
     public byte[] Newest(bool makeNew)
@@ -50,12 +55,15 @@ internal sealed class KeyRing(string? folder, KeyPermissions permissions)
 
     private string[] Files() => Directory.Exists(folder) ? [.. Directory.GetFiles(folder, "*.key").Order(StringComparer.Ordinal)] : [];
 
-    private (int Files, Dictionary<ulong, byte[]> Keys, byte[]? Newest) Load()
+    private (string Files, Dictionary<ulong, byte[]> Keys, byte[]? Newest) Load()
     {
         lock (_gate)
         {
             string[] files = Files();
-            if (files.Length != _loaded.Files)
+
+            // A file that was restored or copied in may replace another, so their number does not show every change.
+            string listing = string.Join('\n', files.Select(file => $"{file} {File.GetLastWriteTimeUtc(file).Ticks}"));
+            if (listing != _loaded.Files)
             {
                 (Dictionary<ulong, byte[]> keys, byte[]? newest) = ([], null);
                 foreach (byte[] key in files.Select(Read))
@@ -63,7 +71,7 @@ internal sealed class KeyRing(string? folder, KeyPermissions permissions)
                     keys[ContentKey.IdOf(newest = Hpke.PublicKeyOf(key))] = key;
                 }
 
-                _loaded = (files.Length, keys, newest);
+                _loaded = (listing, keys, newest);
             }
 
             return _loaded;

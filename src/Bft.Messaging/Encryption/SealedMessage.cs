@@ -91,7 +91,8 @@ internal static class SealedMessage
                 headers[i] = new MessageHeader(Encoding.UTF8.GetString(Read().Span), Read());
             }
 
-            return Array.Exists(headers, header => Envelope.IsReserved(header.Name))
+            // No witness can check the content, so the reader applies the rules that Seal applies.
+            return headers.Length > FormatLimits.HeaderCountMax || Array.Exists(headers, header => Envelope.IsReserved(header.Name))
                 ? null
                 : new Message(plain.AsMemory((int)reader.BaseStream.Position)) { Key = key, ContentType = contentType, Headers = headers };
         }

@@ -12,8 +12,6 @@ namespace Bft.Messaging;
 /// </remarks>
 internal sealed class DuplicateFilter
 {
-    public const int WindowMax = 10_000_000;
-
     private const string Name = "ids";
     private const int EntryBytes = 40;
 

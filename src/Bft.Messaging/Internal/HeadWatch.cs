@@ -16,6 +16,8 @@ internal sealed class HeadWatch
         OnPassed(default, Sequence.Zero);
     }
 
+    public Cursor Head => _head;
+
     public Task Reached => _reached.Task;
 
     public bool IsHistory(StreamId stream, Sequence sequence) => sequence < _head.PositionOf(stream).Next;

@@ -10,8 +10,6 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
 {
     private Spool? _spool;
 
-    private Spool Spool => _spool ??= new Spool(bus, folder);
-
     /// <summary>Decodes a message that does not belong to a large one.</summary>
     public static ReceivedMessage DecodeWhole(MessageBus bus, in Delivery delivery)
     {
@@ -35,12 +33,12 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
         // A bad part is reported once, with its manifest.
         if (envelope.Part is { } part)
         {
-            large = error is null ? Spool.Add(delivery.Publisher, transfer, part, content.Payload) : null;
+            large = error is null ? SpoolFor(delivery).Add(delivery.Publisher, transfer, part, content.Payload) : null;
             return null;
         }
 
         Manifest? manifest = error is null ? Manifest.TryParse(content.Payload.ToArray()) : null;
-        large = Spool.Complete(delivery.Publisher, transfer, manifest, out bool isWhole);
+        large = SpoolFor(delivery).Complete(delivery.Publisher, transfer, manifest, out bool isWhole);
         return new ReceivedMessage(bus, delivery, envelope, content with { Payload = default }, error ?? (isWhole ? null : Incomplete))
         {
             Large = large,
@@ -52,6 +50,8 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
 
     private static MessageError Incomplete { get; } = new(
         MessageErrorKind.IncompleteParts, "Parts of the large message are missing or wrong. They may have been deleted, or exceeded the spool's limit.");
+
+    private Spool SpoolFor(in Delivery delivery) => _spool ??= new Spool(bus, delivery.Topic, folder);
 
     private static Message Open(MessageBus bus, in Delivery delivery, out Envelope envelope, out MessageError? error)
     {

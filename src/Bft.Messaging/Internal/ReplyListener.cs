@@ -109,7 +109,13 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
             expectation.Add(new Reply(
                 MessageDecoder.DecodeWhole(bus, delivery),
                 envelope.Type == MessageType.Control ? delivery.Batch.ToReceipt(delivery.Position) : null));
+            return;
         }
+
+        string sender = bus.Client.Cluster.ClientOf(delivery.Publisher)?.Name ?? delivery.Publisher.ToString();
+        bus.Report(BusNoticeKind.Unexpected, delivery.Topic, delivery.MessagePosition, PlainText.Escape(
+            $"The answer {delivery.MessagePosition} from {sender} was skipped because no request of this process waits for it. "
+            + "It may have come too late, or be meant for another process with this key."));
     }
 
     /// <summary>The answers to one request. It ends when all responders have answered.</summary>

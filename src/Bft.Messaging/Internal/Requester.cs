@@ -11,6 +11,9 @@ namespace Bft.Messaging;
 /// <summary>Sends messages that are answered: requests, and mail whose sender waits for its acceptance.</summary>
 internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvider time) : IAsyncDisposable
 {
+    private const string ClockHint =
+        "If the recipient is running, compare the clocks: it skips a message that has expired by its own clock.";
+
     private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
     private readonly ReplyListener _listener = new(bus);
@@ -35,8 +38,9 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
         };
         using CancellationTokenSource timeout = new(question.Timeout, time);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        Sealer sealer = await InTimeAsync(SealerAsync(question, either.Token), "The witnesses did not answer", "Nothing was sent.").ConfigureAwait(false);
-        Message request = question.Message = sealer.Wrap(envelope, question.Message);
+        (Sealer sealer, string? replyKey) = await InTimeAsync(
+            SealerAsync(question, either.Token), "The witnesses did not answer", "Nothing was sent.").ConfigureAwait(false);
+        Message request = question.Message = sealer.Wrap(envelope with { ReplyKey = replyKey }, question.Message);
         using ReplyListener.Expectation expectation = await InTimeAsync(
             _listener.ExpectAsync(replies, envelope.Id, envelope.IsAckRequested ? MessageType.Control : MessageType.Response, keys, either.Token),
             "The witnesses did not answer", "Nothing was sent.").ConfigureAwait(false);
@@ -99,7 +103,8 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
 
         string silent = Names(question.Responders.Where(responder => !answers.Exists(answer => answer.Sender == responder.Key)));
         throw new ReplyTimeoutException(
-            $"No answer came from {silent} within {Seconds(question.Timeout)}. The request was certified, and may have been handled.");
+            $"No answer came from {silent} within {Seconds(question.Timeout)}. The request was certified, and may have been handled. "
+            + ClockHint);
     }
 
     public async Task<SendResult> SendAndWaitAsync(Question question, CancellationToken cancellationToken)
@@ -113,21 +118,18 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
 
         throw new ReplyTimeoutException(
             $"{Names(question.Responders)} did not accept the message within {Seconds(question.Timeout)}. "
-            + "It was certified and has now expired, but may have been accepted at the last moment.");
+            + "It was certified and has now expired, but may have been accepted at the last moment. " + ClockHint);
     }
 
     public ValueTask DisposeAsync() => _listener.DisposeAsync();
 
     /// <summary>The answer to an encrypted request is encrypted too, so the requester needs a key of its own.</summary>
-    private async Task<Sealer> SealerAsync(Question question, CancellationToken cancellationToken)
+    private async Task<(Sealer Sealer, string? ReplyKey)> SealerAsync(Question question, CancellationToken cancellationToken)
     {
         Sealer sealer = await bus.SealerAsync(question.Topic, question.Options, question.Responders, cancellationToken).ConfigureAwait(false);
-        if (sealer.Key is not null && !question.Envelope.IsAckRequested)
-        {
-            await bus.Encryption.PublishKeyAsync(rotate: false, cancellationToken).ConfigureAwait(false);
-        }
-
-        return sealer;
+        return (sealer, sealer.Key is not null && !question.Envelope.IsAckRequested
+            ? await bus.Encryption.PrepareForAnswerAsync(cancellationToken).ConfigureAwait(false)
+            : null);
     }
 
     private static bool IsSame(ReceivedMessage one, ReceivedMessage other) =>

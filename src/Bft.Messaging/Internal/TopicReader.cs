@@ -11,7 +11,8 @@ internal static class TopicReader
         MessageBus bus, Topic topic, ReadOptions options, Predicate<ReceivedMessage>? isWanted,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        Subscription subscription = await bus.Client.SubscribeAsync(
+        MessageReader reader = await MessageReader.OpenAsync(
+            bus,
             topic,
             new SubscriptionOptions
             {
@@ -21,22 +22,22 @@ internal static class TopicReader
                 UntilEnd = options.UntilEnd,
                 CursorName = options.CursorName,
                 Subjects = options.Subjects,
-                OnSkipped = options.OnSkipped,
+                OnSkipped = OnSkipped,
             },
+            options.DuplicateWindow,
             cancellationToken).ConfigureAwait(false);
-        await using ConfiguredAsyncDisposable ending = ((IAsyncDisposable)subscription).ConfigureAwait(false);
-        using ReaderState state = new(bus, topic, options.CursorName, options.Subjects, options.DuplicateWindow);
+        await using ConfiguredAsyncDisposable ending = reader.ConfigureAwait(false);
         AckedPrefixes acks = new();
 #pragma warning disable CA2000 // It holds nothing, and acks may release it after the loop has ended.
         SemaphoreSlim room = new(options.MaxAckPending);
 #pragma warning restore CA2000
         Predicate<ReceivedMessage> isDelivered = message =>
-            (options.IncludeExpired || !(message.Envelope.Expires <= bus.Now)) && message.Envelope.Round is null && isWanted?.Invoke(message) != false;
-        await foreach (Delivery delivery in subscription.WithCancellation(cancellationToken).ConfigureAwait(false))
+            message.Envelope.Round is null && (options.IncludeExpired || !bus.SkipsAsExpired(message)) && isWanted?.Invoke(message) != false;
+        await foreach (Delivery delivery in reader.Subscription.WithCancellation(cancellationToken).ConfigureAwait(false))
         {
             LinkedListNode<CommitPoint> pending = acks.Add(delivery.CommitPoint);
             await room.WaitAsync(cancellationToken).ConfigureAwait(false);
-            ReceivedMessage? message = state.Next(delivery, isDelivered);
+            ReceivedMessage? message = reader.Next(delivery, isDelivered);
             if (message is null)
             {
                 // Skipped messages are committed once for each batch, so that a long backlog does not cost a flush each.
@@ -52,6 +53,13 @@ internal static class TopicReader
             }
         }
 
+        void OnSkipped(SlotsSkipped gap)
+        {
+            bus.Report(BusNoticeKind.Deleted, topic, null,
+                $"Retention deleted the batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream} before they were read.");
+            options.OnSkipped?.Invoke(gap);
+        }
+
         Task AckAsync(LinkedListNode<CommitPoint> pending, ReceivedMessage? message, bool commits)
         {
             // The id must be noted before another ack can move the cursor past the message.
@@ -64,11 +72,11 @@ internal static class TopicReader
 
                 if (message is not null)
                 {
-                    state.OnDone(message);
+                    reader.OnDone(message);
                 }
 
                 room.Release();
-                return commits && commit is { } point ? state.CommitAsync(subscription, point) : Task.CompletedTask;
+                return commits && commit is { } point ? reader.CommitAsync(point) : Task.CompletedTask;
             }
         }
     }

@@ -1,5 +1,6 @@
 using System.Text;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 using Bft.Storage;
 
 namespace Bft.Messaging;
@@ -16,15 +17,18 @@ internal sealed class Spool : IDisposable
     private static readonly TimeSpan OrphanLife = TimeSpan.FromDays(7);
 
     private readonly Dictionary<(string Sender, string Id), SpooledMessage> _messages = []; // bound: SpoolBytesPerSenderMax for each client
+    private readonly MessageBus _bus;
+    private readonly Topic _topic;
     private readonly BusOptions _options;
     private readonly string _folder;
     private readonly DirectoryLock? _temporary;
 
     /// <param name="bus">The bus.</param>
+    /// <param name="topic">The topic that is read.</param>
     /// <param name="folder">The folder of a cursor's spool, or null.</param>
-    public Spool(MessageBus bus, string? folder)
+    public Spool(MessageBus bus, Topic topic, string? folder)
     {
-        _options = bus.Options;
+        (_bus, _topic, _options) = (bus, topic, bus.Options);
         _folder = folder ?? TemporaryFolder(bus.Client.DataDirectory);
         _temporary = folder is null ? DirectoryLock.TryTake(_folder) : null;
         foreach (DirectoryInfo found in Directory.Exists(folder) ? new DirectoryInfo(folder).GetDirectories("*-*") : [])
@@ -69,6 +73,7 @@ internal sealed class Spool : IDisposable
         while (!message.IsDeleted && own.Where(other => !other.IsDeleted).Sum(other => other.Bytes) > _options.SpoolBytesPerSenderMax)
         {
             own.Where(other => other is { IsDeleted: false, Manifest: null }).MinBy(other => (other == message, other.ChangedAt))!.Delete();
+            ReportAbandoned(name.Sender, $"its sender's parts exceed the limit of {_options.SpoolBytesPerSenderMax} bytes");
         }
 
         if (message.IsDeleted)
@@ -146,10 +151,19 @@ internal sealed class Spool : IDisposable
     private void DeleteOrphans()
     {
         DateTimeOffset newest = _messages.Values.Select(message => message.ChangedAt).DefaultIfEmpty().Max();
-        foreach (((string, string) name, SpooledMessage message) in _messages.Where(one => one.Value.IsDeleted || newest - one.Value.ChangedAt > OrphanLife).ToArray())
+        foreach (((string Sender, string Id) name, SpooledMessage message) in _messages.Where(one => one.Value.IsDeleted || newest - one.Value.ChangedAt > OrphanLife).ToArray())
         {
+            if (message is { IsDeleted: false, Manifest: null })
+            {
+                ReportAbandoned(name.Sender, $"no part has come for {OrphanLife.Days} days");
+            }
+
             message.Delete();
             _messages.Remove(name);
         }
     }
+
+    private void ReportAbandoned(string sender, FormattableString reason) => _bus.Report(
+        BusNoticeKind.Abandoned, _topic, null,
+        $"An unfinished large message from the key {sender}… was deleted because {FormattableString.Invariant(reason)}.");
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Bft.Storage;
 
 namespace Bft.Messaging;
 

@@ -1,6 +1,5 @@
 using Bft.Client;
 using Bft.Protocol.Bodies;
-using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
@@ -10,18 +9,19 @@ public sealed class BoundedChannel : IAsyncDisposable
 {
     private readonly Publisher _publisher;
     private readonly int _capacity;
-    private readonly OffsetTable _done = new();
+    private readonly LogReader _progress;
+    private readonly string _subject;
     private readonly List<Written> _open = []; // bound: the capacity
     private readonly Lock _gate = new();
-    private readonly Pulse _changed = new();
+    private readonly Signal _changed = new();
     private readonly CancellationTokenSource _ending = new();
     private readonly Task _following;
     private bool _hasWritten;
 
     internal BoundedChannel(Publisher publisher, GroupTopic group, int capacity)
     {
-        (_publisher, _capacity) = (publisher, capacity);
-        _following = Task.Run(() => group.FollowAsync(OnRecord, _ => { }, _ending.Token));
+        (_publisher, _capacity, _subject, _progress) = (publisher, capacity, group.Subject, new LogReader(_gate, _changed));
+        _following = Task.Run(() => group.FollowAsync(_progress, _ending.Token));
     }
 
     /// <summary>Waits until there is room, and sends a message. The ticket tells when it is certified.</summary>
@@ -59,15 +59,6 @@ public sealed class BoundedChannel : IAsyncDisposable
         }
     }
 
-    private void OnRecord(StreamId from, GroupRecord record, bool isLive)
-    {
-        lock (_gate)
-        {
-            _done.Merge(record.Done);
-            _changed.Fire();
-        }
-    }
-
     /// <summary>Returns true if the channel is full, with what to wait for before asking again.</summary>
     private bool MustWait(out Task change)
     {
@@ -84,13 +75,13 @@ public sealed class BoundedChannel : IAsyncDisposable
             return IsFull();
         }
 
-        // An earlier run may have filled the channel, so a writer that continues a stream first waits for all of that.
+        // An earlier run may have filled the channel, so a writer that continues a stream waits for its first job.
+        // Waiting for all earlier jobs could take hours, because one may be delayed.
         bool IsFull() => _open.Count >= _capacity || (_open is [{ IsFirst: true } first, ..] && first.Position?.Sequence.IsFirst != true);
     }
 
-    private bool IsDone(Written written) => written.Position is { } position && (written.IsFirst && !position.Sequence.IsFirst
-        ? Partitions.In(Partitions.All).All(partition => _done.Covers(position, partition))
-        : _done.Covers(position, Partitions.Of(written.Key, position)));
+    private bool IsDone(Written written) => written.Position is { } position
+        && _progress.Log.ProgressOf(_subject).IsFinished(JobId.Of(position), Partitions.Of(written.Key, position));
 
     private sealed record Written(PublishTicket Ticket, byte[] Key, bool IsFirst)
     {

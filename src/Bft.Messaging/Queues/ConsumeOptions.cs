@@ -5,6 +5,10 @@ namespace Bft.Messaging;
 /// <summary>How jobs are consumed from a topic.</summary>
 public sealed record ConsumeOptions
 {
+    private const double DefaultBackoff = 8;
+
+    private readonly TimeSpan? _retryDelay;
+
     /// <summary>The consumer group that shares the jobs. Its progress is kept in the topic <c>group/NAME</c>.</summary>
     /// <value>The default is null: this consumer gets all jobs, and keeps its progress in the client's data directory.</value>
     public string? Group { get; init; }
@@ -17,25 +21,42 @@ public sealed record ConsumeOptions
     /// <value>The default is <c>dead/</c> followed by the group, or by the name.</value>
     public string? DeadLetterTopic { get; init; }
 
-    /// <summary>The most unfinished jobs that are read ahead. After a crash, as many may be marked as redeliveries.</summary>
+    /// <summary>The most jobs that this consumer runs or has claimed. After a crash, as many may be marked as redeliveries.</summary>
     /// <value>From 1 to 16,384. The default is 256.</value>
     public int MaxAckPending { get; init; } = 256;
 
-    /// <summary>The number of failed deliveries after which a job becomes a dead letter.</summary>
+    /// <summary>A job that fails in this delivery or a later one becomes a dead letter.</summary>
     /// <value>At least 1. The default is 5.</value>
     public int MaxDeliver { get; init; } = 5;
 
-    /// <summary>How long a delivery may take before it counts as failed.</summary>
-    /// <value>From 100 ms to 1 day. The default is 30 s.</value>
+    /// <summary>How long a delivery may take before its <see cref="Job.CancellationToken"/> is cancelled.</summary>
+    /// <remarks>A handler is awaited, and its success still counts. A job that was fetched without a handler comes again at once.</remarks>
+    /// <value>From 100 ms to 1 day, or <see cref="Timeout.InfiniteTimeSpan"/> for as long as the process lives. The default is 30 s.</value>
     public TimeSpan AckWait { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>How many handlers run at once. Jobs with the same key never do.</summary>
     /// <value>From 1 to <see cref="MaxAckPending"/>. The default is 1.</value>
     public int Concurrency { get; init; } = 1;
 
-    /// <summary>How long a job waits after its handler has thrown.</summary>
+    /// <summary>How long a job waits after its handler has thrown for the first time.</summary>
     /// <value>From 0 to 1 day. The default is 1 s.</value>
-    public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan RetryDelay
+    {
+        get => _retryDelay ?? TimeSpan.FromSeconds(1);
+        init => _retryDelay = value;
+    }
+
+    /// <summary>The factor by which the delay grows with each further failure.</summary>
+    /// <value>From 1 to 1,000. The default is null, which means 8, or a fixed delay if you have set <see cref="RetryDelay"/>.</value>
+    public double? RetryBackoff { get; init; }
+
+    /// <summary>The delay does not grow beyond this.</summary>
+    /// <value>From 0 to 1 day. The default is 10 minutes.</value>
+    public TimeSpan RetryDelayMax { get; init; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>The number of deliveries, failed ones included, after which <c>ConsumeAsync</c> ends.</summary>
+    /// <value>At least 1. The default is null, which keeps going.</value>
+    public long? StopAfter { get; init; }
 
     /// <inheritdoc cref="SubscriptionOptions.OnSkipped"/>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
@@ -43,13 +64,25 @@ public sealed record ConsumeOptions
     /// <summary>Is told of each job once it is certified as a dead letter, with the reason. It must not throw.</summary>
     public Action<MessagePosition, string>? OnDeadLetter { get; init; }
 
+    /// <summary>Returns how long a job waits after the delivery with this number has failed.</summary>
+    public TimeSpan RetryDelayAfter(int deliveryCount)
+    {
+        double growth = Math.Pow(RetryBackoff ?? (_retryDelay is null ? DefaultBackoff : 1), Math.Max(deliveryCount, 1) - 1);
+        double ticks = RetryDelay == TimeSpan.Zero ? 0 : Math.Min(RetryDelay.Ticks * growth, RetryDelayMax.Ticks);
+        return TimeSpan.FromTicks(Math.Max((long)ticks, RetryDelay.Ticks));
+    }
+
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
         Group is "" || string.IsNullOrEmpty(Name) ? "Group and Name must not be empty."
         : MaxAckPending is < 1 or > GroupRecord.AttemptsMax ? "MaxAckPending must be from 1 to 16,384."
+        : StopAfter < 1 ? "StopAfter must be at least 1."
         : MaxDeliver < 1 ? "MaxDeliver must be at least 1."
-        : AckWait < TimeSpan.FromMilliseconds(100) || AckWait > TimeSpan.FromDays(1) ? "AckWait must be from 100 ms to 1 day."
+        : AckWait != Timeout.InfiniteTimeSpan && (AckWait < TimeSpan.FromMilliseconds(100) || AckWait > TimeSpan.FromDays(1))
+            ? "AckWait must be from 100 ms to 1 day, or infinite."
         : Concurrency < 1 || Concurrency > MaxAckPending ? "Concurrency must be from 1 to MaxAckPending."
         : RetryDelay < TimeSpan.Zero || RetryDelay > TimeSpan.FromDays(1) ? "RetryDelay must be from 0 to 1 day."
+        : RetryDelayMax < TimeSpan.Zero || RetryDelayMax > TimeSpan.FromDays(1) ? "RetryDelayMax must be from 0 to 1 day."
+        : RetryBackoff is not (null or (>= 1 and <= 1000)) ? "RetryBackoff must be from 1 to 1,000."
         : null;
 }

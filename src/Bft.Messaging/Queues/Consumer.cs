@@ -1,5 +1,3 @@
-using System.Diagnostics;
-using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -15,41 +13,45 @@ public sealed class Consumer : IAsyncDisposable
 
     private readonly MessageBus _bus;
     private readonly ConsumeOptions _options;
-    private readonly Topic _deadLetters;
     private readonly IProgressStore _store;
-    private readonly WorkQueue _queue;
-    private readonly JobReader _reader;
-    private readonly Lock _gate = new();
-    private readonly Pulse _changed = new();
-    private readonly long _begun = Stopwatch.GetTimestamp();
-#pragma warning disable CA2213 // It has no timer, and a late caller may still read its token.
+    private readonly SharedMember _shared;
+    private readonly RecordExchange _records;
+    private readonly bool _awaitsHandlers;
+    private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
+#pragma warning disable CA2213 // A late caller may still read their tokens.
     private readonly CancellationTokenSource _ending = new();
+    private readonly CancellationTokenSource _abort = new();
 #pragma warning restore CA2213
     private readonly Task _running;
     private readonly Lazy<Task> _end;
-    private Exception? _failure;
-    private bool _hasStored;
+    private volatile bool _isDisposed;
+    private volatile bool _hasThrownFailure;
 
-    internal Consumer(MessageBus bus, Topic topic, ConsumeOptions options, Topic deadLetters, IProgressStore store, MessageDecoder decoder)
+    internal Consumer(MessageBus bus, Topic topic, ConsumeOptions options, IProgressStore store, bool awaitsHandlers)
     {
-        (_bus, _options, _deadLetters, _store) = (bus, options, deadLetters, store);
-        _queue = new WorkQueue(
-            BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
-            new QueueLimits(options.MaxAckPending, options.MaxDeliver, (long)options.AckWait.TotalMilliseconds),
-            isGroup: store is GroupTopic,
-            (store as ProgressFile)?.Load());
-        _reader = new JobReader(bus, topic, options, decoder, _queue, _gate, _changed);
+        (_bus, _options, _store, _awaitsHandlers) = (bus, options, store, awaitsHandlers);
+        long? ackWaitMs = options.AckWait == Timeout.InfiniteTimeSpan ? null : (long)options.AckWait.TotalMilliseconds;
+        QueueSettings settings = new(options.MaxAckPending, options.MaxDeliver, ackWaitMs, awaitsHandlers)
+        {
+            PayloadBytesMax = store.PayloadBytesMax,
+            Retention = store.Retention,
+        };
+        ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
+        _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
+        TopicStreams streams = new(bus.Client, topic);
+        ContentLoader loader = new(bus, streams, _shared, options.OnSkipped);
+        _records = new RecordExchange(bus, streams, store, _shared);
         _end = new Lazy<Task>(EndAsync);
-        TaskCompletionSource<Task> history = new(TaskCreationOptions.RunContinuationsAsynchronously);
         _running = Task.WhenAll(
-            Run(TickAsync),
-            Run(() => _reader.RunAsync(_ending.Token)),
-            Run(PublishDeadLettersAsync),
-            Run(() => store is GroupTopic group ? group.FollowAsync(OnRecord, history.SetResult, _ending.Token) : Task.CompletedTask),
-            Run(() => StoreRecordsAsync(store is GroupTopic ? history.Task.Unwrap() : Task.CompletedTask)));
+            Run(ending => TickAsync(new ConsumerWatch(bus, topic, options.Group, _shared), ending)),
+            Run(_records.FollowAsync),
+            Run(_records.CatchUpAsync),
+            Run(ending => _records.StoreAsync(ending, _abort.Token)),
+            Run(new JobReader(bus, streams, _shared, options.OnSkipped).RunAsync),
+            Run(loader.FetchWantedAsync),
+            Run(loader.CollectLargeAsync),
+            Run(new DeadLetterWriter(bus, options, _shared).RunAsync));
     }
-
-    private long NowMs => (long)Stopwatch.GetElapsedTime(_begun).TotalMilliseconds;
 
     /// <summary>Waits for a job, and returns it with as many more as are ready. No two of them have the same key.</summary>
     /// <param name="count">The most jobs to return.</param>
@@ -58,165 +60,160 @@ public sealed class Consumer : IAsyncDisposable
     public Task<IReadOnlyList<Job>> FetchAsync(int count, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(count, 1);
-        return WhenAsync<IReadOnlyList<Job>>(
-            () =>
-            {
-                List<Job> jobs = [];
-                while (jobs.Count < count && _queue.TryTake() is { } next)
-                {
-                    jobs.Add(new Job(this, next, (ReceivedMessage)next.Content!));
-                }
-
-                return jobs.Count > 0 ? jobs : null;
-            },
-            cancellationToken);
+        return FetchUnexpiredAsync(Math.Min(count, _options.MaxAckPending), cancellationToken);
     }
 
     /// <summary>Stops, and saves the progress. Jobs that are not acknowledged by now are delivered again.</summary>
     /// <exception cref="BftException">The progress could not be saved, so acknowledged jobs may come again too.</exception>
     public ValueTask DisposeAsync() => new(_end.Value);
 
-    internal void Ack(Job job) => Change(() =>
+    internal void Ack(Job job) => End(job, dispatcher => dispatcher.Ack(job.Delivery));
+
+    /// <summary>One millisecond is added, because the member's clock has no fractions and no job may come early.</summary>
+    internal void Fail(Job job, string reason, TimeSpan? retryAfter) => End(job, dispatcher => dispatcher.Fail(
+        job.Delivery, reason, retryAfter is not { } delay ? null : delay > TimeSpan.Zero ? (long)delay.TotalMilliseconds + _shared.WallLagMs + 1 : 0));
+
+    internal void Release(Job job) => End(job, dispatcher => dispatcher.Release(job.Delivery));
+
+    internal void Extend(Job job) => _shared.Change(member => member.Dispatcher.Extend(job.Delivery));
+
+    private void End(Job job, Action<Dispatcher> end)
     {
-        _queue.Jobs.OnAck(job.Queued, job.DeliveryCount);
-        _reader.OnEnded(job.Queued);
-    });
-
-    internal void Fail(Job job, string reason, TimeSpan? retryAfter) =>
-        Change(() => _queue.Jobs.OnFailed(job.Queued, job.DeliveryCount, reason, NowMs + (long?)retryAfter?.TotalMilliseconds));
-
-    internal void Extend(Job job) => Change(() => _queue.Jobs.OnStillRunning(job.Queued, job.DeliveryCount, NowMs));
-
-    private void Change(Action change)
-    {
-        lock (_gate)
+        _shared.Use(member =>
         {
-            change();
-            _changed.Fire();
-        }
+            end(member.Dispatcher);
+            return _delivered.Remove(job);
+        });
+        _shared.Wake();
     }
 
-    private void OnRecord(StreamId from, GroupRecord record, bool isLive) => Change(() => _queue.OnRecord(from, record, isLive));
-
-    /// <summary>Calls <paramref name="take"/> under the lock after each change, until it returns something.</summary>
-    private async Task<T> WhenAsync<T>(Func<T?> take, CancellationToken cancellationToken)
-        where T : class
+    private async Task<IReadOnlyList<Job>> FetchUnexpiredAsync(int count, CancellationToken cancellationToken)
     {
         while (true)
         {
-            Task changed;
-            lock (_gate)
+            List<Job> jobs = await TakeAsync(count, cancellationToken).ConfigureAwait(false);
+            jobs.RemoveAll(SkipsAsExpired);
+            if (jobs.Count > 0)
             {
-                cancellationToken.ThrowIfCancellationRequested();
-                if (_failure is not null)
-                {
-                    ExceptionDispatchInfo.Throw(_failure);
-                }
-
-                ObjectDisposedException.ThrowIf(_ending.IsCancellationRequested, this);
-                if (take() is { } taken)
-                {
-                    return taken;
-                }
-
-                changed = _changed.Next;
+                return jobs;
             }
-
-            await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private Task Run(Func<Task> loop) => Task.Run(async () =>
+    private bool SkipsAsExpired(Job job)
+    {
+        bool isExpired = _bus.SkipsAsExpired(job);
+        if (isExpired)
+        {
+            Ack(job);
+        }
+
+        return isExpired;
+    }
+
+    /// <summary>The member claims jobs only for callers that wait, and tells the other members how many those are.</summary>
+    private async Task<List<Job>> TakeAsync(int count, CancellationToken cancellationToken)
+    {
+        int demand = 0;
+        try
+        {
+            return await _shared.WhenAsync(TryTake, isChore: false, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error == _shared.Failure)
+        {
+            _hasThrownFailure = true;
+            throw;
+        }
+        finally
+        {
+            _ = demand == 0 ? 0 : _shared.Use(member => member.Dispatcher.Demand -= demand);
+        }
+
+        List<Job>? TryTake(QueueMember member)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            List<Job>? jobs = null;
+            while (!(jobs?.Count >= count) && member.TryTake() is { } next)
+            {
+                Job job = new(this, next, (ReceivedMessage)next.Content);
+                next.Handle = job;
+                _delivered.Add(job);
+                (jobs ??= []).Add(job);
+            }
+
+            int change = (jobs is null ? count : 0) - demand;
+            (member.Dispatcher.Demand, demand) = (member.Dispatcher.Demand + change, demand + change);
+            if (change > 0)
+            {
+                _shared.Wake();
+            }
+
+            return jobs;
+        }
+    }
+
+    private Task Run(Func<CancellationToken, Task> loop) => Task.Run(async () =>
     {
         try
         {
-            await loop().ConfigureAwait(false);
+            await loop(_ending.Token).ConfigureAwait(false);
         }
         catch (Exception error)
         {
-            Change(() => _failure ??= _ending.IsCancellationRequested ? null : error);
-            await _ending.CancelAsync().ConfigureAwait(false);
+            if (!_ending.IsCancellationRequested)
+            {
+                _shared.Fail(error);
+                await _ending.CancelAsync().ConfigureAwait(false);
+                CancelDeliveries();
+            }
         }
     });
 
-    private async Task TickAsync()
+    private void CancelDeliveries() => Array.ForEach(_shared.Use(_ => _delivered.ToArray()), job => job.Cancel());
+
+    private async Task TickAsync(ConsumerWatch watch, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(Tick);
-        while (await timer.WaitForNextTickAsync(_ending.Token).ConfigureAwait(false))
+        while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
         {
-            Change(() => _queue.OnTick(NowMs));
-        }
-    }
-
-    /// <summary>A member's first record follows the history, so that it holds all earlier progress.</summary>
-    private async Task StoreRecordsAsync(Task history)
-    {
-        await history.WaitAsync(_ending.Token).ConfigureAwait(false);
-        while (true)
-        {
-            Action? cleanUp = null;
-            byte[] record = await WhenAsync(
-                () =>
-                {
-                    byte[]? next = _queue.TryTakeRecord();
-                    cleanUp = next is null ? null : _reader.TakeCleanUp();
-                    return next;
-                },
-                _ending.Token).ConfigureAwait(false);
-            _hasStored = true;
-            await _store.StoreAsync(record, _ending.Token).ConfigureAwait(false);
-            Change(_queue.OnStored);
-            cleanUp?.Invoke();
-        }
-    }
-
-    private async Task PublishDeadLettersAsync()
-    {
-        while (true)
-        {
-            await PublishAsync(await WhenAsync(TakeDeadLetters, _ending.Token).ConfigureAwait(false), _ending.Token).ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>The jobs stay in the queue's list until they are certified, so that a stop can finish them.</summary>
-    private (QueuedJob Job, string Reason)[]? TakeDeadLetters() => _queue.Jobs.DeadLetters.Count == 0 ? null : [.. _queue.Jobs.DeadLetters];
-
-    private async Task PublishAsync((QueuedJob Job, string Reason)[] failed, CancellationToken cancellationToken)
-    {
-        await Task.WhenAll(failed.Select(one => _bus.Publishers.SendAsync(
-            _deadLetters,
-            DeadLetters.Of((ReceivedMessage)one.Job.Content!, one.Job.Count, one.Reason, _bus.Client.Cluster.Limits),
-            cancellationToken))).ConfigureAwait(false);
-        foreach ((QueuedJob job, string reason) in failed)
-        {
-            Change(() =>
+            foreach (Job late in _shared.Tick().Select(delivery => (Job)delivery.Handle!))
             {
-                _queue.Jobs.DeadLetters.Dequeue();
-                _queue.Jobs.Finish(job);
-                _reader.OnEnded(job);
-            });
-            _options.OnDeadLetter?.Invoke(job.Position, reason);
+                late.Cancel();
+                _shared.Use(_ => _delivered.Remove(late));
+                _bus.Report(BusNoticeKind.Overrun, late.Topic, late.Position, FormattableString.Invariant(
+                    $"Delivery {late.DeliveryCount} of the job {late.Position} has taken more than {_options.AckWait.TotalSeconds:0.###} s. ")
+                    + (_awaitsHandlers ? "Its handler was told to stop, and the job waits until it has." : "It counts as failed."));
+            }
+
+            watch.Check();
         }
     }
 
     private async Task EndAsync()
     {
-        using CancellationTokenSource timeout = new(LastRecordTimeout);
+        _shared.Change(_ => _isDisposed = true);
+        CancelDeliveries();
+        _abort.CancelAfter(LastRecordTimeout);
         try
         {
             // Dead letters that are on their way are given time, so that they are not published twice.
-            Task drained = WhenAsync(() => _queue.Jobs.DeadLetters.Count == 0 ? this : null, timeout.Token);
-            await drained.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _shared.UntilAsync(member => member.Dispatcher.DeadLetters.Count == 0, isChore: true, _abort.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await _ending.CancelAsync().ConfigureAwait(false);
             await _running.ConfigureAwait(false);
-            byte[] last = [];
-            Action? cleanUp = null;
-            Change(() => (last, cleanUp) = (_queue.End(), _reader.TakeCleanUp()));
-            if (_failure is null && _hasStored)
+            if (!_records.IsInOrder)
             {
-                await _store.StoreAsync(last, timeout.Token).ConfigureAwait(false);
-                cleanUp?.Invoke();
+                throw _shared.Failure ?? new OperationCanceledException();
             }
+
+            if (_shared.Use(member => member.End()) is { } last)
+            {
+                await _records.StoreAsync(last, _abort.Token).ConfigureAwait(false);
+            }
+        }
+        catch (Exception) when (_hasThrownFailure)
+        {
+            // The caller has been told why the consumer stopped, and this error would hide that one.
         }
         catch (OperationCanceledException)
         {
@@ -224,7 +221,6 @@ public sealed class Consumer : IAsyncDisposable
         }
         finally
         {
-            _reader.Dispose();
             await _store.DisposeAsync().ConfigureAwait(false);
         }
     }

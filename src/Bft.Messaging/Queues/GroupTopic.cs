@@ -4,24 +4,28 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Messaging;
 
 /// <summary>Writes and reads the records of one group for one topic of jobs. A group can consume several topics.</summary>
 internal sealed class GroupTopic : IProgressStore
 {
-    private const int RecordsForLag = 64;
+    /// <summary>A part stays well below a batch, so that other records can pass a large snapshot.</summary>
+    private const int PartBytesMax = 512 << 10;
 
     private readonly BftClient _client;
     private readonly Topic _topic;
-    private readonly string _subject;
+    private readonly Dictionary<StreamId, Sequence> _passed = []; // bound: the topic's streams
+    private readonly Lock _gate = new();
+    private readonly Signal _advanced = new();
     private Publisher? _publisher;
 
     /// <exception cref="PolicyException">cluster.yaml has no policy of its own for the group, or it shuts this client out.</exception>
     public GroupTopic(BftClient client, Topic jobs, string group, bool isMember)
     {
         (_client, _topic) = (client, new Topic($"group/{group}"));
-        _subject = SubjectOf(jobs);
+        Subject = SubjectOf(jobs);
 
         // Every member is trusted with the progress, so membership must be a decision and not the default.
         TopicPolicy? policy = client.Cluster.PolicyFor(_topic);
@@ -29,84 +33,108 @@ internal sealed class GroupTopic : IProgressStore
         {
             throw PolicyLines.ForGroup(client, group);
         }
+
+        Retention = new GroupRetention(policy.RetainBytes, (long?)policy.RetainAge?.TotalMilliseconds);
     }
 
-    /// <summary>Returns those of some topics that a group's last records are about.</summary>
-    public static async Task<IReadOnlyList<Topic>> ConsumedAmongAsync(
-        BftClient client, Topic progress, IEnumerable<Topic> topics, CancellationToken cancellationToken)
+    public Topic Topic => _topic;
+
+    public string Subject { get; }
+
+    public GroupRetention Retention { get; }
+
+    public int PayloadBytesMax => Math.Min(PartBytesMax, _client.Cluster.Limits.MessageBytesMax - 256);
+
+    public static string SubjectOf(Topic jobs) => Sha256.Hash(Encoding.UTF8.GetBytes(jobs.Name)).ToString()[..32];
+
+    public async Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken)
     {
-        Subscription records = await client.SubscribeAsync(progress, new() { Tail = RecordsForLag, UntilEnd = true }, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)records).ConfigureAwait(false))
+        // The publisher is this consumer's own, because a new process on its stream shows that the old one is dead.
+        _publisher ??= await _client.OpenPublisherAsync(
+            _topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken).ConfigureAwait(false);
+        List<Task> certified = [];
+        foreach (byte[] part in record.Parts)
         {
-            HashSet<string> subjects = await records.Select(record => record.Message.Subject).ToHashSetAsync(StringComparer.Ordinal, cancellationToken).ConfigureAwait(false);
-            return [.. topics.Where(topic => subjects.Contains(SubjectOf(topic)))];
+            certified.Add((await _publisher.SendAsync(new Message(part) { Subject = Subject }, cancellationToken).ConfigureAwait(false)).Certified);
+        }
+
+        await Task.WhenAll(certified).WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    public Task FollowAsync(IRecordSink sink, CancellationToken cancellationToken) => ReadAsync(sink, follows: true, cancellationToken);
+
+    /// <summary>Passes on what the topic holds now.</summary>
+    public Task ReadHistoryAsync(IRecordSink sink, CancellationToken cancellationToken) => ReadAsync(sink, follows: false, cancellationToken);
+
+    public async Task CatchUpAsync(CancellationToken cancellationToken) =>
+        await PassAsync(await TopicStreams.HeadAsync(_client, _topic, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+
+    public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private async Task ReadAsync(IRecordSink sink, bool follows, CancellationToken cancellationToken)
+    {
+        Cursor head = await (follows ? TopicStreams.HeadAsync(_client, _topic, cancellationToken) : _client.GetHeadAsync(_topic, cancellationToken))
+            .ConfigureAwait(false);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task reading = ReadBatchesAsync(sink, head, over.Token);
+        try
+        {
+            await (await Task.WhenAny(reading, PassAsync(head, over.Token)).ConfigureAwait(false)).ConfigureAwait(false);
+            sink.OnHistoryRead();
+            await (follows ? reading : Task.CompletedTask).ConfigureAwait(false);
+        }
+        finally
+        {
+            await over.CancelAsync().ConfigureAwait(false);
+            await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    public async Task StoreAsync(byte[] record, CancellationToken cancellationToken)
+    private async Task ReadBatchesAsync(IRecordSink sink, Cursor head, CancellationToken cancellationToken)
     {
-        if (record.Length > _client.Cluster.Limits.MessageBytesMax - 256)
-        {
-            throw new MessagingStateException(
-                "The group's progress no longer fits into one message, because the topic has too many streams. Use a new topic.");
-        }
-
-        // The publisher is this consumer's own, because its stream is the member's identity.
-        _publisher ??= await _client.OpenPublisherAsync(_topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken).ConfigureAwait(false);
-        PublishTicket ticket = await _publisher.SendAsync(new Message(record) { Subject = _subject }, cancellationToken).ConfigureAwait(false);
-        await ticket.Certified.WaitAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>Reads the records until the token is cancelled.</summary>
-    /// <param name="onRecord">Gets each record with its stream, and whether it is new.</param>
-    /// <param name="onHead">Is given the task that completes when the history has been read.</param>
-    /// <param name="cancellationToken">Ends the reading.</param>
-    public async Task FollowAsync(Action<StreamId, GroupRecord, bool> onRecord, Action<Task> onHead, CancellationToken cancellationToken)
-    {
-        HeadWatch head = new(await _client.GetHeadAsync(_topic, cancellationToken).ConfigureAwait(false));
-        onHead(head.Reached);
-        Subscription records = await _client.SubscribeAsync(
-            _topic, new SubscriptionOptions { OnSkipped = gap => head.OnPassed(gap.Stream, gap.Floor) }, cancellationToken).ConfigureAwait(false);
+        // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
+        SubscriptionOptions options = new() { KnownEnd = head, OnSkipped = OnSkipped, ExpectsGaps = true };
+        Subscription records = await _client.SubscribeAsync(_topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)records).ConfigureAwait(false))
         {
             await foreach (DeliveredBatch batch in records.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
             {
-                foreach (DecodedMessage message in batch.Messages)
+                (StreamKey stream, bool isLive) = (StreamKey.Of(batch.Header.Id), batch.Sequence >= head.PositionOf(batch.Header.Id).Next);
+                for (int index = 0; index < batch.Count; index++)
                 {
-                    if (string.Equals(message.Message.Subject, _subject, StringComparison.Ordinal)
-                        && GroupRecord.TryParse(message.Message.Payload.ToArray()) is { } record)
-                    {
-                        onRecord(batch.Header.Id, record, !head.IsHistory(batch.Header.Id, batch.Sequence));
-                    }
+                    Delivery next = batch[index];
+                    GroupMessage message = new(
+                        stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count);
+                    sink.OnMessage(message, (next.Publisher, next.MessagePosition), isLive);
                 }
 
-                head.OnPassed(batch.Header.Id, batch.Sequence.Following);
+                OnPassed(batch.Header.Id, batch.Sequence.Following);
             }
         }
-    }
 
-    /// <summary>Returns what the group has finished, or null if it has never worked on the topic.</summary>
-    public async Task<OffsetTable?> ReadDoneAsync(CancellationToken cancellationToken)
-    {
-        // Each record repeats all that its member knows, so the last few are enough.
-        SubscriptionOptions last = new() { Tail = RecordsForLag, UntilEnd = true, Subjects = [_subject] };
-        Subscription records = await _client.SubscribeAsync(_topic, last, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)records).ConfigureAwait(false))
+        throw new ObjectDisposedException(nameof(BftClient));
+
+        void OnSkipped(SlotsSkipped gap)
         {
-            OffsetTable? done = null;
-            await foreach (Delivery delivery in records.WithCancellation(cancellationToken).ConfigureAwait(false))
-            {
-                if (GroupRecord.TryParse(delivery.Message.Payload.ToArray()) is { } record)
-                {
-                    (done ??= new OffsetTable()).Merge(record.Done);
-                }
-            }
-
-            return done;
+            sink.OnGap(StreamKey.Of(gap.Stream), gap.Floor.Value);
+            OnPassed(gap.Stream, gap.Floor);
         }
     }
 
-    public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
+    private void OnPassed(StreamId stream, Sequence next)
+    {
+        lock (_gate)
+        {
+            _passed[stream] = next > _passed.GetValueOrDefault(stream) ? next : _passed.GetValueOrDefault(stream);
+            _advanced.Set();
+        }
+    }
 
-    private static string SubjectOf(Topic jobs) => Sha256.Hash(Encoding.UTF8.GetBytes(jobs.Name)).ToString()[..32];
+    private async Task PassAsync(Cursor head, CancellationToken cancellationToken)
+    {
+        foreach ((StreamId stream, CursorPosition end) in head.Positions)
+        {
+            await _advanced.WaitUntilAsync(_gate, () => _passed.GetValueOrDefault(stream) >= end.Next, cancellationToken).ConfigureAwait(false);
+        }
+    }
 }

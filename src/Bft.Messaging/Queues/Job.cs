@@ -1,25 +1,32 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Bft.Messaging;
 
 /// <summary>One delivery of a message from a work queue. End it with an ack, a nak or a term.</summary>
 /// <remarks>These calls return at once, and progress is saved moments later. After a crash in between, the job comes again.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and a late handler may still read its token.")]
 public sealed class Job : ReceivedMessage
 {
     private readonly Consumer _consumer;
+    private readonly CancellationTokenSource _cancellation = new();
     private volatile bool _isGivenBack;
 
-    internal Job(Consumer consumer, QueuedJob queued, ReceivedMessage message)
+    internal Job(Consumer consumer, JobDelivery delivery, ReceivedMessage message)
         : base(message, message.Error)
     {
-        (_consumer, Queued, DeliveryCount) = (consumer, queued, queued.Count);
-        IsRedelivery |= DeliveryCount > 1;
+        (_consumer, Delivery, DeliveryCount) = (consumer, delivery, delivery.Number);
+        IsRedelivery |= DeliveryCount > 1 || delivery.Claim.Origin is not null;
     }
 
     /// <summary>The number of this delivery, from 1. After a crash it can count a delivery that never happened.</summary>
     public int DeliveryCount { get; }
 
-    internal QueuedJob Queued { get; }
+    /// <summary>Is cancelled when <see cref="ConsumeOptions.AckWait"/> is over for this delivery, or the consumer stops.</summary>
+    public CancellationToken CancellationToken => _cancellation.Token;
 
-    /// <summary>Marks the job as done. It does nothing after a nak or term of this delivery.</summary>
+    internal JobDelivery Delivery { get; }
+
+    /// <summary>Marks the job as done, however late. It does nothing after a nak or term of this delivery.</summary>
     public override Task AckAsync(CancellationToken cancellationToken = default)
     {
         if (!_isGivenBack)
@@ -31,7 +38,7 @@ public sealed class Job : ReceivedMessage
     }
 
     /// <summary>Gives the job back, to be delivered again after a delay. Later jobs with its key wait for it.</summary>
-    /// <remarks>After <see cref="ConsumeOptions.MaxDeliver"/> deliveries it becomes a dead letter, with this reason.</remarks>
+    /// <remarks>The delay outlasts a restart. After <see cref="ConsumeOptions.MaxDeliver"/> deliveries it becomes a dead letter, with this reason.</remarks>
     public Task NakAsync(TimeSpan delay = default, string reason = "The consumer gave the job back.")
     {
         _isGivenBack = true;
@@ -49,4 +56,7 @@ public sealed class Job : ReceivedMessage
 
     /// <summary>Begins <see cref="ConsumeOptions.AckWait"/> again, for a job that takes long.</summary>
     public void ReportProgress() => _consumer.Extend(this);
+
+    /// <summary>The application's callbacks run on another thread, and their exceptions are its own business.</summary>
+    internal void Cancel() => _ = _cancellation.CancelAsync();
 }

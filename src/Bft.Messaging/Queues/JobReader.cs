@@ -1,37 +1,38 @@
-using System.Diagnostics.CodeAnalysis;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Messaging;
 
-/// <summary>Reads a consumer's topic from where its <see cref="WorkQueue"/> says, and feeds the queue.</summary>
-/// <remarks>The lock and the pulse are the consumer's.</remarks>
-internal sealed class JobReader(
-    MessageBus bus, Topic topic, ConsumeOptions options, MessageDecoder decoder, WorkQueue queue, Lock gate, Pulse changed) : IDisposable
+/// <summary>Reads a consumer's topic in order, from where its <see cref="JobIntake"/> says, and feeds it.</summary>
+internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMember shared, Action<SlotsSkipped>? onSkipped)
 {
-    // The first part of each large message holds the progress, so that whoever takes over reads the parts again.
-    private readonly Dictionary<SpooledMessage, QueuedJob> _holds = []; // bound: the spool's messages
-    private readonly List<SpooledMessage> _finished = []; // bound: the same
+    /// <summary>The member reads ahead by itself, so the subscription needs less than its default.</summary>
+    private const long QueueBytesMax = 4 << 20;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        for (int reading = 0; ;)
+        await shared.UntilAsync(member => member.Intake.Reading > 0, isChore: true, cancellationToken).ConfigureAwait(false);
+        while (true)
         {
-            await WaitUntilAsync(() => queue.Reading != reading, cancellationToken).ConfigureAwait(false);
-            Cursor start = new(topic);
-            lock (gate)
+            Cursor start = new(streams.Topic), ends = streams.Ends();
+            int reading = shared.Use(member =>
             {
-                reading = queue.Reading;
-                foreach ((StreamId stream, Offset offset) in queue.Start)
+                foreach (StreamId stream in ends.Positions.Keys)
                 {
-                    start.Set(stream, new CursorPosition(new Sequence(offset.Sequence), MessagesTaken: offset.Index));
+                    Offset next = member.Intake.PositionIn(StreamKey.Of(stream));
+                    start.Set(stream, new CursorPosition(new Sequence(next.Sequence), MessagesTaken: next.Index));
                 }
-            }
+
+                return member.Intake.Reading;
+            });
 
             using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            int present = reading;
-            Task[] both = [ReadAsync(start, present, over.Token), WaitUntilAsync(() => queue.Reading != present, over.Token)];
+            Task[] both =
+            [
+                ReadAsync(start, reading, over.Token),
+                shared.UntilAsync(member => member.Intake.Reading != reading, isChore: true, over.Token),
+            ];
             Task first = await Task.WhenAny(both).ConfigureAwait(false);
             await over.CancelAsync().ConfigureAwait(false);
             await Task.WhenAll(both).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -39,136 +40,91 @@ internal sealed class JobReader(
         }
     }
 
-    /// <summary>A job was acknowledged or became a dead letter. Call it under the lock.</summary>
-    public void OnEnded(QueuedJob job)
-    {
-        if (job is { State: JobState.Gone, Content: ReceivedMessage { Large: { } large } })
-        {
-            _finished.Add(large);
-            if (_holds.Remove(large, out QueuedJob? hold))
-            {
-                queue.Jobs.Finish(hold);
-            }
-        }
-    }
-
-    /// <summary>Returns what deletes the parts of finished messages. Call it under the lock, and the result outside.</summary>
-    public Action? TakeCleanUp()
-    {
-        SpooledMessage[] finished = [.. _finished];
-        _finished.Clear();
-        return finished.Length == 0 ? null : () => Array.ForEach(finished, large => large.Delete());
-    }
-
-    public void Dispose() => decoder.Dispose();
-
+    /// <summary>Returns when it has met so many finished jobs that it is faster to begin again after them.</summary>
     private async Task ReadAsync(Cursor start, int reading, CancellationToken cancellationToken)
     {
-        Subscription subscription = await bus.Client.SubscribeAsync(
-            topic, new SubscriptionOptions { StartAt = start, OnSkipped = options.OnSkipped }, cancellationToken).ConfigureAwait(false);
+        SubscriptionOptions options = new()
+        {
+            StartAt = start,
+            OnSkipped = gap => OnSkipped(gap, reading),
+            ExpectsGaps = true,
+            QueueBytesMax = QueueBytesMax,
+        };
+        Subscription subscription = await bus.Client.SubscribeAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
-            await foreach (Delivery delivery in subscription.WithCancellation(cancellationToken).ConfigureAwait(false))
+            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
             {
-                while (!TryFeed(delivery, reading, out Task? room))
+                streams.Note(batch.Header.Id, batch.Sequence.Following);
+                for (int index = batch.FirstPosition; index < batch.Count; index++)
                 {
-                    await room.WaitAsync(cancellationToken).ConfigureAwait(false);
+                    while (!TryFeed(batch[index], reading))
+                    {
+                        shared.Wake();
+                        await shared.UntilAsync(HasRoom, isChore: false, cancellationToken).ConfigureAwait(false);
+                    }
+                }
+
+                shared.Wake();
+                Offset next = shared.Use(member => member.Intake.PositionIn(StreamKey.Of(batch.Header.Id)));
+                if (next.Sequence > batch.Sequence.Value + MessageFetcher.SeekBatches)
+                {
+                    return;
                 }
             }
         }
 
         throw new ObjectDisposedException(nameof(BftClient));
+
+        bool HasRoom(QueueMember member) => member.Intake.Reading == reading && member.Intake.HasRoom;
     }
 
-    private bool TryFeed(in Delivery delivery, int reading, [NotNullWhen(false)] out Task? room)
+    /// <summary>Returns false if there is no room for the job.</summary>
+    private bool TryFeed(in Delivery delivery, int reading)
     {
-        MessagePosition position = delivery.MessagePosition;
-        int partition = PartitionOf(delivery);
-        Offset after = delivery.Position == delivery.Batch.Count - 1 ? new(position.Sequence.Value + 1, 0) : new(position.Sequence.Value, position.Index + 1);
-        room = null;
-        lock (gate)
+        (JobRange range, int partition) = (JobDecoder.RangeOf(delivery), JobDecoder.PartitionOf(delivery));
+        bool? isPassed = shared.Use<bool?>(member => member.Intake.Reading != reading ? false
+            : member.Intake.TryPass(range, partition) ? true
+            : member.Intake.HasRoom ? null : false);
+        if (isPassed is { } known)
         {
-            if (queue.Reading == reading && !queue.Wants(position, partition))
-            {
-                queue.OnRead(position.Stream, after);
-                return true;
-            }
+            return known;
+        }
 
-            if (queue.Reading != reading || !queue.Jobs.HasRoom)
+        // Decrypting takes long, so the lock is not held.
+        (JobFacts Facts, ReceivedMessage? Content)? job = JobDecoder.Decode(bus, delivery);
+        return shared.Use(member =>
+        {
+            if (member.Intake.Reading != reading)
             {
-                room = changed.Next;
                 return false;
             }
-        }
 
-        // Decrypting and spooling take long, so the lock is not held, and the queue is asked again afterwards.
-        ReceivedMessage? message = decoder.Decode(delivery, out SpooledMessage? large);
-        lock (gate)
-        {
-            if (queue.Reading == reading)
+            if (job is (JobFacts facts, var content))
             {
-                QueuedJob? job = queue.Wants(position, partition) ? JobOf(message, large, position, after, partition) : null;
-                queue.OnRead(position.Stream, after, job);
-                changed.Fire();
+                member.Intake.OnRead(facts, content);
             }
-        }
-
-        return true;
-    }
-
-    /// <summary>Only what is not encrypted counts, because all members must agree, whether or not they can open the message.</summary>
-    public static int PartitionOf(in Delivery delivery) => Partitions.Of(
-        delivery.Message.Key.IsEmpty ? Envelope.TransferIn(delivery.Message) : delivery.Message.Key.Span, delivery.MessagePosition);
-
-    private QueuedJob? JobOf(ReceivedMessage? message, SpooledMessage? large, MessagePosition position, Offset after, int partition)
-    {
-        ReleaseHolds(message is null || !IsExpired(message) ? null : large);
-        if (message is not null)
-        {
-            return IsExpired(message) ? null : new QueuedJob(position, after, partition)
+            else
             {
-                Key = message.Key.IsEmpty ? null : Partitions.HashOf(message.Key.Span),
-                Bytes = message.Payload.Length + message.Key.Length + message.Headers.Sum(header => header.Name.Length + header.Value.Length),
-                Content = message,
-            };
-        }
-
-        return large is null || _holds.ContainsKey(large) ? null : _holds[large] = new QueuedJob(position, after, partition) { State = JobState.Holding };
-    }
-
-    private bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= bus.Now;
-
-    private void ReleaseHolds(SpooledMessage? expired)
-    {
-        expired?.Delete();
-        if (_holds.Count == 0)
-        {
-            return;
-        }
-
-        foreach ((SpooledMessage large, QueuedJob hold) in _holds.Where(held => held.Key.IsDeleted || held.Value.State == JobState.Gone).ToArray())
-        {
-            _holds.Remove(large);
-            queue.Jobs.Finish(hold);
-        }
-    }
-
-    private async Task WaitUntilAsync(Func<bool> isMet, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            Task next;
-            lock (gate)
-            {
-                if (isMet())
-                {
-                    return;
-                }
-
-                next = changed.Next;
+                member.Intake.OnNoJob(range, partition);
             }
 
-            await next.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return true;
+        });
+    }
+
+    private void OnSkipped(SlotsSkipped gap, int reading)
+    {
+        streams.Note(gap.Stream, gap.Floor);
+        StreamKey stream = StreamKey.Of(gap.Stream);
+        bool isLoss = shared.Change(member => member.Intake.Reading == reading && member.Intake.OnDeleted(new JobRange(
+            stream, Offset.Max(new Offset(gap.First.Value, 0), member.Intake.PositionIn(stream)), new Offset(gap.Floor.Value, 0))));
+        if (isLoss)
+        {
+            bus.Client.Notify(gap);
+            onSkipped?.Invoke(gap);
+            bus.Report(BusNoticeKind.Deleted, streams.Topic, position: null, FormattableString.Invariant(
+                $"Retention deleted the batches {gap.First.Value} to {gap.Floor.Value - 1} of the stream {gap.Stream} before all their jobs were finished."));
         }
     }
 }

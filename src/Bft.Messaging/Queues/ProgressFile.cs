@@ -1,49 +1,159 @@
+using System.Security.Cryptography;
 using Bft.Client;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 using Bft.Storage;
 
 namespace Bft.Messaging;
 
-/// <summary>Keeps the last record of a consumer without a group: the record's SHA-256, then the record.</summary>
+/// <summary>Keeps the records of a consumer without a group: a snapshot in one file, and the records after it in another.</summary>
 internal sealed class ProgressFile : IProgressStore
 {
-    private const string Name = "progress";
+    private const string SnapshotName = "progress";
+    private const string ChangesName = "changes";
+    private const int FrameHeadBytes = sizeof(int) + Digest.Length;
 
     private readonly DirectoryLock _lock;
     private readonly string _folder;
+    private readonly IReadOnlyList<byte[]> _saved;
+
+    // Snapshots name the records that they cover, so this process's numbers must not be taken for an earlier one's.
+    private readonly StreamKey _stream = new(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))), 0);
+    private ulong _sequence;
+    private IRecordSink? _sink;
+    private IDiskFile? _changes;
 
     /// <exception cref="CursorInUseException">Another consumer uses the folder.</exception>
-    public ProgressFile(string folder, string name) =>
-        (_folder, _lock) = (folder, DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder));
-
-    /// <exception cref="MessagingStateException">The file is damaged.</exception>
-    public GroupRecord? Load()
+    /// <exception cref="MessagingStateException">A file is damaged.</exception>
+    public ProgressFile(string folder, string name, Topic jobs)
     {
-        string path = Path.Combine(_folder, Name);
-        if (!File.Exists(path))
+        (_folder, Subject) = (folder, GroupTopic.SubjectOf(jobs));
+        _lock = DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder);
+        try
         {
-            return null;
+            _saved = Read(folder);
+            if (_saved.Count == 0)
+            {
+                // Deleting the snapshot is the way to start over, so the changes must not outlive it.
+                FileDisk.At(folder).DeleteIfPresent(ChangesName);
+            }
         }
-
-        byte[] bytes = File.ReadAllBytes(path);
-        return bytes.Length > Digest.Length && new Digest(bytes.AsSpan(0, Digest.Length)) == Sha256.Hash(bytes.AsSpan(Digest.Length))
-            && GroupRecord.TryParse(bytes[Digest.Length..]) is { } record
-            ? record
-            : throw new MessagingStateException($"The consumer's progress in {path} is damaged. Delete the file to get all jobs again.");
+        catch
+        {
+            _lock.Dispose();
+            throw;
+        }
     }
 
-    public Task StoreAsync(byte[] record, CancellationToken cancellationToken) => Task.Run(
+    public string Subject { get; }
+
+    public GroupRetention Retention => default;
+
+    public int PayloadBytesMax => int.MaxValue;
+
+    /// <summary>Returns the saved records, or none if there is no progress. A consumer may be writing meanwhile.</summary>
+    /// <exception cref="MessagingStateException">A file is damaged.</exception>
+    public static IReadOnlyList<byte[]> Read(string folder)
+    {
+        // The changes are read first, because a snapshot that is written meanwhile includes them.
+        string path = Path.Combine(folder, SnapshotName);
+        ReadOnlySpan<byte> rest = ReadIfPresent(Path.Combine(folder, ChangesName)) ?? [];
+        if (ReadIfPresent(path) is not { } snapshot)
+        {
+            return [];
+        }
+
+        List<byte[]> records = [Checked(snapshot) ?? throw Damaged()];
+        while (rest.Length > FrameHeadBytes && BitConverter.ToInt32(rest) is > 0 and int length && length <= rest.Length - FrameHeadBytes)
+        {
+            byte[]? record = Checked(rest.Slice(sizeof(int), Digest.Length + length));
+            rest = rest[(FrameHeadBytes + length)..];
+            if (record is not null)
+            {
+                records.Add(record);
+            }
+            else if (!rest.IsEmpty)
+            {
+                // A crash can tear only the last record.
+                throw Damaged();
+            }
+        }
+
+        return records;
+
+        MessagingStateException Damaged() => new($"The consumer's progress in {path} is damaged. Delete the file to get all jobs again.");
+    }
+
+    public Task FollowAsync(IRecordSink sink, CancellationToken cancellationToken)
+    {
+        _sink = sink;
+        foreach (byte[] record in _saved)
+        {
+            PassOn(record, isLive: false);
+        }
+
+        sink.OnHistoryRead();
+        return Task.CompletedTask;
+    }
+
+    public Task CatchUpAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <remarks>A consumer's first record is a snapshot.</remarks>
+    public Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken) => Task.Run(
         () =>
         {
-            byte[] hash = new byte[Digest.Length];
-            Sha256.Hash(record).CopyTo(hash);
-            DurableFile.Replace(_folder, Name, [hash, record]);
+            (byte[] payload, byte[] hash) = (record.Parts.Single(), new byte[Digest.Length]);
+            Sha256.Hash(payload).CopyTo(hash);
+            if (record.IsSnapshot)
+            {
+                DurableFile.Replace(_folder, SnapshotName, [hash, payload]);
+                BeginChanges();
+            }
+            else
+            {
+                _changes!.Write(_changes.Length, [BitConverter.GetBytes(payload.Length), hash, payload]);
+                _changes.Flush();
+            }
+
+            PassOn(payload, isLive: true);
         },
         CancellationToken.None);
 
     public ValueTask DisposeAsync()
     {
+        _changes?.Dispose();
         _lock.Dispose();
         return ValueTask.CompletedTask;
     }
+
+    private static byte[]? ReadIfPresent(string path)
+    {
+        try
+        {
+            using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+            using MemoryStream bytes = new();
+            file.CopyTo(bytes);
+            return bytes.ToArray();
+        }
+        catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    private static byte[]? Checked(ReadOnlySpan<byte> bytes) =>
+        bytes.Length > Digest.Length && new Digest(bytes[..Digest.Length]) == Sha256.Hash(bytes[Digest.Length..])
+            ? bytes[Digest.Length..].ToArray()
+            : null;
+
+    private void BeginChanges()
+    {
+        _changes?.Dispose();
+        _changes = null;
+        DurableFile.Replace(_folder, ChangesName, []);
+        _changes = FileDisk.At(_folder).Open(ChangesName);
+    }
+
+    private void PassOn(byte[] payload, bool isLive) =>
+        _sink!.OnMessage(new GroupMessage(_stream, _sequence++, Subject, payload, payload.Length + FrameHeadBytes), source: null, isLive);
 }

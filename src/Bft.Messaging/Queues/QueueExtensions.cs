@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -12,31 +11,8 @@ public static class QueueExtensions
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     /// <exception cref="PolicyException">cluster.yaml lacks the topic of the group or of the dead letters.</exception>
     /// <exception cref="CursorInUseException">Another consumer without a group has the same name.</exception>
-    public static async Task<Consumer> OpenConsumerAsync(this MessageBus bus, string topic, ConsumeOptions? options = null)
-    {
-        ArgumentNullException.ThrowIfNull(bus);
-        options ??= new ConsumeOptions();
-        (Topic jobs, Topic dead) = (new Topic(topic), new Topic(options.DeadLetterTopic ?? $"dead/{options.Group ?? options.Name}"));
-        if ((options.WhyIllegal() ?? (dead == jobs ? "Dead letters need another topic than the jobs." : null)) is { } reason)
-        {
-            throw new ArgumentException(reason, nameof(options));
-        }
-
-        IProgressStore store = options.Group is { } group
-            ? new GroupTopic(bus.Client, jobs, group, isMember: true)
-            : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name);
-        try
-        {
-            return bus.Client.Cluster.MayPublish(dead, bus.Client.Identity)
-                ? new Consumer(bus, jobs, options, dead, store, new MessageDecoder(bus, folder: null))
-                : throw PolicyLines.ForDeadLetters(bus.Client, dead);
-        }
-        catch
-        {
-            await store.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
-    }
+    public static Task<Consumer> OpenConsumerAsync(this MessageBus bus, string topic, ConsumeOptions? options = null) =>
+        OpenAsync(bus, topic, options ?? new ConsumeOptions(), awaitsHandlers: false);
 
     /// <summary>Yields jobs one by one, until the loop ends or the token is cancelled.</summary>
     /// <inheritdoc cref="OpenConsumerAsync"/>
@@ -46,7 +22,7 @@ public static class QueueExtensions
         Consumer consumer = await bus.OpenConsumerAsync(topic, options).ConfigureAwait(false);
         await using (consumer.ConfigureAwait(false))
         {
-            while (true)
+            for (long taken = 0; !(taken >= options?.StopAfter); taken++)
             {
                 yield return (await consumer.FetchAsync(1, cancellationToken).ConfigureAwait(false))[0];
             }
@@ -57,8 +33,9 @@ public static class QueueExtensions
     /// <remarks>
     /// A handler that returns acknowledges its job, unless it has called nak or term. One that throws gives the job back.
     /// A job with an <see cref="ReceivedMessage.Error"/> becomes a dead letter without reaching a handler. A handler's
-    /// token is cancelled when the consumer stops.
+    /// token is its job's <see cref="Job.CancellationToken"/>. The job comes again only when the handler has ended.
     /// </remarks>
+    /// <exception cref="WorkerSetupException">A handler has thrown it.</exception>
     /// <inheritdoc cref="OpenConsumerAsync"/>
     public static async Task ConsumeAsync(
         this MessageBus bus, string topic, Func<Job, CancellationToken, Task> handler, ConsumeOptions? options = null,
@@ -66,28 +43,10 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(handler);
         options ??= new ConsumeOptions();
-        Consumer consumer = await bus.OpenConsumerAsync(topic, options).ConfigureAwait(false);
+        Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true).ConfigureAwait(false);
         await using (consumer.ConfigureAwait(false))
         {
-            await Task.WhenAll(Enumerable.Range(0, options.Concurrency).Select(_ => Task.Run(WorkAsync, cancellationToken))).ConfigureAwait(false);
-        }
-
-        async Task WorkAsync()
-        {
-            while (true)
-            {
-                Job job = (await consumer.FetchAsync(1, cancellationToken).ConfigureAwait(false))[0];
-                using Activity? span = job.StartProcessing();
-                try
-                {
-                    await (job.Error is { } error ? job.TermAsync(error.Description) : handler(job, cancellationToken)).ConfigureAwait(false);
-                    await job.AckAsync(CancellationToken.None).ConfigureAwait(false);
-                }
-                catch (Exception error) when (!cancellationToken.IsCancellationRequested)
-                {
-                    await job.NakAsync(options.RetryDelay, $"{error.GetType().Name}: {error.Message}").ConfigureAwait(false);
-                }
-            }
+            await new HandlerLoop(consumer, options, handler).RunAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -101,5 +60,40 @@ public static class QueueExtensions
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
         GroupTopic progress = new(bus.Client, new Topic(topic), group, isMember: false);
         return new BoundedChannel(await bus.Client.OpenPublisherAsync(topic, bus.Options.Publishing, cancellationToken).ConfigureAwait(false), progress, capacity);
+    }
+
+    /// <summary>Makes such a writer of a publisher that is open already. Disposing the writer disposes the publisher.</summary>
+    /// <exception cref="PolicyException">This client may not read the group's topic.</exception>
+    public static BoundedChannel CreateChannel(this MessageBus bus, Publisher publisher, string group, int capacity)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+        ArgumentNullException.ThrowIfNull(publisher);
+        ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
+        return new BoundedChannel(publisher, new GroupTopic(bus.Client, publisher.Topic, group, isMember: false), capacity);
+    }
+
+    private static async Task<Consumer> OpenAsync(MessageBus bus, string topic, ConsumeOptions options, bool awaitsHandlers)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+        (Topic jobs, Topic dead) = (new Topic(topic), new Topic(options.DeadLetterTopic ?? $"dead/{options.Group ?? options.Name}"));
+        if ((options.WhyIllegal() ?? (dead == jobs ? "Dead letters need another topic than the jobs." : null)) is { } reason)
+        {
+            throw new ArgumentException(reason, nameof(options));
+        }
+
+        IProgressStore store = options.Group is { } group
+            ? new GroupTopic(bus.Client, jobs, group, isMember: true)
+            : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name, jobs);
+        try
+        {
+            return bus.Client.Cluster.MayPublish(dead, bus.Client.Identity)
+                ? new Consumer(bus, jobs, options with { DeadLetterTopic = dead.Name }, store, awaitsHandlers)
+                : throw PolicyLines.ForDeadLetters(bus.Client, dead);
+        }
+        catch
+        {
+            await store.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
     }
 }

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 
 namespace Bft.Messaging;
@@ -18,6 +19,19 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
     public ReadOnlyMemory<byte> Serialize<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, _options);
 
     /// <inheritdoc/>
-    public T Deserialize<T>(ReadOnlyMemory<byte> payload) =>
-        JsonSerializer.Deserialize<T>(payload.Span, _options) ?? throw new JsonException("The payload is the JSON value null.");
+    /// <exception cref="JsonException">
+    /// The payload is not such a value. That includes an object that has none of its type's members, or spells one of
+    /// them in another way.
+    /// </exception>
+    public T Deserialize<T>(ReadOnlyMemory<byte> payload) => Deserialize<T>(payload, requireAllMembers: false);
+
+    internal T Deserialize<T>(ReadOnlyMemory<byte> payload, bool requireAllMembers)
+    {
+        // Programs on Windows often begin a file with a byte order mark.
+        payload = payload.Span.StartsWith(Encoding.UTF8.Preamble) ? payload[Encoding.UTF8.Preamble.Length..] : payload;
+        T value = JsonSerializer.Deserialize<T>(payload.Span, _options)
+            ?? throw new JsonException("The payload is the JSON value null.");
+        new JsonMemberCheck(_options, requireAllMembers).Run(payload, typeof(T));
+        return value;
+    }
 }

@@ -19,11 +19,17 @@ public sealed class ProtobufMessageSerializer : IMessageSerializer
     public ReadOnlyMemory<byte> Serialize<T>(T value) => AsMessage(value).ToByteArray();
 
     /// <inheritdoc/>
+    /// <exception cref="InvalidDataException">The payload has fields, but none that the type knows.</exception>
     public T Deserialize<T>(ReadOnlyMemory<byte> payload)
     {
         T value = Activator.CreateInstance<T>();
-        AsMessage(value).MergeFrom(payload.Span);
-        return value;
+        IMessage message = AsMessage(value);
+        message.MergeFrom(payload.Span);
+
+        // Unknown fields are kept and count towards the size, so only a second reading shows whether there are others.
+        return message.CalculateSize() > 0 && message.Descriptor.Parser.WithDiscardUnknownFields(true).ParseFrom(payload.Span).CalculateSize() == 0
+            ? throw new InvalidDataException($"The payload has none of the fields of {message.Descriptor.FullName}.")
+            : value;
     }
 
     private static IMessage AsMessage<T>(T value) =>

@@ -8,16 +8,22 @@ using Bft.Protocol.Model;
 namespace Bft.Messaging;
 
 /// <summary>The last message for each publisher and key of a topic. It follows the topic until it is disposed. Thread-safe.</summary>
-/// <remarks>Readers agree on each publisher's last value, in whatever order its streams reach them.</remarks>
+/// <remarks>Readers agree on each publisher's last value, in whatever order its streams reach them. docs/messaging.md has the rule.</remarks>
 public sealed class LastValueTable : IAsyncDisposable
 {
     private const int EntryOverhead = 256;
 
+    private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
+
     private readonly Lock _gate = new();
-    private readonly Pulse _changed = new();
+    private readonly Signal _changed = new();
+    private readonly Signal _advanced = new();
     private readonly Dictionary<PublicKey, Writer> _writers = []; // bound: the clients
-    private readonly SortedDictionary<long, Entry> _byVersion = []; // bound: the entries of all writers
+    private readonly SortedDictionary<long, Written<Entry>> _byVersion = []; // bound: the entries of all writers
+    private readonly StreamLinks _links = new();
+    private readonly Dictionary<StreamId, Sequence> _passed = []; // bound: the topic's streams
     private readonly long _bytesPerPublisherMax;
+    private readonly TimeProvider _time;
 #pragma warning disable CA2213 // It has no timer, and disposing twice cancels it again.
     private readonly CancellationTokenSource _ending = new();
 #pragma warning restore CA2213
@@ -26,7 +32,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private bool _hasGap;
     private bool _isFull;
 
-    private LastValueTable(long bytesPerPublisherMax) => _bytesPerPublisherMax = bytesPerPublisherMax;
+    private LastValueTable(long bytesPerPublisherMax, TimeProvider time) => (_bytesPerPublisherMax, _time) = (bytesPerPublisherMax, time);
 
     /// <summary>Whether no key can be missing.</summary>
     /// <remarks>
@@ -44,29 +50,39 @@ public sealed class LastValueTable : IAsyncDisposable
         }
     }
 
-    /// <summary>The last message of each publisher for each key that is not deleted.</summary>
+    /// <summary>The last message of each publisher for each key that is not deleted, from the oldest to the newest.</summary>
     public IReadOnlyList<ReceivedMessage> Entries
     {
         get
         {
             lock (_gate)
             {
-                return [.. _byVersion.Values.Select(entry => entry.Message).Where(message => !message.Envelope.IsDelete)];
+                long nowMs = Advance();
+                return [.. _byVersion.Values.OrderBy(entry => entry.Write.RankAt(nowMs))
+                    .Select(entry => entry.Value.Message).Where(message => !message.Envelope.IsDelete)];
             }
         }
     }
 
     internal bool IsFollowing => !_following.IsCompleted;
 
+    /// <summary>Why the table has stopped following the topic, unless it was disposed.</summary>
+    internal Exception? Failure => _following.IsFaulted && !_ending.IsCancellationRequested ? _following.Exception.InnerException : null;
+
+    /// <summary>Is shown each message with a key, also one that does not win, before the table takes it.</summary>
+    private Action<ReceivedMessage, Write>? Observer { get; init; }
+
     /// <summary>Returns the value of a key, or null. Of several publishers, the one that claims the latest time wins.</summary>
+    /// <remarks>A time that is more than a minute ahead of this reader's clock does not count yet.</remarks>
     public ReceivedMessage? Get(string key)
     {
         string name = Convert.ToBase64String(Encoding.UTF8.GetBytes(key));
         lock (_gate)
         {
-            return _writers.Values.Select(writer => writer.Entries.GetValueOrDefault(name)?.Message)
-                .Where(message => message is { Envelope.IsDelete: false })
-                .MaxBy(message => (message!.Envelope.Time, message.Sender));
+            long nowMs = Advance();
+            return _writers.Values.Select(writer => writer.Entries[name])
+                .Where(entry => entry is { Value.Message.Envelope.IsDelete: false })
+                .MaxBy(entry => entry!.Write.RankAt(nowMs))?.Value.Message;
         }
     }
 
@@ -75,7 +91,8 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         lock (_gate)
         {
-            return _writers.GetValueOrDefault(publisher)?.Entries.GetValueOrDefault(Convert.ToBase64String(key))?.Message is { Envelope.IsDelete: false } value
+            Advance();
+            return _writers.GetValueOrDefault(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message is { Envelope.IsDelete: false } value
                 ? value
                 : null;
         }
@@ -91,6 +108,7 @@ public sealed class LastValueTable : IAsyncDisposable
             Task changed;
             lock (_gate)
             {
+                Advance();
                 news = seen is { } last ? NewerThan(last) : [.. Entries];
                 (seen, changed) = (_version, _changed.Next);
             }
@@ -115,10 +133,58 @@ public sealed class LastValueTable : IAsyncDisposable
         await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    internal static async Task<LastValueTable> OpenAsync(
-        MessageBus bus, Topic topic, long bytesPerPublisherMax, CancellationToken cancellationToken, IReadOnlyList<string>? subjects = null)
+    /// <summary>Returns a publisher's last message for each key, including deletions.</summary>
+    internal Written<ReceivedMessage>[] WritesOf(PublicKey publisher)
     {
-        LastValueTable table = new(bytesPerPublisherMax);
+        lock (_gate)
+        {
+            return [.. _byVersion.Values.Where(entry => entry.Write.Publisher == publisher)
+                .Select(entry => new Written<ReceivedMessage>(entry.Write, entry.Value.Message, entry.Bytes))];
+        }
+    }
+
+    internal bool IsDeleted(PublicKey publisher, ReadOnlySpan<byte> key)
+    {
+        lock (_gate)
+        {
+            return _writers.GetValueOrDefault(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message.Envelope.IsDelete == true;
+        }
+    }
+
+    /// <summary>Tells whether the table has read the batch of this message.</summary>
+    internal bool HasPassed(MessagePosition position)
+    {
+        lock (_gate)
+        {
+            return position.Sequence < _passed.GetValueOrDefault(position.Stream);
+        }
+    }
+
+    /// <summary>Waits until the table has read this message, or has stopped.</summary>
+    internal async Task WhenPassedAsync(MessagePosition position, CancellationToken cancellationToken)
+    {
+        while (IsFollowing)
+        {
+            Task changed;
+            lock (_gate)
+            {
+                if (HasPassed(position))
+                {
+                    return;
+                }
+
+                changed = _advanced.Next;
+            }
+
+            await Task.WhenAny(changed, _following).WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    internal static async Task<LastValueTable> OpenAsync(
+        MessageBus bus, Topic topic, long bytesPerPublisherMax, CancellationToken cancellationToken, IReadOnlyList<string>? subjects = null,
+        Action<ReceivedMessage, Write>? observer = null)
+    {
+        LastValueTable table = new(bytesPerPublisherMax, bus.Options.Time) { Observer = observer };
         HeadWatch head = new(await bus.Client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false));
         table._following = Task.Run(() => table.FollowAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
         try
@@ -134,25 +200,40 @@ public sealed class LastValueTable : IAsyncDisposable
     }
 
     private ReceivedMessage[] NewerThan(long version) => _version - version < _byVersion.Count
-        ? [.. Enumerable.Range(1, (int)(_version - version)).Select(step => _byVersion.GetValueOrDefault(version + step)?.Message).OfType<ReceivedMessage>()]
-        : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Message)];
+        ? [.. Enumerable.Range(1, (int)(_version - version))
+            .Select(step => _byVersion.GetValueOrDefault(version + step)?.Value.Message).OfType<ReceivedMessage>()]
+        : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Value.Message)];
 
     /// <summary>The filter is applied here, because the marks of rounds have no subject and the head needs every batch.</summary>
     private async Task FollowAsync(MessageBus bus, Topic topic, SubjectFilter? filter, HeadWatch head)
     {
-        Subscription subscription = await bus.Client.SubscribeAsync(topic, new SubscriptionOptions { OnSkipped = OnSkipped }, _ending.Token).ConfigureAwait(false);
+        // A claimed time can come while nothing is published, and a watcher must then learn of the change.
+        ITimer ticks = _time.CreateTimer(_ => Advance(), null, Tick, Tick);
+        await using ConfiguredAsyncDisposable ticking = ticks.ConfigureAwait(false);
+        Subscription subscription = await bus.Client.SubscribeAsync(
+            topic, new() { KnownEnd = head.Head, OnSkipped = OnSkipped }, _ending.Token).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
             {
-                if (MessageDecoder.DecodeWhole(bus, delivery) is { Error: null } message
-                    && (message.Envelope.Round is not null || (!message.Key.IsEmpty && filter?.Matches(message.Subject) != false)))
+                if (delivery.Position == delivery.Batch.FirstPosition && StreamLink.Of(delivery.Batch) is { } link)
                 {
-                    Fold(message, delivery.Incarnation);
+                    lock (_gate)
+                    {
+                        _links.Add(link);
+                    }
+                }
+
+                ReceivedMessage message = MessageDecoder.DecodeWhole(bus, delivery);
+                if (message.Envelope.Part is null && (message.Envelope.Round is not null || filter?.Matches(message.Subject) != false)
+                    && Take(message, delivery) is { } reason)
+                {
+                    bus.ReportSkipped(BusNoticeKind.NotInTable, message, reason);
                 }
 
                 if (delivery.Position == delivery.Batch.LastPosition)
                 {
+                    OnPassed(delivery.Stream, delivery.Sequence.Following);
                     head.OnPassed(delivery.Stream, delivery.Sequence.Following);
                 }
             }
@@ -169,64 +250,92 @@ public sealed class LastValueTable : IAsyncDisposable
                 }
             }
 
+            OnPassed(gap.Stream, gap.Floor);
             head.OnPassed(gap.Stream, gap.Floor);
         }
     }
 
-    private void Fold(ReceivedMessage message, Incarnation incarnation)
+    private void OnPassed(StreamId stream, Sequence next)
     {
         lock (_gate)
         {
-            Writer writer = _writers.TryGetValue(message.Sender, out Writer? known) ? known : _writers[message.Sender] = new Writer();
+            _passed[stream] = next;
+            _advanced.Set();
+        }
+    }
+
+    /// <summary>Lets the times count that have come, and returns the present one.</summary>
+    private long Advance()
+    {
+        long nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
+        lock (_gate)
+        {
+            foreach (Writer writer in _writers.Values)
+            {
+                _isFull |= !writer.Entries.OnTime(nowMs);
+            }
+        }
+
+        return nowMs;
+    }
+
+    /// <summary>Returns null, or why the table leaves the message out.</summary>
+    private string? Take(ReceivedMessage message, in Delivery delivery) =>
+        message.IsLarge ? "a table holds no large messages."
+        : message.Error is { } error ? $"the table cannot read it. {error.Description}"
+        : message.Envelope.Round is null && message.Key.IsEmpty ? "a table holds only messages with a key."
+        : Fold(message, Write.Of(delivery, message.Envelope)) ? null
+        : "the table has no more room for this publisher's values.";
+
+    /// <summary>Returns false if there is no room for the message.</summary>
+    private bool Fold(ReceivedMessage message, Write write)
+    {
+        lock (_gate)
+        {
+            Writer writer = _writers.TryGetValue(message.Sender, out Writer? known) ? known
+                : _writers[message.Sender] = new Writer(new LastWrites<Entry>(_links, _bytesPerPublisherMax) { Changed = OnChanged });
             if (message.Envelope.Round is { } mark)
             {
                 writer.HasWholeRound |= writer.IsInRound && mark is TableWriter.RoundEnd;
                 writer.IsInRound = mark is TableWriter.RoundBegin;
-                return;
+                return true;
             }
 
-            string key = Convert.ToBase64String(message.Key.Span);
-            Entry entry = new(message, incarnation, _version + 1);
-            Entry? old = writer.Entries.GetValueOrDefault(key);
-            if (old is not null && old.Order.CompareTo(entry.Order) >= 0)
-            {
-                return;
-            }
-
-            // A value without room still removes the one that it replaces, which would be stale.
-            if (old is not null)
-            {
-                writer.Entries.Remove(key);
-                _byVersion.Remove(old.Version);
-                writer.Bytes -= old.Bytes;
-            }
-
-            if (writer.Bytes + entry.Bytes > _bytesPerPublisherMax)
-            {
-                _isFull = true;
-                return;
-            }
-
-            writer.Entries.Add(key, entry);
-            _byVersion.Add(++_version, entry);
-            writer.Bytes += entry.Bytes;
-            _changed.Fire();
+            Observer?.Invoke(message, write);
+            long bytes = EntryOverhead + message.Payload.Length + (4L * message.Key.Length)
+                + message.Headers.Sum(header => 64L + (2 * header.Name.Length) + header.Value.Length);
+            bool hasRoom = writer.Entries.Add(
+                Convert.ToBase64String(message.Key.Span), new(write, new Entry(message), bytes), _time.GetUtcNow().ToUnixTimeMilliseconds());
+            _isFull |= !hasRoom;
+            return hasRoom;
         }
     }
 
-    private sealed record Entry(ReceivedMessage Message, Incarnation Incarnation, long Version)
+    private void OnChanged(Written<Entry>? before, Written<Entry>? now)
     {
-        public (Incarnation, Sequence, int) Order => (Incarnation, Message.Position.Sequence, Message.Position.Index);
+        if (before is not null)
+        {
+            _byVersion.Remove(before.Value.Version);
+        }
 
-        public long Bytes { get; } = EntryOverhead + Message.Payload.Length + (4L * Message.Key.Length)
-            + Message.Headers.Sum(header => 64L + (2 * header.Name.Length) + header.Value.Length);
+        if (now is not null)
+        {
+            _byVersion.Add(now.Value.Version = ++_version, now);
+            _changed.Set();
+        }
     }
 
-    private sealed class Writer
+    private sealed class Entry(ReceivedMessage message)
     {
-        public Dictionary<string, Entry> Entries { get; } = new(StringComparer.Ordinal); // bound: bytes per publisher
+        public ReceivedMessage Message => message;
 
-        public long Bytes { get; set; }
+        /// <summary>The table's version when this message last became its key's value.</summary>
+        public long Version { get; set; }
+    }
+
+    private sealed class Writer(LastWrites<Entry> entries)
+    {
+        public LastWrites<Entry> Entries => entries;
 
         public bool IsInRound { get; set; }
 

@@ -20,6 +20,7 @@ internal sealed class TableWriter : IAsyncDisposable
     private readonly CancellationTokenSource _ending = new();
     private readonly Task _refreshing;
     private readonly bool _isRefreshed;
+    private bool _hasTakenOver;
 
     public TableWriter(MessageBus bus, Topic topic)
     {
@@ -50,7 +51,7 @@ internal sealed class TableWriter : IAsyncDisposable
         {
             cancellationToken.ThrowIfCancellationRequested();
             published = await _bus.Publishers.PublishAsync(_topic, wrapped, _ending.Token).ConfigureAwait(false);
-            (row.Value, row.IsWritten) = (envelope.IsDelete ? null : wrapped, true);
+            (row.Value, row.Position) = (envelope.IsDelete ? null : wrapped, published.MessagePosition);
         }).WaitAsync(cancellationToken).ConfigureAwait(false);
         return published;
     }
@@ -74,19 +75,6 @@ internal sealed class TableWriter : IAsyncDisposable
 
     private async Task RefreshAsync(TimeSpan interval)
     {
-        // The entries of earlier runs are taken over, if this client may read them.
-        if (_bus.Client.Cluster.MayRead(_topic, _bus.Client.Identity))
-        {
-            LastValueTable earlier = await _bus.OpenTableAsync(_topic.Name, _ending.Token).ConfigureAwait(false);
-            await earlier.DisposeAsync().ConfigureAwait(false);
-            await Task.WhenAll(earlier.Entries.Where(entry => entry.Sender == _bus.Client.Identity && !entry.IsEncrypted).Select(entry =>
-                InTurn(Encoding.UTF8.GetString(entry.Key.Span), row =>
-                {
-                    row.Value = row.IsWritten ? row.Value : entry.Envelope.Wrap(entry.Content);
-                    return Task.CompletedTask;
-                }))).ConfigureAwait(false);
-        }
-
         using PeriodicTimer timer = new(interval, _bus.Options.Time);
         do
         {
@@ -98,6 +86,7 @@ internal sealed class TableWriter : IAsyncDisposable
     private async Task RoundAsync()
     {
         await MarkAsync(RoundBegin).ConfigureAwait(false);
+        await (_bus.Client.Cluster.MayRead(_topic, _bus.Client.Identity) ? TakeOverAsync() : Task.CompletedTask).ConfigureAwait(false);
         string[] keys;
         lock (_gate)
         {
@@ -118,6 +107,37 @@ internal sealed class TableWriter : IAsyncDisposable
         await MarkAsync(RoundEnd).ConfigureAwait(false);
     }
 
+    /// <summary>Takes the values that other runs with this key have written, or a copy would outlive a newer value.</summary>
+    /// <remarks>The round's first mark has begun the stream, so the table holds all that the stream's link makes the copies follow.</remarks>
+    private async Task TakeOverAsync()
+    {
+        LastValueTable table;
+        try
+        {
+            table = await _bus.OpenTableAsync(_topic.Name, _ending.Token).ConfigureAwait(false);
+        }
+        catch (BftException error) when (_hasTakenOver && error is TooFewAnswersException or EndNotReachedException)
+        {
+            // The copies keep their times, so they replace nothing newer. The next round reads the table again.
+            return;
+        }
+
+        _hasTakenOver = true;
+        await table.DisposeAsync().ConfigureAwait(false);
+        await Task.WhenAll(table.WritesOf(_bus.Client.Identity).Select(last => InTurn(Encoding.UTF8.GetString(last.Value.Key.Span), row =>
+        {
+            if (row.Position is not { } own || table.HasPassed(own))
+            {
+                // A copy keeps the time that counted for the original, or it would count as new as this stream.
+                Envelope envelope = last.Value.Envelope;
+                envelope = envelope with { Time = envelope.Time ?? DateTimeOffset.FromUnixTimeMilliseconds(last.Write.StartMs) };
+                row.Value = envelope.IsDelete || envelope.IsSealed ? null : envelope.Wrap(last.Value.Content);
+            }
+
+            return Task.CompletedTask;
+        }))).ConfigureAwait(false);
+    }
+
     private Task MarkAsync(string mark) =>
         _bus.Publishers.SendAsync(_topic, new Envelope { Type = MessageType.Control, Round = mark }.Wrap(default), _ending.Token);
 
@@ -127,6 +147,7 @@ internal sealed class TableWriter : IAsyncDisposable
 
         public Message? Value { get; set; }
 
-        public bool IsWritten { get; set; }
+        /// <summary>Where this writer last wrote the key, not counting copies.</summary>
+        public MessagePosition? Position { get; set; }
     }
 }

@@ -31,10 +31,10 @@ internal static class Partitions
     }
 
     /// <summary>Highest-random-weight hashing, so that a change of members moves few partitions.</summary>
-    public static ulong AssignedTo(StreamId member, IEnumerable<StreamId> members)
+    public static ulong AssignedTo(ulong own, IEnumerable<ulong> members)
     {
-        ulong own = NumberOf(member), assigned = All;
-        foreach (ulong other in members.Select(NumberOf).Where(other => other != own))
+        ulong assigned = All;
+        foreach (ulong other in members.Where(other => other != own))
         {
             foreach (int partition in In(assigned).Where(partition => WeightOf(other, partition) > WeightOf(own, partition)))
             {
@@ -65,7 +65,7 @@ internal static class Partitions
     }
 
     /// <summary>The finalizer of SplitMix64.</summary>
-    private static ulong Mix(ulong value)
+    public static ulong Mix(ulong value)
     {
         value = unchecked((value ^ (value >> 30)) * 0xbf58476d1ce4e5b9);
         value = unchecked((value ^ (value >> 27)) * 0x94d049bb133111eb);

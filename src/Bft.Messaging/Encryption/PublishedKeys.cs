@@ -1,0 +1,103 @@
+using System.Text;
+using Bft.Crypto;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Chooses each client's present encryption key among those that it has published. Thread-safe.</summary>
+/// <remarks>
+/// A key counts where it was first published, so publishing it again cannot undo a rotation. A new key names those that it
+/// replaces, so a rotation holds whatever stream it is in. No clock takes part, and the order of reading does not matter.
+/// </remarks>
+internal sealed class PublishedKeys
+{
+    private const string ReplacesHeader = "bft-replaces";
+    private const int ReplacesMax = 64;
+    private const int KeysMax = 4096;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<PublicKey, History> _clients = []; // bound: the clients
+
+    /// <summary>Returns the header with which a key replaces others, of which the most important come first.</summary>
+    public static MessageHeader[] Replacing(IEnumerable<ulong> ids) =>
+        string.Join(',', ids.Distinct().Take(ReplacesMax).Select(id => Convert.ToHexStringLower(BitConverter.GetBytes(id)))) is { Length: > 0 } list
+            ? [new MessageHeader(ReplacesHeader, Encoding.ASCII.GetBytes(list))]
+            : [];
+
+    public void Add(in Write write, ReadOnlySpan<byte> key, IReadOnlyList<MessageHeader> headers)
+    {
+        ulong id = ContentKey.IdOf(key);
+        Known added = new(id, key.Length == Hpke.KeyBytes ? key.ToArray() : [], (write.Incarnation, write.Sequence, write.Index));
+        string list = Encoding.ASCII.GetString(headers.FirstOrDefault(header => header.Name is ReplacesHeader).Value.Span);
+        lock (_gate)
+        {
+            History history = _clients.TryGetValue(write.Publisher, out History? known) ? known : _clients[write.Publisher] = new History();
+            if (!history.Keys.TryGetValue(id, out Known? before) || added.First.CompareTo(before.First) < 0)
+            {
+                history.Keys[id] = added;
+            }
+
+            history.Replaced.UnionWith(list.Split(',', ReplacesMax + 1).Take(ReplacesMax).Select(IdIn).OfType<ulong>().Where(other => other != id));
+            history.Trim();
+            history.Present = null;
+        }
+    }
+
+    /// <summary>Returns a client's present key, which may be unusable, or null if it has published none.</summary>
+    public byte[]? PresentOf(PublicKey client)
+    {
+        lock (_gate)
+        {
+            return _clients.GetValueOrDefault(client) is { } history ? history.Present ??= history.Keys.Values.MaxBy(history.RankOf)!.Key : null;
+        }
+    }
+
+    /// <summary>Tells whether a client has published or replaced this key.</summary>
+    public bool Knows(PublicKey client, ulong id)
+    {
+        lock (_gate)
+        {
+            return _clients.GetValueOrDefault(client) is { } history && (history.Keys.ContainsKey(id) || history.Replaced.Contains(id));
+        }
+    }
+
+    /// <summary>Returns the ids of a client's keys, beginning with the present one.</summary>
+    public ulong[] IdsOf(PublicKey client)
+    {
+        lock (_gate)
+        {
+            return _clients.GetValueOrDefault(client) is { } history ? [.. history.Keys.Values.OrderByDescending(history.RankOf).Select(key => key.Id)] : [];
+        }
+    }
+
+    private static ulong? IdIn(string text) =>
+        text.Length == 16 && text.All(char.IsAsciiHexDigit) ? BitConverter.ToUInt64(Convert.FromHexString(text)) : null;
+
+    private sealed record Known(ulong Id, byte[] Key, (Incarnation, Sequence, int) First);
+
+    private sealed class History
+    {
+        public Dictionary<ulong, Known> Keys { get; } = []; // bound: twice KeysMax
+
+        public HashSet<ulong> Replaced { get; } = []; // bound: four times KeysMax
+
+        public byte[]? Present { get; set; }
+
+        public (bool, (Incarnation, Sequence, int)) RankOf(Known key) => (!Replaced.Contains(key.Id), key.First);
+
+        /// <summary>Forgets many at once, so that a flood of keys does not cost a search for each.</summary>
+        public void Trim()
+        {
+            if (Keys.Count > 2 * KeysMax)
+            {
+                Array.ForEach([.. Keys.Values.OrderByDescending(RankOf).Skip(KeysMax)], oldest => Keys.Remove(oldest.Id));
+            }
+
+            if (Replaced.Count > 4 * KeysMax)
+            {
+                Replaced.RemoveWhere(id => !Keys.ContainsKey(id));
+            }
+        }
+    }
+}

@@ -1,0 +1,178 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Messaging;
+
+/// <summary>Counts the jobs that are open in a topic.</summary>
+/// <remarks>
+/// Only reading a message tells whether it is delayed, expired or a part of a large one. Beyond a limit, the open
+/// messages are not read, and the witnesses' count stands for them.
+/// </remarks>
+internal sealed class Backlog
+{
+    public const long DefaultReadBytesMax = 16L << 20;
+
+    /// <summary>The witnesses count from one batch of each stream on, so each unread range costs two questions.</summary>
+    private const int RangesAskedMax = 4;
+
+    private readonly Dictionary<StreamId, Tally> _streams; // bound: the topic's streams
+    private readonly BftClient _client;
+    private readonly Topic _topic;
+    private readonly TopicProgress _progress;
+    private readonly DateTimeOffset _now;
+
+    private Backlog(MessageBus bus, Topic topic, TopicProgress progress, IReadOnlyList<StreamInfo> kept)
+    {
+        (_client, _topic, _progress, _now) = (bus.Client, topic, progress, bus.Now);
+        _streams = kept.ToDictionary(stream => stream.Stream, stream => new Tally(stream));
+    }
+
+    /// <summary>Each stream, from its first open job on.</summary>
+    public IReadOnlyList<StreamInfo> Streams { get; private set; } = [];
+
+    public long Open => _streams.Values.Sum(stream => stream.Open);
+
+    /// <summary>The open jobs that are not due yet.</summary>
+    public long Delayed { get; private set; }
+
+    /// <summary>Whether every open job was read.</summary>
+    public bool IsExact { get; private set; }
+
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public static async Task<Backlog> CountAsync(
+        MessageBus bus, Topic topic, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
+        Backlog backlog = new(bus, topic, progress, kept);
+        UnfinishedReader reader = new(bus.Client, topic, kept, progress);
+        backlog.CountMarks();
+        await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
+        await backlog.CountUnreadAsync(reader, cancellationToken).ConfigureAwait(false);
+        await backlog.FindOldestAsync(cancellationToken).ConfigureAwait(false);
+        backlog.IsExact = reader.IsAtEnd;
+        return backlog;
+    }
+
+    private static ulong BatchesIn(JobRange range) => range.To.Sequence - range.From.Sequence;
+
+    private bool IsDelayed(Mark? mark) => mark is { Holder: 0, DueMs: long dueMs } && dueMs > _now.ToUnixTimeMilliseconds();
+
+    private void CountMarks()
+    {
+        foreach ((JobId _, Mark mark) in _progress.Marks)
+        {
+            Delayed += IsDelayed(mark) ? 1 : 0;
+            if (mark.Origin?.Job is { } retried && _streams.TryGetValue(retried.Stream, out Tally? stream))
+            {
+                stream.Add(1, retried.Sequence.Value);
+            }
+        }
+    }
+
+    private void CountMessage(Delivery message)
+    {
+        JobId id = JobId.Of(message.MessagePosition);
+        _ = Envelope.Read(message.Message, out Envelope envelope);
+        if (envelope is { Transfer: not null, Part: not null } || _progress.IsFinished(id, JobDecoder.PartitionOf(message)))
+        {
+            return;
+        }
+
+        Mark? mark = _progress.MarkOf(id);
+        if (envelope.Expires <= _now && !(mark?.Holder > 0))
+        {
+            Delayed -= IsDelayed(mark) ? 1 : 0;
+            return;
+        }
+
+        _streams[message.Stream].Add(1, id.At.Sequence);
+        Delayed += envelope.Due > _now && !IsDelayed(mark) && !(mark?.Holder > 0) ? 1 : 0;
+    }
+
+    /// <summary>The witnesses count the longest ranges. For the others, the stream's average batch must do.</summary>
+    private async Task CountUnreadAsync(UnfinishedReader reader, CancellationToken cancellationToken)
+    {
+        List<(int Round, StreamId Stream, JobRange Range)> asked = [];
+        foreach ((StreamId stream, JobRange[] ranges) in reader.Unread)
+        {
+            Tally tally = _streams[stream];
+            double average = (double)tally.Kept.Messages / (tally.Kept.End.Value - tally.Kept.Start.Value);
+            foreach ((int rank, JobRange range) in ranges.OrderByDescending(BatchesIn).Index())
+            {
+                if (BatchesIn(range) > 0 && rank < RangesAskedMax)
+                {
+                    asked.Add((rank, stream, range));
+                    continue;
+                }
+
+                tally.IsEstimate |= BatchesIn(range) > 0;
+                long count = (long)Math.Round(BatchesIn(range) * average) - range.From.Index + range.To.Index;
+                tally.Add(Math.Max(count, 1), range.From.Sequence);
+            }
+        }
+
+        foreach (IGrouping<int, (int Round, StreamId Stream, JobRange Range)> round in asked.GroupBy(one => one.Round))
+        {
+            Dictionary<StreamId, StreamInfo>[] counts = await Task.WhenAll(
+                AskAsync(round.Select(one => (one.Stream, one.Range.From.Sequence)), cancellationToken),
+                AskAsync(round.Select(one => (one.Stream, one.Range.To.Sequence)), cancellationToken)).ConfigureAwait(false);
+            foreach ((int _, StreamId stream, JobRange range) in round)
+            {
+                (StreamInfo? from, StreamInfo? to) = (counts[0].GetValueOrDefault(stream), counts[1].GetValueOrDefault(stream));
+                long count = (from?.Messages ?? 0) - range.From.Index - (to?.Messages ?? 0) + range.To.Index;
+                _streams[stream].IsEstimate |= from?.IsEstimate != false || from.End != to?.End;
+                _streams[stream].Add(count, range.From.Sequence);
+            }
+        }
+    }
+
+    private async Task FindOldestAsync(CancellationToken cancellationToken)
+    {
+        Dictionary<StreamId, StreamInfo> ahead = Open == 0
+            ? []
+            : await AskAsync(_streams.Select(stream => (stream.Key, stream.Value.First)), cancellationToken).ConfigureAwait(false);
+        Streams =
+        [
+            .. _streams.Values.Select(stream => stream.Kept with
+            {
+                Start = new Sequence(stream.First),
+                Messages = stream.Open,
+                Oldest = stream.Open > 0 ? ahead.GetValueOrDefault(stream.Kept.Stream)?.Oldest : null,
+                IsEstimate = stream.IsEstimate,
+            }),
+        ];
+    }
+
+    private async Task<Dictionary<StreamId, StreamInfo>> AskAsync(
+        IEnumerable<(StreamId Stream, ulong First)> starts, CancellationToken cancellationToken)
+    {
+        Cursor from = new(_topic);
+        foreach ((StreamId stream, ulong first) in starts)
+        {
+            from.Set(stream, new CursorPosition(new Sequence(first)));
+        }
+
+        return (await _client.GetStreamsAsync(_topic, from, cancellationToken).ConfigureAwait(false)).ToDictionary(stream => stream.Stream);
+    }
+
+    private sealed class Tally(StreamInfo kept)
+    {
+        public StreamInfo Kept => kept;
+
+        public long Open { get; private set; }
+
+        /// <summary>The first batch with an open job, or the stream's end.</summary>
+        public ulong First { get; private set; } = kept.End.Value;
+
+        public bool IsEstimate { get; set; }
+
+        public void Add(long jobs, ulong firstBatch)
+        {
+            if (jobs > 0)
+            {
+                (Open, First) = (Open + jobs, Math.Min(First, firstBatch));
+            }
+        }
+    }
+}

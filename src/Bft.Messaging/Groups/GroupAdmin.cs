@@ -1,0 +1,108 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Shows a consumer group, handles its dead letters, and resets its progress. The members may be running.</summary>
+/// <remarks>
+/// Looking needs the right to read the group's topic, and changing also the right to publish there. Each call reads the
+/// progress anew, and throws a <see cref="PolicyException"/> without that right. It is thread-safe.
+/// </remarks>
+public sealed partial class GroupAdmin
+{
+    private readonly MessageBus _bus;
+    private readonly GroupAdminOptions _options;
+
+    /// <exception cref="ArgumentException">The group's name or an option is invalid.</exception>
+    public GroupAdmin(MessageBus bus, string group, GroupAdminOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+        ArgumentException.ThrowIfNullOrEmpty(group);
+        (_bus, Group, _options) = (bus, group, options ?? new GroupAdminOptions());
+        ArgumentOutOfRangeException.ThrowIfLessThan(_options.ReadBytesMax, 1, nameof(options));
+        _ = GroupHistory.TopicOf(group);
+        DeadLetterTopic = new Topic(_options.DeadLetterTopic ?? $"dead/{group}");
+    }
+
+    /// <summary>The group's name.</summary>
+    public string Group { get; }
+
+    /// <summary>The topic of its dead letters.</summary>
+    public Topic DeadLetterTopic { get; }
+
+    private BftClient Client => _bus.Client;
+
+    /// <summary>Returns the members, the open jobs and the number of dead letters in each of the group's topics.</summary>
+    /// <param name="topic">The only topic to look at, or null for all that the group has worked on.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public async Task<GroupStatus> GetStatusAsync(string? topic = null, CancellationToken cancellationToken = default)
+    {
+        GroupHistory history = await GroupHistory.ReadAsync(_bus, Group, cancellationToken).ConfigureAwait(false);
+        await history.Members.AskTimesAsync(Client, GroupHistory.TopicOf(Group), cancellationToken).ConfigureAwait(false);
+        List<Topic> topics = topic is null ? await TopicsOfAsync(history.Log, cancellationToken).ConfigureAwait(false) : [new Topic(topic)];
+        int unlisted = topic is null ? history.Log.Subjects.Count() - topics.Count : 0;
+        DeadLetterIndex? dead = Client.Cluster.MayRead(DeadLetterTopic, Client.Identity)
+            ? await DeadLetterIndex.ReadAsync(Client, Group, DeadLetterTopic, history.Log, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false)
+            : null;
+        Dictionary<Topic, int>? letters = dead?.Jobs.CountBy(job => job.Letter!.Topic).ToDictionary();
+        List<GroupTopicStatus> statuses = [];
+        foreach (Topic jobs in topics)
+        {
+            GroupTopicStatus status = await StatusOfAsync(history, jobs, cancellationToken).ConfigureAwait(false);
+            statuses.Add(status with { DeadLetters = letters?.GetValueOrDefault(jobs), IsExact = status.IsExact && dead?.IsComplete != false });
+        }
+
+        return new GroupStatus { Topics = statuses, UnlistedTopics = unlisted, MayLackTopics = !history.IsWhole };
+    }
+
+    /// <summary>Finds out what it would do to continue at the oldest job that is kept, or after the newest. It changes nothing.</summary>
+    /// <exception cref="MessagingStateException">A member of version 0.2.0 is alive, which would not follow the reset.</exception>
+    public Task<GroupReset> PlanResetAsync(string topic, StartFrom to, CancellationToken cancellationToken = default) => Enum.IsDefined(to)
+        ? GroupReset.PlanAsync(_bus, Group, new Topic(topic), new SubscriptionOptions { From = to }, _options.ReadBytesMax, cancellationToken)
+        : throw new ArgumentOutOfRangeException(nameof(to));
+
+    /// <summary>Finds out what it would do to continue with the jobs that were stored since a time. It changes nothing.</summary>
+    /// <remarks>The start is found as for <see cref="SubscriptionOptions.Since"/>, so it may be about a second early.</remarks>
+    /// <inheritdoc cref="PlanResetAsync(string, StartFrom, CancellationToken)" path="/exception"/>
+    public Task<GroupReset> PlanResetToTimeAsync(string topic, DateTimeOffset time, CancellationToken cancellationToken = default) =>
+        GroupReset.PlanAsync(_bus, Group, new Topic(topic), new SubscriptionOptions { Since = time }, _options.ReadBytesMax, cancellationToken);
+
+    /// <summary>Records name a topic only by a hash, so the names come from the witnesses' list.</summary>
+    private async Task<List<Topic>> TopicsOfAsync(GroupLog log, CancellationToken cancellationToken)
+    {
+        List<Topic> topics = [];
+        for (string? after = ""; after is not null && topics.Count < log.Subjects.Count();)
+        {
+            TopicPage page = await Client.GetTopicsAsync("", after, BftClient.TopicsPerPageMax, cancellationToken).ConfigureAwait(false);
+            topics.AddRange(page.Topics.Select(one => one.Topic).Where(one => log.Knows(GroupTopic.SubjectOf(one))));
+            after = page.Next;
+        }
+
+        return topics;
+    }
+
+    private async Task<GroupTopicStatus> StatusOfAsync(GroupHistory history, Topic jobs, CancellationToken cancellationToken)
+    {
+        string subject = GroupTopic.SubjectOf(jobs);
+        TopicProgress progress = history.Log.ProgressOf(subject);
+        GroupTopicStatus status = new() { Topic = jobs, Members = history.Members.Of(Client, subject, progress), IsExact = true };
+        if (!history.Log.IsWhole(subject))
+        {
+            return status with { IsProgressLost = true };
+        }
+
+        Backlog backlog = await Backlog.CountAsync(_bus, jobs, progress, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false);
+
+        // A mark outlives a job that retention has deleted, until a member notices.
+        long running = Math.Min(backlog.Open, status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs));
+        return status with
+        {
+            Open = backlog.Open,
+            Running = running,
+            Delayed = Math.Min(backlog.Delayed, backlog.Open - running),
+            Oldest = backlog.Streams.Min(stream => stream.Oldest),
+            IsExact = backlog.IsExact,
+        };
+    }
+}

@@ -1,0 +1,100 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Messaging;
+
+/// <summary>A new start for a group in one topic. Nothing changes until <see cref="ApplyAsync"/> is called.</summary>
+/// <remarks>Every job before the start counts as finished, and every job after it as new. Dead letters stay as they are.</remarks>
+public sealed class GroupReset
+{
+    private readonly MessageBus _bus;
+    private readonly string _group;
+    private readonly JobRange[] _before;
+
+    private GroupReset(MessageBus bus, string group, Topic topic, JobRange[] before) => (_bus, _group, Topic, _before) = (bus, group, topic, before);
+
+    /// <summary>The topic of the jobs.</summary>
+    public Topic Topic { get; }
+
+    /// <summary>The jobs that are open after the reset.</summary>
+    public long Open { get; private init; }
+
+    /// <summary>The finished jobs that run again.</summary>
+    public long Repeated { get; private init; }
+
+    /// <summary>The open jobs that will never run.</summary>
+    public long Skipped { get; private init; }
+
+    /// <summary>Whether the counts are exact, as in <see cref="GroupTopicStatus.IsExact"/>.</summary>
+    public bool IsExact { get; private init; }
+
+    /// <summary>Whether retention has deleted progress. More jobs may then be repeated, and fewer skipped, than the counts say.</summary>
+    public bool IsProgressLost { get; private init; }
+
+    /// <summary>Replaces the group's progress in the topic. Running members follow by themselves.</summary>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <exception cref="PolicyException">This client may not publish to the group's topic.</exception>
+    /// <exception cref="MessagingStateException">A member of version 0.2.0 is alive, which would not follow.</exception>
+    public async Task ApplyAsync(CancellationToken cancellationToken = default)
+    {
+        GroupHistory history = await ReadAsync(_bus, _group, Topic, cancellationToken).ConfigureAwait(false);
+        Cursor head = await _bus.Client.GetHeadAsync(Topic, cancellationToken).ConfigureAwait(false);
+        HashSet<StreamKey> streams = [.. head.Positions.Keys.Select(StreamKey.Of)];
+        string subject = GroupTopic.SubjectOf(Topic);
+        TopicProgress progress = history.Log.ProgressOf(subject);
+
+        // The ranges in other streams are those of dead letters, which must stay handled.
+        JobRange[] finished = [.. progress.Finished.Where(range => !streams.Contains(range.Stream)), .. _before];
+
+        // The time outranks an earlier reset whose record retention has deleted.
+        progress.Reset(Math.Max(progress.Generation + 1, _bus.Now.ToUnixTimeMilliseconds()));
+        Array.ForEach(finished, progress.Finish);
+        history.Log.Vouch(subject);
+        await history.WriteSnapshotAsync(Topic, cancellationToken).ConfigureAwait(false);
+    }
+
+    internal static async Task<GroupReset> PlanAsync(
+        MessageBus bus, string group, Topic topic, SubscriptionOptions to, long readBytesMax, CancellationToken cancellationToken)
+    {
+        GroupHistory history = await ReadAsync(bus, group, topic, cancellationToken).ConfigureAwait(false);
+        string subject = GroupTopic.SubjectOf(topic);
+
+        // For the earliest start, what retention has deleted counts as finished, or the members would report it as a loss.
+        IEnumerable<(StreamId Stream, Sequence First)> starts = await bus.Client.FindStartAsync(topic, to, cancellationToken).ConfigureAwait(false) is { } start
+            ? start.Positions.Select(stream => (stream.Key, stream.Value.Next))
+            : (await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false)).Select(stream => (stream.Stream, stream.Start));
+        JobRange[] before =
+            [.. starts.Where(one => !one.First.IsFirst).Select(one => new JobRange(StreamKey.Of(one.Stream), default, new Offset(one.First.Value, 0)))];
+
+        (TopicProgress now, TopicProgress after, TopicProgress both) = (history.Log.ProgressOf(subject), new(), new());
+        Array.ForEach(before, after.Finish);
+        Array.ForEach(before, both.Finish);
+        both.Merge(now.ToSection(subject) with
+        {
+            Generation = 0,
+            Marks = now.Marks.Where(job => job.Value.Origin is { } retried && !after.IsFinished(JobId.Of(retried.Job))),
+        });
+        Backlog[] counts = await Task.WhenAll(((TopicProgress[])[now, after, both])
+            .Select(progress => Backlog.CountAsync(bus, topic, progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
+        return new GroupReset(bus, group, topic, before)
+        {
+            Open = counts[1].Open,
+            Repeated = Math.Max(counts[1].Open - counts[2].Open, 0),
+            Skipped = Math.Max(counts[0].Open - counts[2].Open, 0),
+            IsExact = Array.TrueForAll(counts, count => count.IsExact),
+            IsProgressLost = !history.Log.IsWhole(subject),
+        };
+    }
+
+    private static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, Topic topic, CancellationToken cancellationToken)
+    {
+        GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
+        await history.Members.AskTimesAsync(bus.Client, GroupHistory.TopicOf(group), cancellationToken).ConfigureAwait(false);
+        GroupMember? old = history.Members.Of(bus.Client, GroupTopic.SubjectOf(topic), new TopicProgress())
+            .FirstOrDefault(member => member is { IsOldVersion: true, State: GroupMemberState.Working });
+        return old is null ? history : throw new MessagingStateException(
+            $"The member '{PlainText.Escape(old.Name ?? old.Key.ToString())}' is of version 0.2.0, and would not follow a reset. "
+            + "Stop or upgrade it first. If it has just crashed, try again in 10 s.");
+    }
+}

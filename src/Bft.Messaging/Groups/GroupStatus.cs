@@ -1,0 +1,104 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>What a member's last record says about it.</summary>
+public enum GroupMemberState
+{
+    /// <summary>It holds jobs, and was heard within the last 10 s.</summary>
+    Working,
+
+    /// <summary>It holds no job. An idle member writes nothing, so it may also have crashed since.</summary>
+    Idle,
+
+    /// <summary>It holds jobs, but was not heard for 10 s. Another member will take them over.</summary>
+    Silent,
+}
+
+/// <summary>A process that has joined a group, and has neither left nor been found dead.</summary>
+public sealed record GroupMember
+{
+    internal GroupMember()
+    {
+    }
+
+    /// <summary>The member's key. Several members may share it.</summary>
+    public PublicKey Key { get; internal init; }
+
+    /// <summary>The key's name in this client's cluster.yaml, or null if it is not listed there.</summary>
+    public string? Name { get; internal init; }
+
+    /// <summary>The stream of its records, which tells members with one key apart.</summary>
+    public StreamId Stream { get; internal init; }
+
+    /// <summary>What is known about it.</summary>
+    public GroupMemberState State { get; internal init; }
+
+    /// <summary>When the witnesses stored its last record.</summary>
+    public DateTimeOffset LastHeard { get; internal init; }
+
+    /// <summary>How many of the 64 partitions it holds.</summary>
+    public int Partitions { get; internal init; }
+
+    /// <summary>The jobs that it runs, or has claimed to run next.</summary>
+    public int Jobs { get; internal init; }
+
+    /// <summary>Whether it is of version 0.2.0. Such a member does not record its jobs, and writes even when it is idle.</summary>
+    public bool IsOldVersion { get; internal init; }
+}
+
+/// <summary>How far a group is in one topic.</summary>
+public sealed record GroupTopicStatus
+{
+    internal GroupTopicStatus()
+    {
+    }
+
+    /// <summary>The topic of the jobs.</summary>
+    public Topic Topic { get; internal init; }
+
+    /// <summary>Whether retention has deleted progress. The group then needs a reset, and its jobs are not counted.</summary>
+    public bool IsProgressLost { get; internal init; }
+
+    /// <summary>The jobs that are not finished, including those that run or are delayed.</summary>
+    public long Open { get; internal init; }
+
+    /// <summary>The open jobs that a working member runs, or has claimed to run next.</summary>
+    public long Running { get; internal init; }
+
+    /// <summary>The open jobs that wait for their time, or for their next delivery after a failure.</summary>
+    public long Delayed { get; internal init; }
+
+    /// <summary>When the oldest open job was stored, or null if there is none.</summary>
+    public DateTimeOffset? Oldest { get; internal init; }
+
+    /// <summary>The dead letters that were neither retried nor dropped, or null if this client may not read them.</summary>
+    public long? DeadLetters { get; internal init; }
+
+    /// <summary>
+    /// False if there was more to read than <see cref="GroupAdminOptions.ReadBytesMax"/>. The open jobs may then include
+    /// expired ones and parts of large ones, and there may be more delayed jobs and dead letters.
+    /// </summary>
+    public bool IsExact { get; internal init; }
+
+    /// <summary>The members that work on the topic.</summary>
+    public IReadOnlyList<GroupMember> Members { get; internal init; } = [];
+}
+
+/// <summary>How far a group is in each of its topics.</summary>
+public sealed record GroupStatus
+{
+    internal GroupStatus()
+    {
+    }
+
+    /// <summary>The topics, in the order of their names.</summary>
+    public IReadOnlyList<GroupTopicStatus> Topics { get; internal init; } = [];
+
+    /// <summary>How many more topics the group has. They have no messages, or this client may not read them.</summary>
+    public int UnlistedTopics { get; internal init; }
+
+    /// <summary>Whether retention has deleted records of the group, so that a topic that is not listed needs a reset.</summary>
+    public bool MayLackTopics { get; internal init; }
+}

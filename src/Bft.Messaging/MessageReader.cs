@@ -1,0 +1,159 @@
+using Bft.Client;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>A subscription whose messages are decrypted, assembled from their parts, and freed of duplicates.</summary>
+/// <remarks>
+/// <see cref="MessageBus.ReadAsync(string, ReadOptions?, CancellationToken)"/> is simpler, and is built on this. Use this for
+/// speed: it copies no plain message, and you commit many at once. Pass each delivery to <see cref="TryDecode"/>, in order.
+/// </remarks>
+public sealed class MessageReader : IAsyncDisposable
+{
+    private readonly MessageDecoder _decoder;
+    private readonly DuplicateFilter? _duplicates;
+    private readonly List<ReceivedMessage> _largeAndDone = []; // bound: the spool's messages
+    private Delivery? _uncommitted;
+
+    private MessageReader(MessageBus bus, Subscription subscription, SubscriptionOptions options, int duplicateWindow)
+    {
+        string[] name = NameOf(options.CursorName ?? "", options.Subjects);
+        string? FolderOf(string kind) => options.CursorName is null ? null : bus.FolderFor(kind, subscription.Topic, name);
+        Subscription = subscription;
+        _decoder = new MessageDecoder(bus, FolderOf("spool"));
+        _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(duplicateWindow, FolderOf("seen"));
+    }
+
+    /// <summary>The source of the deliveries. Commit through <see cref="CommitAsync()"/>, and not through this.</summary>
+    public Subscription Subscription { get; }
+
+    /// <summary>Subscribes to a topic.</summary>
+    /// <param name="bus">It has the keys and the folder for the parts.</param>
+    /// <param name="topic">The topic.</param>
+    /// <param name="options">Where to start and end, and the cursor.</param>
+    /// <param name="duplicateWindow">See <see cref="ReadOptions.DuplicateWindow"/>.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public static async Task<MessageReader> OpenAsync(
+        MessageBus bus, Topic topic, SubscriptionOptions options, int duplicateWindow = 0, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+        ArgumentNullException.ThrowIfNull(options);
+        ArgumentOutOfRangeException.ThrowIfNegative(duplicateWindow);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(duplicateWindow, ReadOptions.DuplicateWindowMax);
+
+        // The subscription comes first, because the cursor's lock also guards the files beside it.
+        Subscription subscription = await bus.Client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            return new MessageReader(bus, subscription, options, duplicateWindow);
+        }
+        catch
+        {
+            await subscription.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>Takes the next delivery. Returns false for a duplicate, and for a part of a large message.</summary>
+    /// <param name="delivery">The next delivery of <see cref="Subscription"/>.</param>
+    /// <param name="decoded">The message, or null if the delivery can be used as it is or has a malformed reserved header.</param>
+    /// <exception cref="IOException">A part could not be stored.</exception>
+    public bool TryDecode(in Delivery delivery, out ReceivedMessage? decoded)
+    {
+        bool isPlain = delivery.Message.Headers is null || (_duplicates is null && !Envelope.NeedsDecoding(delivery.Message))
+            || Envelope.Read(delivery.Message, out _) is not null;
+        decoded = isPlain ? null : Next(delivery);
+        if (decoded is not null)
+        {
+            OnDone(decoded);
+        }
+
+        _uncommitted = delivery;
+        return isPlain || decoded is not null;
+    }
+
+    /// <summary>Moves the cursor past all deliveries that were taken. Their large messages can then no longer be read.</summary>
+    /// <remarks>That includes the last one passed to <see cref="TryDecode"/>, so do not commit if handling it has failed.</remarks>
+    public Task CommitAsync()
+    {
+        (Delivery? last, _uncommitted) = (_uncommitted, null);
+        return last is null ? Task.CompletedTask : CommitAsync(last.Value.CommitPoint);
+    }
+
+    /// <summary>Ends the subscription, and commits nothing.</summary>
+    public ValueTask DisposeAsync()
+    {
+        _decoder.Dispose();
+        return Subscription.DisposeAsync();
+    }
+
+    /// <summary>Deletes what was kept beside a cursor.</summary>
+    internal static void Delete(MessageBus bus, Topic topic, string cursor, IReadOnlyList<string>? subjects)
+    {
+        foreach (string folder in ((string[])["spool", "seen"]).Select(kind => bus.FolderFor(kind, topic, NameOf(cursor, subjects))).Where(Directory.Exists))
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+
+    /// <summary>Returns null for a part, a duplicate, or a message that is not wanted.</summary>
+    internal ReceivedMessage? Next(in Delivery delivery, Predicate<ReceivedMessage>? isWanted = null)
+    {
+        ReceivedMessage? message = _decoder.Decode(delivery, out _);
+        if (message is null || (isWanted?.Invoke(message) != false && !SkipsAsDuplicate(message)))
+        {
+            return message;
+        }
+
+        KeepUntilCommitted(message);
+        return null;
+    }
+
+    /// <summary>The application has finished a message that <see cref="Next"/> returned.</summary>
+    internal void OnDone(ReceivedMessage message)
+    {
+        _duplicates?.OnDone(message);
+        KeepUntilCommitted(message);
+    }
+
+    /// <summary>Saves the ids, commits, and then deletes the parts that the cursor has passed.</summary>
+    internal async Task CommitAsync(CommitPoint point)
+    {
+        _duplicates?.Save();
+        await Subscription.CommitUpToAsync(point, CancellationToken.None).ConfigureAwait(false);
+        ReceivedMessage[] passed;
+        lock (_largeAndDone)
+        {
+            passed = [.. _largeAndDone.Where(message => point.IsAfter(message.Position))];
+            _largeAndDone.RemoveAll(passed.Contains);
+        }
+
+        Array.ForEach(passed, message => message.Large!.Delete());
+    }
+
+    private static string[] NameOf(string cursor, IReadOnlyList<string>? subjects) =>
+        [cursor, .. subjects is null ? [] : new SubjectFilter(subjects).SortedPatterns];
+
+    private bool SkipsAsDuplicate(ReceivedMessage message)
+    {
+        if (_duplicates?.Admit(message) != false)
+        {
+            return false;
+        }
+
+        message.Bus.ReportSkipped(BusNoticeKind.Duplicate, message, $"an earlier one had the same payload and the id '{message.Envelope.Id}'.");
+        return true;
+    }
+
+    private void KeepUntilCommitted(ReceivedMessage message)
+    {
+        if (message.Large is not null)
+        {
+            lock (_largeAndDone)
+            {
+                _largeAndDone.Add(message);
+            }
+        }
+    }
+}

@@ -1,0 +1,179 @@
+using Bft.Client;
+using Bft.Crypto;
+
+namespace Bft.Messaging;
+
+/// <summary>Fetches the content that a member lacks: of jobs whose content it did not keep, and of large jobs.</summary>
+internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, SharedMember shared, Action<SlotsSkipped>? onSkipped)
+{
+    /// <summary>Each needs a subscription, and a client's subscriptions share the calls of one connection.</summary>
+    private const int CollectingMax = 4;
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
+
+    private readonly MessageFetcher _fetcher = new(streams);
+    private readonly SpoolBudget _budget = new(bus.Options.SpoolBytesPerSenderMax);
+
+    /// <remarks>A witness also refuses a key that has too many calls. If it may not read, the consumer's own reading ends.</remarks>
+    public async Task FetchWantedAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                await FetchUntilRefusedAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (SubscriptionRefusedException)
+            {
+                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Each large job has a task and a spool of its own, so that it holds up no small one.</summary>
+    public async Task CollectLargeAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using SemaphoreSlim permits = new(CollectingMax);
+        Dictionary<OpenJob, Task> held = []; // bound: the member's claims
+        try
+        {
+            while (true)
+            {
+                OpenJob next = await shared.WhenAsync(
+                    member => member.Intake.WantedLarge().FirstOrDefault(job => !held.TryGetValue(job, out Task? task) || task.IsCompleted),
+                    isChore: true,
+                    cancellationToken).ConfigureAwait(false);
+                foreach (OpenJob ended in held.Where(job => job.Value.IsCompleted).Select(job => job.Key).ToArray())
+                {
+                    held.Remove(ended);
+                }
+
+                held[next] = Task.Run(() => HoldAsync(next, permits, ending.Token), CancellationToken.None);
+            }
+        }
+        finally
+        {
+            await ending.CancelAsync().ConfigureAwait(false);
+            await Task.WhenAll(held.Values).ConfigureAwait(false);
+        }
+    }
+
+    private async Task FetchUntilRefusedAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            int reading = 0;
+            IReadOnlyList<WantedJob> wanted = await shared.WhenAsync(
+                member => (reading = member.Intake.Reading) > 0 && member.Intake.Wanted() is [_, ..] some ? some : null,
+                isChore: true,
+                cancellationToken).ConfigureAwait(false);
+            ILookup<MessagePosition?, JobId> jobs = wanted.ToLookup(job => job.Origin?.Job ?? streams.PositionOf(job.Id), job => job.Id);
+            IReadOnlyList<MessagePosition> missing = await _fetcher.FetchAsync(
+                jobs.Select(job => job.Key).OfType<MessagePosition>(),
+                found => OnFound(found, jobs[found.MessagePosition], reading),
+                cancellationToken).ConfigureAwait(false);
+            foreach (MessagePosition position in missing)
+            {
+                OnMissing(position, jobs[position]);
+            }
+
+            if (jobs.Contains(null))
+            {
+                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+                await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Keeps a large job's parts on disk for as long as the member keeps its content.</summary>
+    private async Task HoldAsync(OpenJob job, SemaphoreSlim permits, CancellationToken cancellationToken)
+    {
+        Action release = () => { };
+        try
+        {
+            using MessageDecoder decoder = new(bus, folder: null);
+            MessagePosition position = shared.Use(_ => job.Mark.Origin?.Job) ?? streams.PositionOf(job.Id)!.Value;
+            if (await LargeJobs.CollectAsync(bus, _fetcher, decoder, position, permits, ReserveAsync, cancellationToken).ConfigureAwait(false)
+                is not { } message)
+            {
+                OnMissing(position, [job.Id]);
+                return;
+            }
+
+            do
+            {
+                shared.Change(member => member.Intake.OnCollected(job, message));
+            }
+            while (await IsNeededAgainAsync(job, release, cancellationToken).ConfigureAwait(false));
+        }
+        catch (SubscriptionRefusedException)
+        {
+            // The job still lacks its content, so another task tries again.
+            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        catch (Exception error)
+        {
+            if (!cancellationToken.IsCancellationRequested)
+            {
+                shared.Fail(error);
+            }
+        }
+        finally
+        {
+            release();
+        }
+
+        async Task ReserveAsync(PublicKey sender, long bytes) =>
+            release = await _budget.TakeAsync(sender, bytes, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits until the member drops the content. A delivery that has overrun may still read it, so it stays for the next.</summary>
+    private async Task<bool> IsNeededAgainAsync(OpenJob job, Action release, CancellationToken cancellationToken)
+    {
+        JobDelivery? last = null;
+        Stage stage = default;
+        await shared.UntilAsync(
+            _ =>
+            {
+                (last, stage) = (job.Delivery ?? last, job.Stage);
+                if (job.Content is null && last is { HasOverrun: true })
+                {
+                    // That delivery may never end, so the sender's other jobs must not wait for it.
+                    release();
+                }
+
+                return job.Content is null && (last is not { HasOverrun: true } || stage is Stage.Claimed or Stage.Elsewhere or Stage.Gone);
+            },
+            isChore: true,
+            cancellationToken).ConfigureAwait(false);
+        return stage == Stage.Claimed;
+    }
+
+    private void OnFound(in Delivery delivery, IEnumerable<JobId> jobs, int reading)
+    {
+        if (JobDecoder.Decode(bus, delivery) is not (JobFacts facts, var content))
+        {
+            OnMissing(delivery.MessagePosition, jobs);
+            return;
+        }
+
+        shared.Change(member =>
+        {
+            foreach (JobId job in jobs.Where(_ => member.Intake.Reading == reading))
+            {
+                // A retried dead letter has the place of the letter, whose batch is not known here.
+                member.Intake.OnFetched(job == facts.Id ? facts : facts with { Id = job, DueMs = 0, EndsBatch = false }, content);
+            }
+        });
+    }
+
+    private void OnMissing(MessagePosition position, IEnumerable<JobId> jobs)
+    {
+        if (shared.Change(member => jobs.Count(job => member.Intake.OnDeleted(job.Range(endsBatch: false)))) > 0)
+        {
+            onSkipped?.Invoke(new SlotsSkipped(position.Stream, position.Sequence, position.Sequence.Following));
+            bus.Report(BusNoticeKind.Deleted, streams.Topic, position, $"Retention deleted the job {position} before it was finished.");
+        }
+    }
+}

@@ -1,0 +1,158 @@
+namespace Bft.Messaging;
+
+/// <summary>A job whose content the host must fetch again.</summary>
+/// <param name="Id">The job.</param>
+/// <param name="Origin">For a retried dead letter, where the job itself is.</param>
+internal readonly record struct WantedJob(JobId Id, Origin? Origin);
+
+/// <summary>Tells the host where to read the topic of the jobs, and takes what it has read.</summary>
+/// <remarks>The host reads each stream once and in order. Beside that, it fetches single jobs whose content was not kept.</remarks>
+internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, OpenJobs jobs, ProgressChanges changes)
+{
+    private readonly ReadAhead _readAhead = new(settings, jobs, changes);
+    private readonly Dictionary<StreamKey, Offset> _read = []; // bound: the topic's streams
+    private readonly HashSet<JobId> _retried = []; // dead letters that were retried and are not fetched yet; bound: their marks
+    private readonly HashSet<JobId> _awaited = []; // claims that this member must read before it can go on; bound: the claims
+    private bool _hasUnreadMarks;
+
+    /// <summary>Changes whenever the host must begin to read again from <see cref="PositionIn"/>. It is 0 at first.</summary>
+    public int Reading { get; private set; }
+
+    /// <summary>Whether the host should pass on the next message.</summary>
+    public bool HasRoom => !jobs.IsFull && (_readAhead.NeedsMore || _awaited.Count > 0);
+
+    /// <summary>Whether the member has paused because it holds the most open jobs that it can.</summary>
+    public bool IsFull => jobs.IsFull;
+
+    public void OnTick(long nowMs) => _readAhead.OnTick(nowMs);
+
+    /// <summary>Returns the first offset of a stream that is neither read nor finished.</summary>
+    public Offset PositionIn(StreamKey stream) => progress.SkipFinished(new JobId(stream, _read.GetValueOrDefault(stream)));
+
+    /// <summary>Returns true if the message is finished, so that the host need not decode it or wait for room.</summary>
+    public bool TryPass(JobRange message, int partition)
+    {
+        JobId id = new(message.Stream, message.From);
+        if (!progress.IsFinished(id, partition))
+        {
+            return false;
+        }
+
+        OnNoJob(message, partition);
+        return true;
+    }
+
+    /// <summary>The reading has passed a message that needs no handler, such as a part of a large one.</summary>
+    public void OnNoJob(JobRange message, int partition)
+    {
+        Advance(message);
+        if (!progress.IsFinished(new JobId(message.Stream, message.From)))
+        {
+            // Every member reads it, and one record is enough.
+            changes.Finish(message, isNews: (jobs.Assignable & Partitions.Bit(partition)) != 0);
+        }
+    }
+
+    /// <param name="job">The next job of a stream.</param>
+    /// <param name="content">Its content, or null for a large job.</param>
+    public void OnRead(JobFacts job, object? content)
+    {
+        Advance(job.Id.Range(job.EndsBatch));
+        OnFetched(job, content);
+    }
+
+    /// <inheritdoc cref="OnRead"/>
+    public void OnFetched(JobFacts job, object? content)
+    {
+        _awaited.Remove(job.Id);
+        _retried.Remove(job.Id);
+        jobs.Add(job, content);
+    }
+
+    /// <summary>The parts of a large job are collected.</summary>
+    public void OnCollected(OpenJob job, object content) => jobs.Attach(job, content);
+
+    /// <summary>Retention has deleted these jobs. Returns true if one of them may not have been finished.</summary>
+    public bool OnDeleted(JobRange range)
+    {
+        JobId first = new(range.Stream, range.From);
+        _awaited.Remove(first);
+        _retried.Remove(first);
+        if (!(progress.SkipFinished(first) < range.To))
+        {
+            return false;
+        }
+
+        changes.Finish(range);
+        return true;
+    }
+
+    /// <summary>Returns the jobs to fetch now. If one is needed, others that will be needed soon are listed with it.</summary>
+    /// <remarks>The host passes on the jobs of each stream in the order of their offsets.</remarks>
+    public IReadOnlyList<WantedJob> Wanted()
+    {
+        if (_awaited.Count == 0 && _retried.Count == 0 && !(_hasUnreadMarks && jobs.IsFull) && !jobs.Claimed.Any(LacksContent))
+        {
+            return [];
+        }
+
+        _retried.RemoveWhere(progress.IsFinished);
+        IEnumerable<JobId> unknown = (jobs.IsFull ? UnreadMarks() : []).Concat(_awaited.Where(IsOutOfReach))
+            .Concat(_retried.Take(jobs.IsFull || !_readAhead.NeedsMore ? 0 : settings.MaxAckPending));
+        List<WantedJob> wanted = [.. unknown.Distinct().Select(id => new WantedJob(id, progress.MarkOf(id)?.Origin))];
+        if (jobs.Claimed.Any(LacksContent))
+        {
+            long bytes = 0;
+            wanted.AddRange(jobs.Upcoming().Take(4 * settings.ReadyMax).Where(LacksContent).Distinct()
+                .TakeWhile(job => (bytes += job.Facts.Bytes) - job.Facts.Bytes < settings.ShareBytes)
+                .Select(job => new WantedJob(job.Id, job.Mark.Origin)));
+        }
+
+        return wanted;
+    }
+
+    /// <summary>Returns the claimed large jobs whose parts the host must collect.</summary>
+    public IEnumerable<OpenJob> WantedLarge() => jobs.Claimed.Where(job => job is { Facts.IsLarge: true, Content: null });
+
+    /// <summary>Begins the reading, or begins it again after a reset.</summary>
+    public void Begin()
+    {
+        _read.Clear();
+        _awaited.Clear();
+        _retried.Clear();
+        _retried.UnionWith(progress.Marks.Where(job => job.Value.Origin is not null).Select(job => job.Id));
+        (Reading, _hasUnreadMarks) = (Reading + 1, true);
+    }
+
+    public void OnMarked(JobId id, Mark mark)
+    {
+        if (Reading > 0 && jobs.Find(id) is null)
+        {
+            _ = mark.Origin is null ? _hasUnreadMarks = true : _retried.Add(id);
+        }
+    }
+
+    public void Await(IEnumerable<JobId> claims)
+    {
+        _awaited.Clear();
+        _awaited.UnionWith(claims);
+    }
+
+    private static bool LacksContent(OpenJob job) => job is { Content: null, Facts.IsLarge: false };
+
+    /// <summary>A member that cannot read on fetches the jobs that others have marked, because they may be waiting for it.</summary>
+    /// <remarks>Each open job before a marked one with its key is marked too, so taking all in order keeps the keys' order.</remarks>
+    private JobId[] UnreadMarks()
+    {
+        JobId[] unread = !_hasUnreadMarks ? [] : [.. progress.Marks
+            .Where(job => job.Value.Origin is null && jobs.Find(job.Id) is null).Select(job => job.Id).Take(settings.ReadyMax)];
+        _hasUnreadMarks = unread.Length > 0;
+        return unread;
+    }
+
+    /// <summary>Tells whether the reading will not bring the job: it is a dead letter, or was passed as a delayed one.</summary>
+    private bool IsOutOfReach(JobId id) =>
+        progress.MarkOf(id) is { } mark && (mark.Origin is not null || id.At < _read.GetValueOrDefault(id.Stream));
+
+    private void Advance(JobRange message) => _read[message.Stream] = Offset.Max(_read.GetValueOrDefault(message.Stream), message.To);
+}

@@ -1,0 +1,71 @@
+using System.Runtime.InteropServices;
+
+namespace Bft.Messaging;
+
+/// <summary>What a member must know of a job while it does not keep the job's content.</summary>
+/// <param name="Id">The job.</param>
+/// <param name="DueMs">The time that its sender set for it, in milliseconds since 1970, or 0.</param>
+/// <param name="Key">The hash of its key, or 0 without one. Two keys with one hash only wait for each other.</param>
+/// <param name="Bytes">The size of its content in memory.</param>
+/// <param name="Partition">Its partition.</param>
+/// <param name="EndsBatch">Whether it is the last message of its batch.</param>
+/// <param name="IsLarge">Whether it is a large message, whose parts only the member that claims it collects.</param>
+[StructLayout(LayoutKind.Sequential, Pack = 4)]
+internal readonly record struct JobFacts(JobId Id, long DueMs, ulong Key, int Bytes, byte Partition, bool EndsBatch, bool IsLarge = false);
+
+/// <summary>A job that a member has read and that is not finished. Only the queue changes it.</summary>
+/// <param name="facts">What was read.</param>
+/// <param name="order">Its place among the jobs that this member has read.</param>
+internal sealed class OpenJob(JobFacts facts, long order)
+{
+    public JobFacts Facts => facts;
+
+    public JobId Id => facts.Id;
+
+    /// <summary>Jobs run in this order. A delayed job gets a new place when it becomes due.</summary>
+    public long Order { get; set; } = order;
+
+    public Stage Stage { get; set; }
+
+    public Mark Mark { get; set; } = new(Count: 0, Version: 0, Holder: 0, DueMs: 0, facts.Partition);
+
+    /// <summary>Whatever the host needs to deliver the job, or null if it must be fetched again.</summary>
+    public object? Content { get; set; }
+
+    /// <summary>The delivery that is running or has made it a dead letter, or null.</summary>
+    public JobDelivery? Delivery { get; set; }
+
+    /// <summary>Whether its sender's delay is over, so that it has its place among the jobs with its key.</summary>
+    public bool HasEntered { get; set; }
+
+    /// <summary>Whether this member's claim depends on the earlier jobs with its key.</summary>
+    public bool IsAhead { get; set; }
+
+    /// <summary>Whether it was finished while it ran here. It holds its key until that delivery ends.</summary>
+    public bool IsFinished { get; set; }
+
+    /// <summary>When its delay ends, or since when it has been able to run.</summary>
+    public long TimeMs { get; set; }
+
+    /// <summary>The number of this member's record that must be stored before the job runs.</summary>
+    public long RecordNumber { get; set; }
+
+    public KeyQueue? Queue { get; set; }
+
+    public LinkedListNode<OpenJob>? InQueue { get; set; }
+
+    public LinkedListNode<OpenJob>? InCache { get; set; }
+
+    public ulong PartitionBit => Partitions.Bit(facts.Partition);
+}
+
+/// <summary>The open jobs with one key, in order.</summary>
+internal sealed class KeyQueue
+{
+    public LinkedList<OpenJob> Jobs { get; } = []; // bound: the open jobs
+
+    /// <summary>How many of them are claimed to run next, here or elsewhere, or are running.</summary>
+    public int Taken { get; set; }
+
+    public bool IsRunning { get; set; }
+}

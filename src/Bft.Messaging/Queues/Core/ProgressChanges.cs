@@ -1,0 +1,56 @@
+namespace Bft.Messaging;
+
+/// <summary>Applies what one member or command decides to the progress, and collects it for the next record.</summary>
+internal sealed class ProgressChanges(TopicProgress progress)
+{
+    private TopicProgress _unrecorded = new();
+
+    /// <summary>Whether a change should be recorded without waiting for another.</summary>
+    public bool HasNews { get; private set; }
+
+    /// <summary>The number of the record that will carry the next change.</summary>
+    public long NextRecord { get; private set; } = 1;
+
+    public long Generation => progress.Generation;
+
+    /// <summary>Returns the job's mark, with the deliveries that version 0.2.0 has recorded.</summary>
+    public Mark MarkOf(OpenJob job) =>
+        progress.Version1?.MarkOf(job.Id, job.Facts.Partition) is { } old && old.Count > job.Mark.Count ? old : job.Mark;
+
+    public bool IsDoneByVersion1(OpenJob job) => progress.Version1?.IsDone(job.Id, job.Facts.Partition) == true;
+
+    public void Finish(JobRange range, bool isNews = true)
+    {
+        _unrecorded.Finish(range);
+        HasNews |= isNews;
+        progress.Finish(range);
+    }
+
+    public void Mark(JobId id, Mark mark)
+    {
+        _unrecorded.SetMark(id, mark);
+        HasNews = true;
+        progress.SetMark(id, mark);
+    }
+
+    /// <summary>Gives a job the oldest of all marks, unless it has one. That changes nothing but that the others know of it.</summary>
+    public void Announce(OpenJob job)
+    {
+        if (progress.MarkOf(job.Id) is null)
+        {
+            Mark(job.Id, job.Mark);
+        }
+    }
+
+    /// <summary>Forgets the changes, because they belong to progress that was reset.</summary>
+    public void Discard() => (_unrecorded, HasNews) = (new TopicProgress(), false);
+
+    /// <summary>Returns the changes since the last call.</summary>
+    public ProgressSection Take(string subject)
+    {
+        ProgressSection section = _unrecorded.ToSection(subject) with { Generation = progress.Generation };
+        Discard();
+        NextRecord++;
+        return section;
+    }
+}

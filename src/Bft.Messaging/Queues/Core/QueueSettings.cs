@@ -1,0 +1,28 @@
+namespace Bft.Messaging;
+
+/// <summary>The options and limits of one member. The simulator makes the limits small, so that it reaches them.</summary>
+/// <param name="MaxAckPending">The most jobs that the member claims.</param>
+/// <param name="MaxDeliver">The deliveries after which a job becomes a dead letter.</param>
+/// <param name="AckWaitMs">The time after which a delivery has overrun, or null for never.</param>
+/// <param name="AwaitsHandlers">Whether a delivery that has overrun goes on until the host ends it.</param>
+internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? AckWaitMs, bool AwaitsHandlers)
+{
+    /// <summary>Reading pauses at this many open jobs, without those whose sender has delayed them.</summary>
+    public int OpenMax { get; init; } = 250_000;
+
+    /// <summary>Reading pauses at this many jobs whose sender has delayed them.</summary>
+    public int DelayedMax { get; init; } = 2_000_000;
+
+    /// <summary>A member reads ahead until this many jobs of all partitions could run.</summary>
+    public int ReadyMax { get; init; } = 16_384;
+
+    /// <summary>The limit of the content that is kept. A third of it bounds reading ahead, claims and one fetch.</summary>
+    public long CacheBytesMax { get; init; } = 48 << 20;
+
+    /// <summary>The longest payload of a message in the group's topic.</summary>
+    public int PayloadBytesMax { get; init; } = int.MaxValue;
+
+    public GroupRetention Retention { get; init; }
+
+    public long ShareBytes => CacheBytesMax / 3;
+}

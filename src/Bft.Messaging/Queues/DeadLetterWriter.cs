@@ -1,0 +1,38 @@
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Publishes a member's dead letters. A job is finished only when its dead letter is certified.</summary>
+internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, SharedMember shared)
+{
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        Topic topic = new(options.DeadLetterTopic!);
+        while (true)
+        {
+            // The jobs stay in the member's list until they are certified, so that a stop can wait for them.
+            Letter[] letters = await shared.WhenAsync(Peek, isChore: true, cancellationToken).ConfigureAwait(false);
+            await Task.WhenAll(letters.Where(letter => letter.IsNeeded).Select(letter => bus.Publishers.SendAsync(
+                topic,
+                DeadLetters.Of(letter.Job, letter.Deliveries, letter.Reason, options.Group, bus.Client.Cluster.Limits),
+                cancellationToken))).ConfigureAwait(false);
+            foreach (Letter letter in letters)
+            {
+                shared.Change(member => member.Dispatcher.Ack(member.Dispatcher.DeadLetters.Dequeue().Delivery));
+                if (letter.IsNeeded)
+                {
+                    options.OnDeadLetter?.Invoke(letter.Job.Position, letter.Reason);
+                }
+            }
+        }
+    }
+
+    private static Letter[]? Peek(QueueMember member) => member.Dispatcher.DeadLetters.Count == 0 ? null :
+    [
+        .. member.Dispatcher.DeadLetters.Select(dead => new Letter(
+            (ReceivedMessage)dead.Delivery.Content, member.Dispatcher.DeliveriesOf(dead.Delivery), dead.Reason, !dead.Delivery.Job.IsFinished)),
+    ];
+
+    /// <summary>A letter is not needed if a late acknowledgement has finished its job.</summary>
+    private sealed record Letter(ReceivedMessage Job, int Deliveries, string Reason, bool IsNeeded);
+}

@@ -1,0 +1,155 @@
+namespace Bft.Messaging;
+
+/// <summary>A message of a group's topic.</summary>
+/// <param name="Stream">Its stream.</param>
+/// <param name="Sequence">The number of its batch.</param>
+/// <param name="Subject">Its subject, which names the topic whose jobs the writer works on.</param>
+/// <param name="Payload">A record of version 1, or a part of one of version 2.</param>
+/// <param name="Bytes">What it counts towards the topic's retention.</param>
+internal readonly record struct GroupMessage(StreamKey Stream, ulong Sequence, string Subject, ReadOnlyMemory<byte> Payload, int Bytes);
+
+/// <summary>What a message turned out to be. For a part of an unfinished record, nothing is set.</summary>
+internal readonly record struct LogEntry(ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false);
+
+/// <summary>A group's progress in all its topics, as read from the group's topic, and whether retention has left it whole.</summary>
+/// <remarks>
+/// The progress in a topic is whole if a snapshot covers every batch that retention has deleted. A record of version 1
+/// serves as a snapshot of its own topic. Every member follows all topics, so that its snapshots keep them all.
+/// </remarks>
+internal sealed class GroupLog
+{
+    public const int TopicsMax = 65_536;
+
+    private readonly RecordAssembler _assembler = new();
+    private readonly Dictionary<string, Entry> _topics = new(StringComparer.Ordinal); // bound: TopicsMax
+    private readonly Dictionary<StreamKey, ulong> _heard = []; // bound: the streams of the group's topic
+    private readonly Dictionary<StreamKey, ulong> _floors = []; // where retention made the reading skip to; bound: the same
+    private readonly Dictionary<StreamKey, ulong> _covered = []; // by snapshots that have all topics; bound: the same
+
+    public bool HasHistory { get; private set; }
+
+    /// <summary>The subjects of the topics that the group is known to have worked on.</summary>
+    public IEnumerable<string> Subjects => _topics.Keys;
+
+    public static bool IsSubject(string text) => text.Length == 32 && text.All(char.IsAsciiHexDigitLower);
+
+    public bool Knows(string subject) => _topics.ContainsKey(subject);
+
+    /// <summary>Returns the progress in a topic, which is empty if there is none.</summary>
+    public TopicProgress ProgressOf(string subject) => EntryOf(subject).Progress;
+
+    /// <summary>Tells whether nothing that the group has recorded about a topic can be missing.</summary>
+    public bool IsWhole(string subject) => CoversGaps(_topics.GetValueOrDefault(subject)?.Covered);
+
+    /// <summary>Declares that the progress in a topic is whole as it is now. The next snapshot tells the others.</summary>
+    public void Vouch(string subject) => Raise(EntryOf(subject).Covered, _floors);
+
+    /// <summary>Retention has deleted the batches of a stream below <paramref name="floor"/> before they were read.</summary>
+    public void OnGap(StreamKey stream, ulong floor) => _floors[stream] = Math.Max(floor, _floors.GetValueOrDefault(stream));
+
+    /// <summary>All that the topic held at the start was read, so every gap in it is known.</summary>
+    public void OnHistoryRead()
+    {
+        HasHistory = true;
+        foreach (Entry topic in _topics.Values.Where(topic => topic.HasVersion1))
+        {
+            Raise(topic.Covered, _floors);
+        }
+    }
+
+    public LogEntry OnMessage(GroupMessage message)
+    {
+        LogEntry entry = Read(message);
+        if (!_assembler.IsInRecord(message.Stream))
+        {
+            _heard[message.Stream] = message.Sequence + 1;
+        }
+
+        return entry;
+    }
+
+    /// <summary>Returns a snapshot of every topic whose progress is whole. Encode it before the next change.</summary>
+    public ProgressRecord Snapshot(MemberState member)
+    {
+        Dictionary<StreamKey, ulong> covers = new(_heard);
+        Raise(covers, _floors);
+        bool hasAllTopics = CoversGaps(null);
+        return new ProgressRecord(
+            member,
+            [.. _topics.Where(topic => hasAllTopics || IsWhole(topic.Key)).Select(topic => topic.Value.Progress.ToSection(topic.Key))],
+            new SnapshotScope(covers, hasAllTopics));
+    }
+
+    private static void Raise(Dictionary<StreamKey, ulong> numbers, IEnumerable<KeyValuePair<StreamKey, ulong>> to)
+    {
+        foreach ((StreamKey stream, ulong number) in to)
+        {
+            numbers[stream] = Math.Max(number, numbers.GetValueOrDefault(stream));
+        }
+    }
+
+    private bool CoversGaps(Dictionary<StreamKey, ulong>? also) => _floors.All(gap =>
+        _covered.GetValueOrDefault(gap.Key) >= gap.Value || also?.GetValueOrDefault(gap.Key) >= gap.Value);
+
+    private Entry EntryOf(string subject) => _topics.TryGetValue(subject, out Entry? known) ? known : _topics[subject] = new Entry();
+
+    private bool HasRoomFor(IEnumerable<string> subjects) => _topics.Count + subjects.Count(subject => !Knows(subject)) <= TopicsMax;
+
+    private LogEntry Read(GroupMessage message)
+    {
+        if (RecordCodec.TryParsePart(message.Payload) is not { } part)
+        {
+            return IsSubject(message.Subject) && HasRoomFor([message.Subject]) && GroupRecord.TryParse(message.Payload.ToArray()) is { } old
+                ? Apply(message, old)
+                : new LogEntry(IsMalformed: true);
+        }
+
+        return _assembler.Add(message.Stream, message.Sequence, part) is not { } joined ? default
+            : RecordCodec.TryParse(joined, part.IsCompressed) is { } record && HasRoomFor(record.Sections.Select(one => one.Subject))
+                ? Apply(message, record)
+                : new LogEntry(IsMalformed: true);
+    }
+
+    private LogEntry Apply(GroupMessage message, GroupRecord record)
+    {
+        Entry topic = EntryOf(message.Subject);
+        topic.Progress.MergeVersion1(message.Stream, record);
+        topic.HasVersion1 = true;
+        if (HasHistory)
+        {
+            Vouch(message.Subject);
+        }
+
+        return new LogEntry(Version1: record);
+    }
+
+    private LogEntry Apply(GroupMessage message, ProgressRecord record)
+    {
+        foreach (ProgressSection section in record.Sections)
+        {
+            ProgressOf(section.Subject).Merge(section);
+        }
+
+        if (record.Snapshot is { } scope)
+        {
+            KeyValuePair<StreamKey, ulong>[] covers = [.. scope.Covers, new(message.Stream, message.Sequence + 1)];
+            foreach (Dictionary<StreamKey, ulong> covered in
+                scope.HasAllTopics ? [_covered] : record.Sections.Select(section => EntryOf(section.Subject).Covered))
+            {
+                Raise(covered, covers);
+            }
+        }
+
+        return new LogEntry(record);
+    }
+
+    private sealed class Entry
+    {
+        public TopicProgress Progress { get; } = new();
+
+        /// <summary>What is covered for this topic although it may not be for all.</summary>
+        public Dictionary<StreamKey, ulong> Covered { get; } = []; // bound: the streams of the group's topic
+
+        public bool HasVersion1 { get; set; }
+    }
+}

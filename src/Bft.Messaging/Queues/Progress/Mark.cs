@@ -1,0 +1,57 @@
+using Bft.Client;
+
+namespace Bft.Messaging;
+
+/// <summary>What a group knows about a job's part in crashes.</summary>
+[Flags]
+internal enum Suspicion : byte
+{
+    None = 0,
+
+    /// <summary>The member that last held the job crashed or fell silent.</summary>
+    Crashed = 1,
+
+    /// <summary>That member held no other job, so the crash was this job's doing.</summary>
+    CrashedAlone = 2,
+
+    /// <summary>The present holder runs nothing else beside the job.</summary>
+    RunsAlone = 4,
+}
+
+/// <summary>The state of an open job that was claimed or retried. Of two marks, every member keeps the same one.</summary>
+/// <param name="Count">The deliveries that have ended, or that a crash may have ended.</param>
+/// <param name="Version">Grows with each change of the holder, and begins at 0 with each count.</param>
+/// <param name="Holder">The run of the member that has claimed the next delivery, or 0.</param>
+/// <param name="DueMs">The time before which the job must not come again, in milliseconds since 1970.</param>
+/// <param name="Partition">The job's partition.</param>
+/// <param name="Suspicion">The job's part in crashes.</param>
+/// <param name="Origin">For a retried dead letter, where the job itself is.</param>
+internal readonly record struct Mark(
+    int Count, int Version, ulong Holder, long DueMs, byte Partition, Suspicion Suspicion = Suspicion.None, Origin? Origin = null)
+{
+    /// <summary>The highest count and version that a record can hold.</summary>
+    public const int NumberMax = 1 << 30;
+
+    public bool IsNewerThan(Mark other) =>
+        (Count, Version, Holder, DueMs, (byte)Suspicion).CompareTo(
+            (other.Count, other.Version, other.Holder, other.DueMs, (byte)other.Suspicion)) > 0;
+
+    /// <summary>Returns the mark that gives the next delivery to a member, or with 0 to nobody.</summary>
+    public Mark HeldBy(ulong holder, bool isAlone = false) => this with
+    {
+        Version = Math.Min(Version + 1, NumberMax),
+        Holder = holder,
+        Suspicion = isAlone ? Suspicion | Suspicion.RunsAlone : Suspicion & ~Suspicion.RunsAlone,
+    };
+
+    /// <summary>Returns the mark that counts the claimed delivery as ended without success.</summary>
+    public Mark Counted(long dueMs, Suspicion suspicion = Suspicion.None) =>
+        this with { Count = Math.Min(Count + 1, NumberMax), Version = 0, Holder = 0, DueMs = dueMs, Suspicion = suspicion };
+
+    /// <summary>Returns the mark that counts the claimed delivery as ended by its holder's crash.</summary>
+    public Mark Crashed() =>
+        Counted(dueMs: 0, Suspicion.HasFlag(Suspicion.RunsAlone) ? Suspicion.Crashed | Suspicion.CrashedAlone : Suspicion.Crashed);
+}
+
+/// <summary>The position of the job that a dead letter stands for.</summary>
+internal sealed record Origin(MessagePosition Job);

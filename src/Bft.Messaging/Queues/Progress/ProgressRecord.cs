@@ -1,0 +1,52 @@
+namespace Bft.Messaging;
+
+/// <summary>Changes of the progress in one topic, or in a snapshot all of it.</summary>
+/// <param name="Subject">Names the topic of the jobs.</param>
+/// <param name="Generation">See <see cref="TopicProgress.Generation"/>.</param>
+/// <param name="Finished">Finished ranges, in order within each stream.</param>
+/// <param name="Marks">Marks, in order within each stream.</param>
+/// <param name="Version1">What is left of the progress of version 0.2.0.</param>
+internal sealed record ProgressSection(
+    string Subject, long Generation, IEnumerable<JobRange> Finished, IEnumerable<(JobId Id, Mark Value)> Marks, GroupRecord? Version1 = null);
+
+/// <summary>What a member says about itself in each record.</summary>
+internal sealed record MemberState
+{
+    /// <summary>A random number for the member's process. It is 0 in a record of an operator's command.</summary>
+    public ulong Run { get; init; }
+
+    /// <summary>Counts the run's records from 1.</summary>
+    public long Number { get; init; }
+
+    /// <summary>The member's clock, in milliseconds since 1970.</summary>
+    public long TimeMs { get; init; }
+
+    /// <summary>The partitions whose jobs the member assigns.</summary>
+    public ulong Held { get; init; }
+
+    /// <summary>The member has an idle handler whenever it holds fewer claims than this.</summary>
+    public int Capacity { get; init; }
+
+    /// <summary>How many jobs beyond its capacity the member would finish within moments.</summary>
+    public int Prefetch { get; init; }
+
+    /// <summary>Whether this is the run's last record. The run has then given back every job that it knew of.</summary>
+    public bool IsLeaving { get; init; }
+
+    /// <summary>Whether every member must answer with a record.</summary>
+    public bool IsRollCall { get; init; }
+
+    /// <summary>Whether the member lacks progress that retention has deleted, and asks the others for a snapshot.</summary>
+    public bool WantsSnapshot { get; init; }
+
+    /// <summary>The runs that did not answer a roll call.</summary>
+    public IReadOnlyList<ulong> Dropped { get; init; } = [];
+}
+
+/// <summary>Makes a record a snapshot, which replaces all records that it covers.</summary>
+/// <param name="Covers">For each stream of the group's topic, the first batch that the snapshot may not include.</param>
+/// <param name="HasAllTopics">False if the progress in a topic that it does not list may have been lost.</param>
+internal sealed record SnapshotScope(IReadOnlyDictionary<StreamKey, ulong> Covers, bool HasAllTopics);
+
+/// <summary>A group record of version 2. <see cref="RecordCodec"/> turns it into one or more messages.</summary>
+internal sealed record ProgressRecord(MemberState Member, IReadOnlyList<ProgressSection> Sections, SnapshotScope? Snapshot = null);

@@ -1,0 +1,134 @@
+namespace Bft.Messaging;
+
+/// <summary>Is told of each change of a <see cref="TopicProgress"/>, whichever member made it.</summary>
+internal interface IProgressListener
+{
+    void OnFinished(JobRange range);
+
+    void OnMarked(JobId id, Mark mark);
+
+    /// <summary>An operator has replaced all progress.</summary>
+    void OnReset();
+}
+
+/// <summary>What a group has done with one topic: the ranges of finished jobs, and a mark for each open job that was claimed.</summary>
+/// <remarks>Progress merges to the same result in any order, so members need no consensus.</remarks>
+internal sealed class TopicProgress
+{
+    private readonly Dictionary<StreamKey, RangeSet> _finished = []; // bound: the streams of the topic and of its dead letters
+    private readonly HashSet<JobId> _claimed = []; // bound: MaxAckPending for each member
+    private JobMap<Mark> _marks = new(); // bound: the members' open jobs
+
+    /// <summary>Grows with each reset. Progress of a lower generation is ignored.</summary>
+    public long Generation { get; private set; }
+
+    /// <summary>What members of version 0.2.0 have recorded, or null.</summary>
+    public Version1Progress? Version1 { get; private set; }
+
+    public IProgressListener? Listener { get; set; }
+
+    public bool IsEmpty => _finished.Count == 0 && _marks.Count == 0;
+
+    /// <summary>The finished ranges, in order within each stream.</summary>
+    public IEnumerable<JobRange> Finished =>
+        _finished.SelectMany(stream => stream.Value.Ranges.Select(range => new JobRange(stream.Key, range.From, range.To)));
+
+    public IEnumerable<(JobId Id, Mark Value)> Marks => _marks.Entries;
+
+    /// <summary>The jobs whose mark has a holder.</summary>
+    public IReadOnlyCollection<JobId> Claimed => _claimed;
+
+    /// <summary>Returns the first offset from this job on that is not known to be finished.</summary>
+    public Offset SkipFinished(JobId id) => _finished.TryGetValue(id.Stream, out RangeSet? ranges) ? ranges.Skip(id.At) : id.At;
+
+    public bool IsFinished(JobId id) => SkipFinished(id) != id.At;
+
+    /// <summary>Also knows the jobs that version 0.2.0 finished, which it recorded for each partition.</summary>
+    public bool IsFinished(JobId id, int partition) => IsFinished(id) || Version1?.IsDone(id, partition) == true;
+
+    public Mark? MarkOf(JobId id) => _marks.TryGet(id, out Mark mark) ? mark : null;
+
+    public void Finish(JobRange range)
+    {
+        if (!_finished.TryGetValue(range.Stream, out RangeSet? ranges))
+        {
+            _finished.Add(range.Stream, ranges = new RangeSet());
+        }
+
+        if (!ranges.Add(range.From, range.To))
+        {
+            return;
+        }
+
+        foreach (JobId id in _marks.In(range))
+        {
+            _marks.Remove(id);
+            _claimed.Remove(id);
+        }
+
+        Listener?.OnFinished(range);
+    }
+
+    /// <summary>Takes a mark unless the job is finished or has a newer one.</summary>
+    public void SetMark(JobId id, Mark mark)
+    {
+        if ((_marks.TryGet(id, out Mark known) && !mark.IsNewerThan(known)) || IsFinished(id))
+        {
+            return;
+        }
+
+        _marks.Set(id, mark);
+        _ = mark.Holder == 0 ? _claimed.Remove(id) : _claimed.Add(id);
+        Listener?.OnMarked(id, mark);
+    }
+
+    public void Merge(ProgressSection section)
+    {
+        if (section.Generation < Generation)
+        {
+            return;
+        }
+
+        if (section.Generation > Generation)
+        {
+            Reset(section.Generation);
+        }
+
+        foreach (JobRange range in section.Finished)
+        {
+            Finish(range);
+        }
+
+        foreach ((JobId id, Mark mark) in section.Marks)
+        {
+            SetMark(id, mark);
+        }
+
+        if (section.Version1 is { } old)
+        {
+            MergeVersion1(from: null, old);
+        }
+    }
+
+    /// <param name="from">The stream of the member that wrote the record, or null if nothing will replace the record.</param>
+    /// <param name="record">The record. After a reset it counts for nothing.</param>
+    public void MergeVersion1(StreamKey? from, GroupRecord record)
+    {
+        if (Generation == 0)
+        {
+            (Version1 ??= new Version1Progress(this)).Merge(from, record);
+        }
+    }
+
+    /// <summary>Forgets all progress.</summary>
+    public void Reset(long generation)
+    {
+        _finished.Clear();
+        _claimed.Clear();
+        (Generation, Version1, _marks) = (generation, null, new JobMap<Mark>());
+        Listener?.OnReset();
+    }
+
+    /// <summary>The section refers to this object, so encode it before the next change.</summary>
+    public ProgressSection ToSection(string subject) => new(subject, Generation, Finished, Marks, Version1?.Remainder());
+}

@@ -1,0 +1,80 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Messaging;
+
+/// <summary>The streams of a topic that a consumer knows, with their ends. Records name them only by a key. Thread-safe.</summary>
+internal sealed class TopicStreams(BftClient client, Topic topic)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    private readonly Dictionary<StreamKey, (StreamId Stream, Sequence End)> _streams = []; // bound: the topic's streams
+    private readonly Lock _gate = new();
+
+    public BftClient Client => client;
+
+    public Topic Topic => topic;
+
+    /// <summary>Returns a topic's end. A worker outlasts the time in which too few witnesses take the last batches.</summary>
+    public static async Task<Cursor> HeadAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                return await client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
+            }
+            catch (EndNotReachedException)
+            {
+                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Asks the witnesses for all streams. Returns whether there is one.</summary>
+    public async Task<bool> RefreshAsync(CancellationToken cancellationToken)
+    {
+        Cursor head = await HeadAsync(client, topic, cancellationToken).ConfigureAwait(false);
+        foreach ((StreamId stream, CursorPosition end) in head.Positions)
+        {
+            Note(stream, end.Next);
+        }
+
+        return head.Positions.Count > 0;
+    }
+
+    public void Note(StreamId stream, Sequence end)
+    {
+        StreamKey key = StreamKey.Of(stream);
+        lock (_gate)
+        {
+            _streams[key] = _streams.TryGetValue(key, out (StreamId, Sequence End) known) && known.End > end ? known : (stream, end);
+        }
+    }
+
+    public MessagePosition? PositionOf(JobId job)
+    {
+        lock (_gate)
+        {
+            return _streams.TryGetValue(job.Stream, out (StreamId Stream, Sequence) known)
+                ? new MessagePosition(known.Stream, new Sequence(job.At.Sequence), job.At.Index)
+                : null;
+        }
+    }
+
+    /// <summary>Returns a cursor past all that is known.</summary>
+    public Cursor Ends()
+    {
+        Cursor ends = new(topic);
+        lock (_gate)
+        {
+            foreach ((StreamId stream, Sequence end) in _streams.Values)
+            {
+                ends.Set(stream, new CursorPosition(end));
+            }
+        }
+
+        return ends;
+    }
+}

@@ -1,0 +1,104 @@
+namespace Bft.Messaging.Tests;
+
+public sealed class GroupLogTests
+{
+    private static readonly string First = new('a', 32), Second = new('b', 32);
+    private static readonly StreamKey Writer = new(1, 0), Other = new(2, 0);
+    private static readonly JobId Job = new(new StreamKey(9, 0), default);
+
+    private readonly GroupLog _log = new();
+
+    [Fact]
+    public void Progress_is_whole_only_if_a_snapshot_covers_every_gap()
+    {
+        Assert.True(_log.IsWhole(First));
+        _log.OnGap(Other, floor: 5);
+        Read(_log, Writer, 0, Snapshot(covered: 4));
+        Assert.False(_log.IsWhole(First));
+
+        Read(_log, Writer, 1, Snapshot(covered: 5));
+        Assert.True(_log.IsWhole(First) && _log.IsWhole(Second));
+
+        _log.OnGap(Other, floor: 6);
+        Assert.False(_log.IsWhole(First));
+    }
+
+    [Fact]
+    public void A_snapshot_covers_its_own_stream_up_to_itself()
+    {
+        _log.OnGap(Writer, floor: 7);
+        Read(_log, Writer, 7, Snapshot(covered: 0));
+
+        Assert.True(_log.IsWhole(First));
+    }
+
+    [Fact]
+    public void A_snapshot_whose_first_part_was_deleted_counts_for_nothing()
+    {
+        IReadOnlyList<byte[]> parts = RecordCodec.Encode(Snapshot(covered: 0), payloadBytesMax: 30);
+        _log.OnGap(Writer, floor: 1);
+
+        Assert.All(Enumerable.Range(1, parts.Count - 1), i => Assert.Equal(default, _log.OnMessage(new(Writer, (ulong)i, First, parts[i], 30))));
+        Assert.False(_log.IsWhole(First) || _log.ProgressOf(First).IsFinished(Job));
+    }
+
+    [Fact]
+    public void A_snapshot_does_not_cover_a_record_that_is_half_read()
+    {
+        Read(_log, Other, 0, Changes(First));
+        _log.OnMessage(new GroupMessage(Other, 1, First, RecordCodec.Encode(Changes(Second), payloadBytesMax: 30)[0], 30));
+
+        Assert.Equal(1UL, _log.Snapshot(new MemberState()).Snapshot!.Covers[Other]);
+    }
+
+    [Fact]
+    public void A_snapshot_keeps_the_progress_in_all_topics()
+    {
+        Read(_log, Other, 0, Changes(First));
+        Read(_log, Other, 1, Changes(Second));
+        GroupLog newcomer = new();
+        newcomer.OnGap(Other, floor: 2);
+        Read(newcomer, Writer, 0, _log.Snapshot(new MemberState()));
+
+        Assert.All([First, Second], subject => Assert.True(newcomer.IsWhole(subject) && newcomer.ProgressOf(subject).IsFinished(Job)));
+    }
+
+    [Fact]
+    public void A_reset_makes_its_own_topic_whole_and_outlasts_older_records()
+    {
+        GroupLog newcomer = new();
+        foreach (GroupLog log in (GroupLog[])[_log, newcomer])
+        {
+            log.OnGap(Other, floor: 2);
+            Read(log, Other, 2, Changes(First));
+            Read(log, Other, 3, Changes(Second));
+        }
+
+        _log.ProgressOf(First).Reset(generation: 1);
+        _log.Vouch(First);
+        Read(newcomer, Writer, 0, _log.Snapshot(new MemberState()));
+        Read(newcomer, Other, 4, Changes(First));
+
+        Assert.Equal((true, false), (newcomer.IsWhole(First), newcomer.IsWhole(Second)));
+        Assert.False(newcomer.ProgressOf(First).IsFinished(Job));
+    }
+
+    [Fact]
+    public void A_record_of_version_1_makes_its_own_topic_whole()
+    {
+        byte[] old = new GroupRecord(1, IsLeaving: true, 0, new(), new(), new Dictionary<Client.MessagePosition, Attempt>()).Encode();
+        _log.OnMessage(new GroupMessage(Writer, 0, First, old, old.Length));
+        _log.OnGap(Other, floor: 9);
+        _log.OnHistoryRead();
+
+        Assert.Equal((true, false), (_log.IsWhole(First), _log.IsWhole(Second)));
+    }
+
+    private static ProgressRecord Changes(string subject) => new(new MemberState(), [new(subject, 0, [Job.Range(endsBatch: true)], [])]);
+
+    private static ProgressRecord Snapshot(ulong covered) =>
+        Changes(First) with { Snapshot = new SnapshotScope(new Dictionary<StreamKey, ulong> { [Other] = covered }, HasAllTopics: true) };
+
+    private static void Read(GroupLog log, StreamKey stream, ulong sequence, ProgressRecord record) =>
+        Assert.NotNull(log.OnMessage(new GroupMessage(stream, sequence, First, RecordCodec.Encode(record, int.MaxValue)[0], 100)).Record);
+}

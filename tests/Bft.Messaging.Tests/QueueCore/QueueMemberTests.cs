@@ -1,0 +1,112 @@
+namespace Bft.Messaging.Tests;
+
+/// <summary>Cases that the simulator's profile <c>groups</c> is too small or too random for.</summary>
+public sealed class QueueMemberTests
+{
+    [Fact]
+    public void A_group_with_65536_finished_streams_works_under_a_retention_of_4_MB()
+    {
+        const int Streams = 65_536;
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup.Host first = group.Join();
+        int done = 0;
+        foreach (int[] streams in Enumerable.Range(0, Streams).Chunk(128))
+        {
+            Array.ForEach(streams, stream => first.Member.Intake.OnRead(JobIn(stream, batch: 0), "job"));
+            done += Work(group, first);
+        }
+
+        first.Store(first.Member.End());
+        Assert.Equal((Streams, true, null), (done, group.HasDeleted, first.Member.OversizedBytes));
+
+        MemoryGroup.Host second = group.Join();
+        group.Settle(second);
+        Assert.DoesNotContain(Enumerable.Range(0, Streams), stream => second.Member.Intake.PositionIn(JobIn(stream, 0).Id.Stream) != new Offset(1, 0));
+        second.Member.Intake.OnRead(JobIn(stream: 7, batch: 1), "job");
+        OutgoingRecord claim = second.Next()!;
+        second.Store(claim);
+
+        Assert.InRange(Assert.Single(claim.Parts).Length, 1, 100);
+        Assert.Equal((1, false), (Work(group, second), second.Member.HasLostProgress));
+    }
+
+    [Fact]
+    public void An_idle_owner_whose_records_were_deleted_and_a_newcomer_do_not_both_run_a_job()
+    {
+        MemoryGroup group = new(retainBytes: 200_000);
+        MemoryGroup.Host idle = group.Join(), busy = group.Join(topic: 'b');
+        group.Settle(idle, busy);
+
+        // A member of another topic writes a snapshot, and retention deletes everything before it.
+        for (ulong batch = 0; batch < 100; batch++)
+        {
+            busy.Member.Intake.OnRead(JobIn(stream: 1, batch), "job");
+            Work(group, busy);
+            idle.Read(isLive: true);
+        }
+
+        // The job comes when the newcomer has taken all partitions and the owner has not heard that yet.
+        group.NowMs += 60_000;
+        MemoryGroup.Host newcomer = group.Join();
+        group.Settle(newcomer);
+        JobFacts job = JobIn(stream: 2, batch: 0);
+        idle.Member.Intake.OnRead(job, "job");
+        newcomer.Member.Intake.OnRead(job, "job");
+        OutgoingRecord? late = idle.Next();
+        group.Settle(newcomer);
+        Assert.NotNull(newcomer.Member.TryTake());
+        idle.Store(late);
+
+        // Streams are read in any order, so the owner may hear itself before it hears the newcomer.
+        idle.Member.OnMessage(new GroupMessage(new StreamKey(1, 0), 1000, new string('a', 32), late!.Parts[0], 100), isLive: true);
+        Assert.Null(idle.Member.TryTake());
+    }
+
+    [Fact]
+    public void The_job_of_a_member_that_has_left_is_taken_back_although_its_owner_is_dead()
+    {
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup.Host owner = group.Join();
+        owner.Member.Dispatcher.Demand = 0;
+        MemoryGroup.Host leaver = group.Join();
+        group.Settle(owner, leaver);
+        MemoryGroup.Host last = group.Join();
+        last.Member.Dispatcher.Demand = 0;
+        group.Settle(owner, leaver, last);
+        ulong owned = Partitions.AssignedTo(own: 1, [2, 3]);
+        JobFacts job = JobIn(stream: 1, batch: 0) with { Partition = (byte)Partitions.In(owned).First() };
+        Array.ForEach([owner, leaver, last], host => host.Member.Intake.OnRead(job, "job"));
+
+        // The owner lends the job while the other member leaves, and then it crashes.
+        group.NowMs += 100;
+        leaver.Store(leaver.Member.End());
+        owner.Store(owner.Next());
+        last.Member.Dispatcher.Demand = 1;
+        int done = 0;
+        for (; group.NowMs < 15_000; group.NowMs += 500)
+        {
+            done += Work(group, last);
+        }
+
+        Assert.Equal(1, done);
+    }
+
+    private static JobFacts JobIn(int stream, ulong batch)
+    {
+        StreamKey key = new(Partitions.Mix((ulong)stream), (uint)(Partitions.Mix(~(ulong)stream) >> 32));
+        return new JobFacts(new JobId(key, new Offset(batch, 0)), DueMs: 0, Key: 0, Bytes: 10, (byte)(key.Low % Partitions.Count), EndsBatch: true);
+    }
+
+    private static int Work(MemoryGroup group, MemoryGroup.Host host)
+    {
+        group.Settle(host);
+        int done = 0;
+        for (; host.Member.TryTake() is { } delivery; done++)
+        {
+            host.Member.Dispatcher.Ack(delivery);
+        }
+
+        group.Settle(host);
+        return done;
+    }
+}
