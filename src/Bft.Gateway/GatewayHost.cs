@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Bft.Client;
 using Bft.Messaging;
-using Bft.Node;
+using Bft.ServiceDefaults;
 using Bft.Storage;
 using Bft.Wire.Frames;
 using Microsoft.AspNetCore.Builder;
@@ -32,24 +32,18 @@ internal static class GatewayHost
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
         using Monitoring monitoring = new(LogTo(lines));
         await using MessageBus bus = client.CreateBus();
+        await using PublisherPool publishers = new(client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, Limits.Topics);
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using CancellationTokenSource stopped = new();
-        Hub hub = new(client, bus, options, monitoring, folder, stopping.Token);
+        Hub hub = new(bus, publishers, options, monitoring, folder, stopping.Token);
         Broker broker = new(hub);
-        using HttpApi api = new(hub, broker);
-        lock (hub.Gate)
-        {
-            hub.State.Load<TopicFeed.Saved>(TopicFeed.Kind, saved => hub.Feeds.GetValueOrDefault(new(saved.Topic))?.Restore(saved));
-            broker.Load();
-            api.Events.Cursors.Load();
-        }
-
-        monitoring.Meter.CreateObservableGauge("bft_gateway_sessions", () => broker.SessionCount, description: "MQTT sessions, connected or not.");
+        using HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, input, output, address));
         Task saving = Task.Run(() => hub.State.RunAsync(stopped.Token), CancellationToken.None);
-        Task[] loops = [broker.RunAsync(), .. hub.Feeds.Values.Select(feed => Task.Run(feed.RunAsync, CancellationToken.None))];
+        Task[] loops =
+            [broker.RunAsync(), SettingsReport.RunAsync(hub), .. hub.Feeds.Select(feed => Task.Run(feed.RunAsync, CancellationToken.None))];
         try
         {
-            await ServeAsync(hub, broker, api, Task.WhenAny([saving, .. loops]));
+            await ServeAsync(hub, publishers, broker, api, Task.WhenAny([saving, .. loops]));
         }
         finally
         {
@@ -62,21 +56,21 @@ internal static class GatewayHost
         monitoring.Log.Stopped();
     }
 
-    private static async Task ServeAsync(Hub hub, Broker broker, HttpApi api, Task ended)
+    private static async Task ServeAsync(Hub hub, PublisherPool publishers, Broker broker, HttpApi api, Task ended)
     {
         (GatewayOptions options, ILogger log) = (hub.Options, hub.Monitoring.Log);
         bool hasQuorum = false;
         using TelemetryExport? telemetry = TelemetryExport.Start("bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector);
         await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, () =>
-            Volatile.Read(ref hasQuorum) && hub.Feeds.Values.All(feed => feed.Ready.IsCompleted) ? new Probe(true, true, "serving") : new Probe(true, false, "no quorum"));
-        await ((Task)Task.WhenAll(hub.Writers.Values.Select(writer => writer.OpenAsync()))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Task.WhenAll(hub.Feeds.Values.Select(feed => feed.Ready)).WaitAsync(StartWait, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Volatile.Read(ref hasQuorum) && hub.Feeds.All(feed => feed.Ready.IsCompleted) ? new Probe(true, true, "serving") : new Probe(true, false, "no quorum"));
+        await Task.WhenAll(hub.WrittenTopics.Select(topic => publishers.OpenAsync(topic, CancellationToken.None))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(hub.Feeds.Select(feed => feed.Ready)).WaitAsync(StartWait, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (hub.Stopping.IsCancellationRequested)
         {
             return;
         }
 
-        foreach (TopicFeed late in hub.Feeds.Values.Where(feed => !feed.Ready.IsCompleted))
+        foreach (TopicFeed late in hub.Feeds.Where(feed => !feed.Ready.IsCompleted))
         {
             log.TopicNotReady(late.Topic.Name);
         }

@@ -25,6 +25,9 @@ internal sealed record GatewayOptions
     /// <summary>The TLS certificate of both listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
 
+    /// <summary>The files that these settings came from. Only a start reads them, so an edit is logged.</summary>
+    public IReadOnlyList<string> Files { get; init; } = [];
+
     public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
 
     /// <summary>Whether MQTT 5 clients get the verified publisher as a user property.</summary>

@@ -5,11 +5,21 @@ namespace Bft.Gateway;
 /// <summary>The events in a gateway's log.</summary>
 internal static partial class GatewayLog
 {
+    [LoggerMessage(109, LogLevel.Warning, "Dropped {Count} log lines, because the log could not be written.")]
+    public static partial void LogLinesDropped(this ILogger log, long count);
+
     [LoggerMessage(700, LogLevel.Information, "ready on {Addresses}")]
     public static partial void Ready(this ILogger log, string addresses);
 
     [LoggerMessage(701, LogLevel.Information, "Stopped.")]
     public static partial void Stopped(this ILogger log);
+
+    [LoggerMessage(702, LogLevel.Warning, "{File} has changed. Restart the gateway to apply that.")]
+    public static partial void RestartGateway(this ILogger log, string file);
+
+    [LoggerMessage(703, LogLevel.Warning,
+        "'{Pattern}' under '{List}' of the user {User} has no effect, because it matches no topic or inbox in which this gateway can do that.")]
+    public static partial void PatternUnused(this ILogger log, string pattern, string list, string user);
 
     [LoggerMessage(710, LogLevel.Warning, "Refused the client {Client}: {Reason}")]
     public static partial void Refused(this ILogger log, string client, string reason);

@@ -1,7 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Threading.RateLimiting;
-using Bft.Node;
 using Bft.Protocol.Model;
+using Bft.ServiceDefaults;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -40,7 +40,7 @@ internal sealed class Monitoring : IDisposable
     public void OnRefused(string client, string reason)
     {
         Interlocked.Increment(ref _refused);
-        if (MayLog())
+        if (_lines.AttemptAcquire().IsAcquired)
         {
             Log.Refused(client, reason);
         }
@@ -49,7 +49,7 @@ internal sealed class Monitoring : IDisposable
     public void OnDropped(Topic topic, string reason)
     {
         Interlocked.Increment(ref _dropped);
-        if (MayLog())
+        if (_lines.AttemptAcquire().IsAcquired)
         {
             Log.Dropped(topic.Name, reason);
         }
@@ -59,11 +59,5 @@ internal sealed class Monitoring : IDisposable
     {
         _lines.Dispose();
         Meter.Dispose();
-    }
-
-    private bool MayLog()
-    {
-        using RateLimitLease lease = _lines.AttemptAcquire();
-        return lease.IsAcquired;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
 using Bft.Protocol.Model;
@@ -6,7 +7,7 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Turns positions into short event ids and back. Use it under the hub's lock.</summary>
+/// <summary>Turns positions into short event ids and back. Thread-safe.</summary>
 /// <remarks>
 /// A position has one part for each stream. An id lists up to eight of them, and so survives a restart. For more, it
 /// names a snapshot in memory and lists the streams that have moved since.
@@ -18,7 +19,8 @@ internal sealed class EventIds
     private const int SnapshotIntervalMs = 250;
     private const string NoSnapshot = "0";
 
-    private readonly Dictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: SnapshotPositionsMax
+    private readonly Lock _lock = new();
+    private readonly ConcurrentDictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: SnapshotPositionsMax
     private readonly Queue<string> _oldestFirst = new();
     private long _positions;
 
@@ -60,12 +62,15 @@ internal sealed class EventIds
     private string Snapshot(Cursor position)
     {
         string name = RandomNumberGenerator.GetHexString(16, lowercase: true);
-        _snapshots[name] = position.Copy();
-        _oldestFirst.Enqueue(name);
-        for (_positions += position.Positions.Count; _positions > SnapshotPositionsMax && _oldestFirst.Count > 1;)
+        lock (_lock)
         {
-            _snapshots.Remove(_oldestFirst.Dequeue(), out Cursor? oldest);
-            _positions -= oldest!.Positions.Count;
+            _snapshots[name] = position.Copy();
+            _oldestFirst.Enqueue(name);
+            for (_positions += position.Positions.Count; _positions > SnapshotPositionsMax && _oldestFirst.Count > 1;)
+            {
+                _snapshots.Remove(_oldestFirst.Dequeue(), out Cursor? oldest);
+                _positions -= oldest!.Positions.Count;
+            }
         }
 
         return name;

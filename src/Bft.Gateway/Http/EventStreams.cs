@@ -17,8 +17,7 @@ internal sealed class EventStreams(Hub hub)
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(15);
 
     private readonly EventIds _ids = new();
-
-    public NamedCursors Cursors { get; } = new(hub);
+    private readonly NamedCursors _cursors = new(hub.State);
 
     public async Task ServeAsync(HttpContext http, User user, TopicFeed feed)
     {
@@ -26,21 +25,17 @@ internal sealed class EventStreams(Hub hub)
         request.Allow("subject", "cursor", "from", "lastEventId");
         string[] subjects = [.. request.Query["subject"].OfType<string>()];
         SubjectFilter? filter = subjects.Length == 0 ? null : SubjectFilter.WhyIllegal(subjects) is { } why ? throw new Problem(400, why) : new SubjectFilter(subjects);
-        FeedReader reader;
-        Task saved;
-        lock (hub.Gate)
-        {
-            reader = new FeedReader(hub, feed, StartOf(request, user, feed));
-            saved = request.Text("cursor") is { } name ? Cursors.CommitAsync(user, name, reader.Done) : Task.CompletedTask;
-        }
-
-        await saved;
+        Cursor? start = null;
+        await (request.Text("cursor") is { } name
+            ? _cursors.CommitAsync(user, name, named => start = StartOf(request, feed, named))
+            : Task.CompletedTask);
+        start ??= StartOf(request, feed, named: null);
         http.Response.ContentType = "text/event-stream";
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
         hub.Monitoring.CountConnection(1);
         try
         {
-            await StreamAsync(http.Response.BodyWriter, reader, filter, over.Token);
+            await StreamAsync(http.Response.BodyWriter, feed, start, filter, over.Token);
         }
         catch (OperationCanceledException)
         {
@@ -49,10 +44,6 @@ internal sealed class EventStreams(Hub hub)
         finally
         {
             hub.Monitoring.CountConnection(-1);
-            lock (hub.Gate)
-            {
-                reader.Stop();
-            }
         }
     }
 
@@ -60,27 +51,15 @@ internal sealed class EventStreams(Hub hub)
     {
         http.Request.Allow("id");
         string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"] ?? Encoding.UTF8.GetString(await http.Request.BodyAsync()).Trim();
-        Task saved;
-        lock (hub.Gate)
-        {
-            TopicFeed feed = Cursors.Find(user, name) is { } cursor && hub.Feeds.TryGetValue(cursor.Topic, out TopicFeed? found) ? found
-                : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.");
-            saved = Cursors.CommitAsync(user, name, _ids.Resolve(id, feed.Now()) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved."));
-        }
-
-        await saved;
+        await _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.FeedOf(cursor.Topic) is { } feed
+            ? _ids.Resolve(id, feed.Now()) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
+            : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one."));
         http.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
     public async Task DeleteAsync(HttpContext http, User user, string name)
     {
-        Task saved;
-        lock (hub.Gate)
-        {
-            saved = Cursors.DeleteAsync(user, name);
-        }
-
-        await saved;
+        await _cursors.DeleteAsync(user, name);
         http.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
@@ -92,7 +71,15 @@ internal sealed class EventStreams(Hub hub)
         output.Write("\n\n"u8);
     }
 
-    private Cursor StartOf(HttpRequest request, User user, TopicFeed feed)
+    private static void WriteGap(PipeWriter output, SlotsSkipped gap) => WriteEvent(output, "event: skipped\n", fields =>
+    {
+        fields.WriteString("event", "skipped");
+        fields.WriteString("stream", gap.Stream.ToString());
+        fields.WriteNumber("first", gap.First.Value);
+        fields.WriteNumber("floor", gap.Floor.Value);
+    });
+
+    private Cursor StartOf(HttpRequest request, TopicFeed feed, Cursor? named)
     {
         bool isLatest = request.Text("from") switch
         {
@@ -101,7 +88,6 @@ internal sealed class EventStreams(Hub hub)
             _ => throw new Problem(400, "The parameter 'from' must be earliest or latest."),
         };
         Cursor now = feed.Ready.IsCompleted ? feed.Now() : throw new Problem(503, "The topic cannot be read yet, because too few witnesses answer.");
-        Cursor? named = request.Text("cursor") is { } name ? Cursors.Find(user, name) : null;
         if (named is not null && named.Topic != feed.Topic)
         {
             throw new Problem(409, $"The cursor belongs to the topic '{named.Topic}'. Choose another name.");
@@ -112,41 +98,34 @@ internal sealed class EventStreams(Hub hub)
             : named ?? (isLatest ? now : new Cursor(feed.Topic));
     }
 
-    private async Task StreamAsync(PipeWriter output, FeedReader reader, SubjectFilter? filter, CancellationToken cancellationToken)
+    private async Task StreamAsync(PipeWriter output, TopicFeed feed, Cursor start, SubjectFilter? filter, CancellationToken cancellationToken)
     {
         Signal signal = new();
-        List<(Entry? Entry, SlotsSkipped? Gap, string? Id)> events = []; // bound: BytesPerFlush, and a gap for each stream
-        EventIds.Source ids = new(_ids, reader.Done);
+        EventIds.Source ids = new(_ids, start);
         await using Timer heartbeat = new(_ => signal.Set(), null, HeartbeatInterval, HeartbeatInterval);
-        lock (hub.Gate)
+        using FeedReader reader = new(feed, start, signal.Set, gap =>
         {
-            reader.Start(signal.Set, gap =>
-            {
-                events.Add((null, gap, null));
-                ids.OnMoved(gap.Stream);
-            });
-            Encoding.UTF8.GetBytes($"retry: 1000\nid: {ids.Current()}\n\n", output);
-        }
-
-        for (long beatAt = 0; !(await output.FlushAsync(cancellationToken)).IsCompleted; events.Clear())
+            ids.OnMoved(gap.Stream);
+            WriteGap(output, gap);
+            signal.Set(); // The loop must flush the event, even if no message follows.
+        });
+        reader.Start();
+        Encoding.UTF8.GetBytes($"retry: 1000\nid: {ids.Current()}\n\n", output);
+        for (long beatAt = 0; !(await output.FlushAsync(cancellationToken)).IsCompleted;)
         {
             int bytes = 0;
-            lock (hub.Gate)
+            while (bytes < BytesPerFlush && reader.TryRead() is { } entry)
             {
-                while (bytes < BytesPerFlush && reader.TryRead() is { } entry)
+                reader.Pass(entry);
+                ids.OnMoved(entry.Position.Stream);
+                if (!entry.IsHidden && filter?.Matches(entry.Message.Subject) != false)
                 {
-                    reader.Pass(entry);
-                    ids.OnMoved(entry.Position.Stream);
-                    if (!entry.IsHidden && filter?.Matches(entry.Message.Subject) != false)
-                    {
-                        events.Add((entry, null, ids.Current()));
-                        bytes += entry.Bytes;
-                    }
+                    Write(output, entry, ids.Current());
+                    bytes += entry.Bytes;
                 }
             }
 
-            events.ForEach(one => Write(output, one.Entry, one.Gap, one.Id));
-            if (events.Count == 0)
+            if (bytes == 0)
             {
                 await signal.WaitAsync(cancellationToken);
             }
@@ -159,26 +138,14 @@ internal sealed class EventStreams(Hub hub)
         }
     }
 
-    private void Write(PipeWriter output, Entry? entry, SlotsSkipped? gap, string? id)
+    private void Write(PipeWriter output, Entry entry, string? id)
     {
-        if (entry is null)
-        {
-            WriteEvent(output, "event: skipped\n", fields =>
-            {
-                fields.WriteString("event", "skipped");
-                fields.WriteString("stream", gap!.Stream.ToString());
-                fields.WriteNumber("first", gap.First.Value);
-                fields.WriteNumber("floor", gap.Floor.Value);
-            });
-            return;
-        }
-
         hub.Monitoring.OnDelivered();
         WriteEvent(output, id is null ? "" : $"id: {id}\n", fields =>
         {
             fields.WriteString("event", "message");
-            fields.WritePublisher(entry.Publisher, hub.Client.Cluster);
-            fields.WritePosition(entry.Position);
+            MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.ClientOf(entry.Publisher)?.Name);
+            MessageJson.WritePosition(fields, entry.Position);
             fields.WriteBoolean("redelivery", false);
             fields.WriteBoolean("possibleRepeat", entry.IsPossibleRepeat);
             if (entry.Error is null)

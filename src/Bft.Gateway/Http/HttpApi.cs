@@ -13,13 +13,12 @@ using Microsoft.AspNetCore.WebUtilities;
 namespace Bft.Gateway;
 
 /// <summary>Routes HTTP requests, and turns failures into problem details (RFC 9457). openapi.json describes the routes.</summary>
-internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
+internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task> serveMqtt) : IDisposable
 {
     private readonly RequestGuard _guard = new(hub);
     private readonly Mailboxes _mailboxes = new(hub);
     private readonly SemaphoreSlim _calls = new(Limits.HttpCalls);
-
-    public EventStreams Events { get; } = new(hub);
+    private readonly EventStreams _events = new(hub);
 
     public async Task ServeAsync(HttpContext http)
     {
@@ -32,6 +31,11 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
         catch (Exception error) when (!http.RequestAborted.IsCancellationRequested && !http.Response.HasStarted)
         {
             (int status, string detail) = Explain(error);
+            if (status == 500)
+            {
+                hub.Monitoring.Log.Defect(error);
+            }
+
             hub.Monitoring.OnRefused(AddressOf(http), detail);
             http.Response.StatusCode = status;
             await http.AnswerAsync(
@@ -57,29 +61,18 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
         await document.CopyToAsync(http.Response.Body, http.RequestAborted);
     }
 
-    private (int Status, string Detail) Explain(Exception error)
+    private static (int Status, string Detail) Explain(Exception error) => error switch
     {
-        switch (error)
-        {
-            case Problem problem:
-                return (problem.Status, problem.Message);
-            case BadHttpRequestException bad:
-                return (bad.StatusCode, bad.Message);
-            case ArgumentException:
-                return (400, error.Message.Split(" (Parameter")[0]);
-            case PolicyException or PublishRefusedException or SubscriptionRefusedException:
-                return (403, error.Message);
-            case ReplyTimeoutException:
-                return (504, error.Message);
-            case OperationCanceledException:
-                return (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key.");
-            case BftException or IOException or ObjectDisposedException:
-                return (503, error.Message);
-            default:
-                hub.Monitoring.Log.Defect(error);
-                return (500, "Internal error. The gateway's log has the details.");
-        }
-    }
+        Problem problem => (problem.Status, problem.Message),
+        BadHttpRequestException bad => (bad.StatusCode, bad.Message),
+        ArgumentException => (400, error.Message.Split(" (Parameter")[0]),
+        PublishRefusedException => (403, $"{error.Message} It may still be delivered later, so repeat it with the same Idempotency-Key."),
+        PolicyException or SubscriptionRefusedException => (403, error.Message),
+        ReplyTimeoutException => (504, error.Message),
+        OperationCanceledException => (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key."),
+        BftException or IOException or ObjectDisposedException => (503, error.Message),
+        _ => (500, "Internal error. The gateway's log has the details."),
+    };
 
     private async Task RouteAsync(HttpContext http)
     {
@@ -95,10 +88,10 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
         await ((http.Request.Method, route, name) switch
         {
             ("GET", "openapi.json", null) => DescribeAsync(http),
-            ("GET", "topics", { }) => Events.ServeAsync(http, user, Find(hub.Feeds, name, user.MayRead, "read")),
-            ("POST", "topics", { }) => LimitedAsync(http, token => PublishAsync(http, Find(hub.Writers, name, user.MayPublish, "publish in"), token)),
-            ("POST", "cursors", { }) => LimitedAsync(http, _ => Events.CommitAsync(http, user, name)),
-            ("DELETE", "cursors", { }) => Events.DeleteAsync(http, user, name),
+            ("GET", "topics", { }) => _events.ServeAsync(http, user, Find(hub.FeedOf, name, user.MayRead, "read")),
+            ("POST", "topics", { }) => LimitedAsync(http, token => PublishAsync(http, Find(hub.WriterOf, name, user.MayPublish, "publish in"), token)),
+            ("POST", "cursors", { }) => LimitedAsync(http, _ => _events.CommitAsync(http, user, name)),
+            ("DELETE", "cursors", { }) => _events.DeleteAsync(http, user, name),
             ("POST", "mailboxes", { }) => LimitedAsync(http, token => _mailboxes.SendAsync(http, user, name, token)),
             ("POST", "requests", { }) => LimitedAsync(http, token => _mailboxes.RequestAsync(http, user, name, token), slackMs: 1000),
             ("GET", "inbox", null) => LimitedAsync(http, token => _mailboxes.ReadAsync(http, user, token)),
@@ -135,8 +128,8 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
         }
     }
 
-    private T Find<T>(IReadOnlyDictionary<Topic, T> allowed, string name, Func<Topic, bool> userMay, string what) =>
-        new Topic(name) is var topic && userMay(topic) && allowed.TryGetValue(topic, out T? found) ? found
+    private T Find<T>(Func<Topic, T?> find, string name, Func<Topic, bool> userMay, string what) =>
+        new Topic(name) is var topic && userMay(topic) && find(topic) is { } found ? found
         : userMay(topic) && !hub.Options.AllTopics.Contains(topic) ? throw new Problem(404, $"The gateway does not serve the topic '{topic}'. Start it with --topic for that.")
         : throw new Problem(403, $"The user or the gateway's key may not {what} the topic '{topic}'.");
 
@@ -146,12 +139,12 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
         (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
         Message message = await http.Request.MessageAsync();
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
-        message = new Envelope { Id = http.Request.Id(), Time = DateTimeOffset.UtcNow }.Wrap(message);
+        message = new Envelope { Id = http.Request.Id(), Time = writer.TimeFor(message.Subject, isRetained) }.Wrap(message);
         PublishedMessage published = await writer.PublishAsync(message, isRetained, cancellationToken);
         await http.AnswerAsync(fields =>
         {
             fields.WriteString("topic", writer.Topic.Name);
-            fields.WritePosition(published.MessagePosition);
+            MessageJson.WritePosition(fields, published.MessagePosition);
             if (wantsReceipt)
             {
                 fields.WriteBase64String("receipt", published.ToReceipt().Encode());
@@ -172,13 +165,13 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
         await http.AnswerAsync(fields =>
         {
             fields.WriteString("topic", receipt.Header.Topic.Name);
-            fields.WritePublisher(receipt.Header.Publisher, hub.Client.Cluster);
+            MessageJson.WritePublisher(fields, receipt.Header.Publisher, hub.Client.Cluster.ClientOf(receipt.Header.Publisher)?.Name);
             fields.WriteNumber("witnesses", receipt.Certificate.WitnessCount);
             fields.WriteStartArray("messages");
             foreach (ProvenMessage proven in receipt.Messages)
             {
                 fields.WriteStartObject();
-                fields.WritePosition(new MessagePosition(receipt.Header.Id, receipt.Sequence, proven.Position));
+                MessageJson.WritePosition(fields, new MessagePosition(receipt.Header.Id, receipt.Sequence, proven.Position));
                 MessageJson.Write(fields, proven.Content.Message);
                 fields.WriteEndObject();
             }
@@ -196,6 +189,6 @@ internal sealed class HttpApi(Hub hub, Broker broker) : IDisposable
 
         using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync("mqtt");
         await using Stream stream = WebSocketStream.Create(socket, WebSocketMessageType.Binary, closeTimeout: TimeSpan.FromSeconds(1));
-        await MqttConnection.ServeAsync(broker, PipeReader.Create(stream), PipeWriter.Create(stream), AddressOf(http));
+        await serveMqtt(PipeReader.Create(stream), PipeWriter.Create(stream), AddressOf(http));
     }
 }

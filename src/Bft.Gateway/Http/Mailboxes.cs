@@ -21,7 +21,7 @@ internal sealed class Mailboxes(Hub hub)
         SendResult sent = await hub.Bus.SendAsync(recipient, await http.Request.MessageAsync(), options, cancellationToken);
         await http.AnswerAsync(fields =>
         {
-            fields.WritePosition(sent.Published.MessagePosition);
+            MessageJson.WritePosition(fields, sent.Published.MessagePosition);
             fields.WriteBoolean("accepted", sent.Acceptance is not null);
             if (wantsReceipt)
             {
@@ -36,7 +36,7 @@ internal sealed class Mailboxes(Hub hub)
         Demand(user.MayPublish(InboxOf(responder)), responder);
         Message request = await http.Request.MessageAsync();
         ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), cancellationToken: cancellationToken);
-        await http.AnswerAsync(fields => fields.WriteMessage(answer, hub.Client.Cluster));
+        await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
     }
 
     public async Task ReadAsync(HttpContext http, User user, CancellationToken cancellationToken)
@@ -60,7 +60,7 @@ internal sealed class Mailboxes(Hub hub)
         await (message is null ? Task.CompletedTask : http.AnswerAsync(fields =>
         {
             fields.WriteString("ack", $"/inbox/{message.Position}");
-            fields.WriteMessage(message, hub.Client.Cluster);
+            MessageJson.WriteReceived(fields, message);
         }));
     }
 

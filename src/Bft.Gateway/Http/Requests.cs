@@ -1,12 +1,8 @@
 using System.Buffers;
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using Bft.Client;
 using Bft.Configuration;
-using Bft.Messaging;
 using Bft.Protocol.Bodies;
-using Microsoft.Extensions.Primitives;
 using Microsoft.AspNetCore.Http;
 
 namespace Bft.Gateway;
@@ -51,22 +47,14 @@ internal static class Requests
         return body.ToArray();
     }
 
-    public static async Task<Message> MessageAsync(this HttpRequest request)
+    public static async Task<Message> MessageAsync(this HttpRequest request) => new(await request.BodyAsync())
     {
-        List<MessageHeader> headers = [];
-        foreach ((string name, StringValues values) in request.Headers.Where(header => header.Key.StartsWith("ce-", StringComparison.OrdinalIgnoreCase)))
-        {
-            headers.AddRange(values.Select(value => new MessageHeader(name.ToLower(CultureInfo.InvariantCulture), Encoding.UTF8.GetBytes(value ?? ""))));
-        }
-
-        return new Message(await request.BodyAsync())
-        {
-            Subject = request.Text("subject") ?? "",
-            Key = Encoding.UTF8.GetBytes(request.Text("key") ?? ""),
-            ContentType = request.ContentType ?? "",
-            Headers = headers,
-        };
-    }
+        Subject = request.Text("subject") ?? "",
+        Key = Encoding.UTF8.GetBytes(request.Text("key") ?? ""),
+        ContentType = request.ContentType ?? "",
+        Headers = [.. request.Headers.Where(header => header.Key.StartsWith("ce-", StringComparison.OrdinalIgnoreCase)).SelectMany(
+            header => header.Value.Select(value => new MessageHeader(header.Key.ToLowerInvariant(), Encoding.UTF8.GetBytes(value ?? ""))))],
+    };
 
     public static void WriteObject(this IBufferWriter<byte> output, Action<Utf8JsonWriter> fields)
     {
@@ -81,26 +69,5 @@ internal static class Requests
         http.Response.ContentType = contentType;
         http.Response.BodyWriter.WriteObject(fields);
         await http.Response.BodyWriter.WriteAsync("\n"u8.ToArray(), http.RequestAborted);
-    }
-
-    public static void WritePosition(this Utf8JsonWriter fields, MessagePosition position)
-    {
-        fields.WriteString("stream", position.Stream.ToString());
-        fields.WriteNumber("sequence", position.Sequence.Value);
-        fields.WriteNumber("position", position.Index);
-    }
-
-    public static void WritePublisher(this Utf8JsonWriter fields, Crypto.PublicKey publisher, ClusterFile cluster)
-    {
-        fields.WriteString("publisher", publisher.ToString());
-        fields.WriteString("name", cluster.ClientOf(publisher)?.Name);
-    }
-
-    public static void WriteMessage(this Utf8JsonWriter fields, ReceivedMessage message, ClusterFile cluster)
-    {
-        fields.WritePublisher(message.Sender, cluster);
-        fields.WritePosition(message.Position);
-        fields.WriteBoolean("redelivery", message.IsRedelivery);
-        MessageJson.Write(fields, message);
     }
 }

@@ -34,7 +34,7 @@ internal sealed class MessageMap(Hub hub)
     {
         (Protocol.Model.Topic topic, string subject) = hub.Names.Resolve(packet.Topic) ?? throw new MqttRefusal(
             Reason.InvalidName, $"The name '{packet.Topic}' belongs to no topic of this gateway. Start the gateway with --topic or --root for it.");
-        if (!user.MayPublish(topic) || !hub.Writers.TryGetValue(topic, out TopicWriter? writer))
+        if (!user.MayPublish(topic) || hub.WriterOf(topic) is not { } writer)
         {
             throw new MqttRefusal(Reason.NotAuthorized, $"The user or the gateway's key may not publish in the topic '{topic}'.");
         }
@@ -61,8 +61,10 @@ internal sealed class MessageMap(Hub hub)
         Message message = new(packet.Payload.First) { Subject = subject, ContentType = packet.ContentType, Headers = headers };
         if (id is not null || expires || packet.Retain)
         {
-            DateTimeOffset now = DateTimeOffset.UtcNow;
-            message = Wrapped(new Envelope { Id = id, Time = now, Expires = expires ? now.AddSeconds(packet.MessageExpiryInterval) : null }, message);
+            DateTimeOffset? end = expires ? DateTimeOffset.UtcNow.AddSeconds(packet.MessageExpiryInterval) : null;
+            message = id is not null && Encoding.UTF8.GetByteCount(id) is 0 or > Envelope.IdBytesMax
+                ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes.")
+                : new Envelope { Id = id, Time = writer.TimeFor(subject, packet.Retain), Expires = end }.Wrap(message);
         }
 
         return _judge.WhyIllegal(message) is { } problem
@@ -122,16 +124,4 @@ internal sealed class MessageMap(Hub hub)
 
     private static bool IsReserved(string name) =>
         name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase);
-
-    private static Message Wrapped(Envelope envelope, Message message)
-    {
-        try
-        {
-            return envelope.Wrap(message);
-        }
-        catch (ArgumentException)
-        {
-            throw new MqttRefusal(Reason.ImplementationSpecific, $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes.");
-        }
-    }
 }

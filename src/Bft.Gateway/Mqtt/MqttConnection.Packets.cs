@@ -10,8 +10,6 @@ internal sealed partial class MqttConnection
 {
     private readonly string?[] _aliases = new string?[Limits.TopicAliases + 1];
     private User _user = User.Anonymous;
-    private Func<Publication>? _will;
-    private uint _willDelay;
     private bool _wantsProblemText;
     private int _unacknowledged;
 
@@ -49,31 +47,24 @@ internal sealed partial class MqttConnection
         _user = await _hub.AuthenticateAsync(connect.Username, connect.Password, cancellationToken)
             ?? throw new MqttRefusal(connect.Username is null ? Reason.NotAuthorized : Reason.BadPassword, "The name or the password is missing or wrong.");
 
-        // The will is checked now, and made again when it is due, because its times count from then.
+        // Making the will once checks it.
         MqttPublishPacket? packet = connect.WillFlag ? WillOf(connect) : null;
         (MessageMap messages, User user) = (_broker.Messages, _user);
-        Func<Publication>? will = packet is null ? null : () => messages.ToPublication(packet, user, packet.MessageExpiryInterval > 0, origin: null);
-        will?.Invoke();
+        Will? will = packet is null ? null
+            : new(() => messages.ToPublication(packet, user, packet.MessageExpiryInterval > 0, origin: null), connect.WillDelayInterval);
+        will?.Create();
 
+        cancellationToken.ThrowIfCancellationRequested();
         MqttConnAckPacket answer = ConnAck();
-        Task saved;
-        lock (_hub.Gate)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            uint expiry = _codec.IsV5 ? connect.SessionExpiryInterval : connect.CleanSession ? 0 : uint.MaxValue;
-            int window = Math.Min(connect.ReceiveMaximum > 0 ? connect.ReceiveMaximum : int.MaxValue, Limits.InFlight);
-            (_session, answer.IsSessionPresent, saved) = _broker.Connect(this, _clientId, _user, connect.CleanSession, expiry, window);
-        }
-
+        uint expiry = _codec.IsV5 ? connect.SessionExpiryInterval : connect.CleanSession ? 0 : uint.MaxValue;
+        int window = Math.Min(connect.ReceiveMaximum > 0 ? connect.ReceiveMaximum : int.MaxValue, Limits.InFlight);
+        (answer.IsSessionPresent, Task saved) = _broker.Connect(_client, _clientId, _user, connect.CleanSession, expiry, window);
         await SavedAsync(saved, Reason.ServerUnavailable);
         answer.AssignedClientIdentifier = connect.ClientId.Length == 0 ? _clientId : null;
         _silenceMax = connect.KeepAlivePeriod == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(1.5 * connect.KeepAlivePeriod);
         _writer.PacketBytesMax = connect.MaximumPacketSize > 0 ? connect.MaximumPacketSize : long.MaxValue;
-        lock (_hub.Gate)
-        {
-            (_will, _willDelay, _wantsProblemText, _isAccepted) = (will, connect.WillDelayInterval, connect.RequestProblemInformation, true);
-            Resume(answer);
-        }
+        _wantsProblemText = connect.RequestProblemInformation;
+        _broker.Resume(_client, answer, will);
     }
 
     private async ValueTask OnPacketAsync(MqttPacket packet)
@@ -81,37 +72,16 @@ internal sealed partial class MqttConnection
         if (packet is MqttPublishPacket publish)
         {
             OnPublish(publish);
-            return;
         }
-
-        (MqttPacket? answer, Task? saved) = (null, null);
-        lock (_hub.Gate)
+        else if (packet is MqttDisconnectPacket disconnect)
         {
-            if (_session is not { } session)
-            {
-                return;
-            }
-
-            answer = AnswerTo(packet, session);
-            if (session.IsDurable && packet is MqttSubscribePacket or MqttUnsubscribePacket)
-            {
-                // The answer promises that the change survives a crash, and no message may overtake it.
-                _isDelivering = false;
-                saved = Task.WhenAll([.. session.Groups.Values.Select(group => group.SaveAsync()), session.SaveAsync()]);
-            }
-            else if (answer is not null)
-            {
-                _writer.Send(answer);
-            }
+            uint? expiry = _codec.Has(MqttPropertyId.SessionExpiryInterval) ? disconnect.SessionExpiryInterval : null;
+            _broker.Disconnect(_client, expiry, keepsWill: disconnect.ReasonCode != MqttDisconnectReasonCode.NormalDisconnection);
         }
-
-        if (saved is not null)
+        else if (_broker.Handle(_client, _user, packet) is var (answer, saved))
         {
             await SavedAsync(saved, Reason.UnspecifiedError);
-            lock (_hub.Gate)
-            {
-                Resume(answer!);
-            }
+            _broker.Resume(_client, answer);
         }
     }
 
@@ -127,114 +97,39 @@ internal sealed partial class MqttConnection
         }
     }
 
-    private void Resume(MqttPacket answer)
-    {
-        if (!_isEnded)
-        {
-            _writer.Send(answer);
-            _isDelivering = true;
-        }
-    }
-
-    private MqttPacket? AnswerTo(MqttPacket packet, Session session)
-    {
-        switch (packet)
-        {
-            case MqttPubAckPacket or MqttPubCompPacket or MqttPubRecPacket { ReasonCode: >= MqttPubRecReasonCode.UnspecifiedError }:
-                session.OnAcknowledged(((MqttPacketWithIdentifier)packet).PacketIdentifier, isComplete: true);
-                return null;
-            case MqttPubRecPacket { PacketIdentifier: var id }:
-                session.OnAcknowledged(id, isComplete: false);
-                return new MqttPubRelPacket { PacketIdentifier = id, ReasonCode = session.IsInFlight(id) ? default : MqttPubRelReasonCode.PacketIdentifierNotFound };
-            case MqttPubRelPacket { PacketIdentifier: var id }:
-                // An identifier from before a restart is unknown, but its message was certified before the PUBREC.
-                if (session.Unreleased.GetValueOrDefault(id) is { IsCompletedSuccessfully: false })
-                {
-                    throw new MqttRefusal(Reason.ProtocolError, "The client sent PUBREL before it got PUBREC.");
-                }
-
-                session.Unreleased.Remove(id);
-                return new MqttPubCompPacket { PacketIdentifier = id };
-            case MqttSubscribePacket subscribe:
-                return new MqttSubAckPacket
-                {
-                    PacketIdentifier = subscribe.PacketIdentifier,
-                    ReasonCodes = [.. Few(subscribe.TopicFilters).Select(filter => _broker.Subscribe(session, _user, filter, subscribe.SubscriptionIdentifier))],
-                };
-            case MqttUnsubscribePacket unsubscribe:
-                return new MqttUnsubAckPacket
-                {
-                    PacketIdentifier = unsubscribe.PacketIdentifier,
-                    ReasonCodes = [.. Few(unsubscribe.TopicFilters).Select(
-                        filter => _broker.Unsubscribe(session, filter) ? default : MqttUnsubscribeReasonCode.NoSubscriptionExisted)],
-                };
-            case MqttDisconnectPacket disconnect:
-                OnDisconnect(disconnect, session);
-                return null;
-            default:
-                return MqttPingRespPacket.Instance;
-        }
-
-        static List<T> Few<T>(List<T> filters) => filters.Count <= 2 * Limits.SubscriptionsPerSession
-            ? filters
-            : throw new MqttRefusal(Reason.QuotaExceeded, "The packet has far more filters than a session may have.");
-    }
-
-    private void OnDisconnect(MqttDisconnectPacket disconnect, Session session)
-    {
-        if (_codec.Has(MqttPropertyId.SessionExpiryInterval))
-        {
-            session.ExpirySeconds = session.IsDurable || disconnect.SessionExpiryInterval == 0
-                ? disconnect.SessionExpiryInterval
-                : throw new MqttRefusal(Reason.ProtocolError, "A session that began without an expiry interval cannot get one.");
-        }
-
-        _will = disconnect.ReasonCode == MqttDisconnectReasonCode.NormalDisconnection ? null : _will;
-        End(null);
-    }
-
     private void OnPublish(MqttPublishPacket publish)
     {
         ResolveName(publish);
         (ushort id, int qos) = (publish.PacketIdentifier, (int)publish.QualityOfServiceLevel);
-        byte[]? origin;
-        Task? original;
-        lock (_hub.Gate)
+        if (_broker.BeforePublish(_client, id) is not var (origin, known, unreleased))
         {
-            if (_session is not { } session)
-            {
-                return;
-            }
+            return;
+        }
 
-            origin = _codec.IsV5 && session.Filters.Count > 0 && session.Filters.Values.Any(filter => filter.NoLocal) ? session.Origin : null;
-            original = qos == 2 && session.Unreleased.GetValueOrDefault(id) is { IsFaulted: false, IsCanceled: false } known ? known : null;
-            int open = session.Unreleased.Count + (qos == 1 ? Interlocked.Increment(ref _unacknowledged) : _unacknowledged + (original is null ? 1 : 0));
-            if (_codec.IsV5 && qos > 0 && open > Limits.InFlight)
-            {
-                throw new MqttRefusal(Reason.ReceiveMaximumExceeded, $"The client has more than {Limits.InFlight} messages in flight.");
-            }
+        Task? original = qos == 2 ? known : null;
+        int open = unreleased + (qos == 1 ? Interlocked.Increment(ref _unacknowledged) : _unacknowledged + (original is null ? 1 : 0));
+        if (_codec.IsV5 && qos > 0 && open > Limits.InFlight)
+        {
+            throw new MqttRefusal(Reason.ReceiveMaximumExceeded, $"The client has more than {Limits.InFlight} messages in flight.");
         }
 
         try
         {
-            Publication? publication = original is null ? _broker.Messages.ToPublication(publish, _user, _codec.Has(MqttPropertyId.MessageExpiryInterval), origin) : null;
+            Publication? publication = original is not null ? null
+                : _broker.Messages.ToPublication(publish, _user, _codec.Has(MqttPropertyId.MessageExpiryInterval), _codec.IsV5 ? origin : null);
             TaskCompletionSource<Task>? outcome = qos == 2 && original is null ? new() : null;
             if (outcome is not null)
             {
-                original = outcome.Task.Unwrap();
-                lock (_hub.Gate)
-                {
-                    _session?.Unreleased[id] = original;
-                }
+                _broker.AddUnreleased(_client, id, original = outcome.Task.Unwrap());
             }
 
-            _pipeline.Add(new PublishPipeline.Item(id, qos, publication) { Original = original, Outcome = outcome });
+            _pipeline.Add(new(new Ack(id, qos), publication) { Original = original, Outcome = outcome });
         }
         catch (MqttRefusal refusal) when (_codec.IsV5 && qos > 0)
         {
             // Only these clients can be told in an acknowledgement. The others lose their connection.
             _hub.Monitoring.OnRefused($"'{_clientId}' at {_address}", refusal.Message);
-            _pipeline.Add(new PublishPipeline.Item(id, qos, null) { Refusal = new MqttRefusal(refusal.Reason, TextOf(refusal)) });
+            _pipeline.Add(new(new Ack(id, qos, refusal.Reason, _wantsProblemText ? TextOf(refusal) : null), null));
         }
     }
 
@@ -253,19 +148,20 @@ internal sealed partial class MqttConnection
         }
     }
 
-    private void OnPublished(PublishPipeline.Item item)
+    private void OnPublished(Ack ack)
     {
-        (int code, string? text) = ((int?)item.Refusal?.Reason ?? 0, _wantsProblemText ? item.Refusal?.Message : null);
-        if (item.Qos == 1)
+        if (ack.Qos == 1)
         {
             Interlocked.Decrement(ref _unacknowledged);
-            _writer.Send(new MqttPubAckPacket { PacketIdentifier = item.PacketId, ReasonCode = (MqttPubAckReasonCode)code, ReasonString = text });
+            _writer.Send(new MqttPubAckPacket { PacketIdentifier = ack.PacketId, ReasonCode = (MqttPubAckReasonCode)ack.Reason, ReasonString = ack.Text });
         }
-        else if (item.Qos == 2)
+        else if (ack.Qos == 2)
         {
-            _writer.Send(new MqttPubRecPacket { PacketIdentifier = item.PacketId, ReasonCode = (MqttPubRecReasonCode)code, ReasonString = text });
+            _writer.Send(new MqttPubRecPacket { PacketIdentifier = ack.PacketId, ReasonCode = (MqttPubRecReasonCode)ack.Reason, ReasonString = ack.Text });
         }
 
         _room.Set();
     }
+
+    private readonly record struct Ack(ushort PacketId, int Qos, Reason Reason = default, string? Text = null);
 }

@@ -22,86 +22,46 @@ internal sealed partial class MqttConnection : IDisposable
     private readonly string _address;
     private readonly PacketCodec _codec = new();
     private readonly PacketWriter _writer;
-    private readonly PublishPipeline _pipeline;
+    private readonly PublishPipeline<Ack> _pipeline;
+    private readonly Attachment _client;
     private readonly Signal _room = new();
     private readonly CancellationTokenSource _reading = new();
     private readonly CancellationTokenSource _publishing;
     private TimeSpan _silenceMax = ConnectTimeout;
-    private Session? _session; // null before CONNECT and after the end
     private SequencePosition? _unread; // the end of the input that is being handled
     private string? _clientId;
-    private bool _isAccepted;
-    private bool _isDelivering;
-    private bool _isEnded;
 
     private MqttConnection(Broker broker, PipeReader input, PipeWriter output, string address)
     {
         (_broker, _hub, _input, _address) = (broker, broker.Hub, input, address);
         _publishing = CancellationTokenSource.CreateLinkedTokenSource(_hub.Stopping);
         _writer = new PacketWriter(broker, _codec, output, _room.Set);
-        _pipeline = new PublishPipeline(broker, OnPublished, error => End(new MqttRefusal(Reason.UnspecifiedError, error.Message)), _publishing.Token);
+        _client = new Attachment(_writer, OnEnded);
+        _pipeline = new(_hub, OnPublished, error => End(new MqttRefusal(Reason.UnspecifiedError, error.Message)), _publishing.Token);
+        _hub.Monitoring.CountConnection(1);
     }
 
     public static async Task ServeAsync(Broker broker, PipeReader input, PipeWriter output, string address)
     {
         using MqttConnection connection = new(broker, input, output, address);
-        broker.Hub.Monitoring.CountConnection(1);
-        try
-        {
-            await connection.RunAsync();
-        }
-        finally
-        {
-            broker.Hub.Monitoring.CountConnection(-1);
-        }
-    }
-
-    public void Wake() => _writer.Wake();
-
-    /// <summary>Ends the connection, and tells the client the reason where MQTT has a way. Any thread may call it.</summary>
-    public void End(MqttRefusal? refusal)
-    {
-        lock (_hub.Gate)
-        {
-            if (_isEnded)
-            {
-                return;
-            }
-
-            _isEnded = true;
-            if (_session is { } session)
-            {
-                _session = null;
-                if (_will is not null)
-                {
-                    _broker.Wills.Add(session, _will, _willDelay);
-                }
-
-                _broker.Disconnect(session);
-            }
-
-            if (refusal is not null)
-            {
-                SayGoodbye(refusal);
-            }
-
-            _writer.Complete();
-            _ = _reading.CancelAsync();
-        }
+        await connection.RunAsync();
     }
 
     public void Dispose()
     {
+        _hub.Monitoring.CountConnection(-1);
         _reading.Dispose();
         _publishing.Dispose();
     }
 
     private static bool IsDisconnection(Exception error) => error is IOException or OperationCanceledException or WebSocketException or ObjectDisposedException;
 
+    private void End(MqttRefusal? refusal) => _broker.End(_client, refusal);
+
     private async Task RunAsync()
     {
         using CancellationTokenSource writing = new();
-        Task written = GuardAsync(_writer.RunAsync(Take, Discard, writing.Token));
+        Task written = GuardAsync(_writer.RunAsync(_client, writing.Token));
         Task reading = ReadAsync();
         await using (_hub.Stopping.Register(() => End(new MqttRefusal(Reason.ShuttingDown, "The gateway is stopping."))))
         {
@@ -150,10 +110,10 @@ internal sealed partial class MqttConnection : IDisposable
                 ReadOnlySequence<byte> buffer = read.Buffer;
                 _unread = buffer.End;
                 bool hasPacket = false;
-                while (!_isEnded && _codec.TryRead(ref buffer) is { } packet)
+                while (!_client.IsEnded && _codec.TryRead(ref buffer) is { } packet)
                 {
                     // The client is not silent while the gateway makes it wait.
-                    if (_isAccepted && !hasPacket)
+                    if (_client.IsAccepted && !hasPacket)
                     {
                         silence.CancelAfter(Timeout.InfiniteTimeSpan);
                     }
@@ -175,9 +135,9 @@ internal sealed partial class MqttConnection : IDisposable
                 }
             }
         }
-        catch (OperationCanceledException) when (silence.IsCancellationRequested && !_isEnded)
+        catch (OperationCanceledException) when (silence.IsCancellationRequested && !_client.IsEnded)
         {
-            throw _isAccepted
+            throw _client.IsAccepted
                 ? new MqttRefusal(Reason.KeepAliveTimeout, "The client sent nothing for one and a half keep-alive periods.")
                 : new MqttRefusal(Reason.ServerUnavailable, "Connecting took longer than 10 s.");
         }
@@ -199,25 +159,18 @@ internal sealed partial class MqttConnection : IDisposable
         }
     }
 
-    private Outgoing? Take()
+    private void OnEnded(MqttRefusal? refusal)
     {
-        Outgoing? next = _isDelivering ? _session?.TryTake() : null;
-        if (next is null && _session is { HasGap: true })
+        if (refusal is not null)
         {
-            End(new MqttRefusal(Reason.UnspecifiedError, "Retention has deleted messages that this session had not read, so the session has ended."));
+            SayGoodbye(refusal);
         }
 
-        return next;
+        _writer.Complete();
+        _ = _reading.CancelAsync(); // The reading task must not go on under the broker's lock.
     }
 
-    private void Discard(Outgoing message)
-    {
-        lock (_hub.Gate)
-        {
-            _session?.OnAcknowledged(message.PacketId, isComplete: true);
-        }
-    }
-
+    /// <summary>Tells the client the reason, where its version of MQTT has a way.</summary>
     private void SayGoodbye(MqttRefusal refusal)
     {
         if (refusal.Reason is not (Reason.ShuttingDown or Reason.TakenOver))
@@ -234,11 +187,11 @@ internal sealed partial class MqttConnection : IDisposable
             Reason.ServerUnavailable or Reason.QuotaExceeded => MqttConnectReturnCode.ConnectionRefusedServerUnavailable,
             _ => null,
         };
-        if (_isAccepted && _codec.IsV5)
+        if (_client.IsAccepted && _codec.IsV5)
         {
             _writer.Send(new MqttDisconnectPacket { ReasonCode = (MqttDisconnectReasonCode)refusal.Reason, ReasonString = TextOf(refusal) });
         }
-        else if (!_isAccepted && _codec.HasVersion && (_codec.IsV5 || older is not null))
+        else if (!_client.IsAccepted && _codec.HasVersion && (_codec.IsV5 || older is not null))
         {
             MqttConnAckPacket answer = ConnAck();
             answer.ReasonCode = (MqttConnectReasonCode)(refusal.Reason is Reason.ShuttingDown or Reason.TakenOver ? Reason.ServerUnavailable : refusal.Reason);

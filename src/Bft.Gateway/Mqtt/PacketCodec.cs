@@ -83,6 +83,9 @@ internal sealed class PacketCodec
         }
     }
 
+    private static void Text(ref ReadOnlySpan<byte> rest) =>
+        Require(PropertyScan.IsText(PropertyScan.Field(ref rest)), "A string is not valid UTF-8, or contains U+0000.");
+
     private static void PacketId(ref ReadOnlySpan<byte> rest) =>
         Require(PropertyScan.Take(ref rest, 2).ContainsAnyExcept((byte)0), "A packet identifier must not be 0.", Reason.ProtocolError);
 
@@ -103,7 +106,7 @@ internal sealed class PacketCodec
                 CheckConnect(ref rest);
                 break;
             case MqttControlPacketType.Publish:
-                PropertyScan.Text(ref rest);
+                Text(ref rest);
                 if ((head & 6) != 0)
                 {
                     PacketId(ref rest);
@@ -118,7 +121,7 @@ internal sealed class PacketCodec
                 Require(!rest.IsEmpty, "The packet has no filter.", Reason.ProtocolError);
                 while (!rest.IsEmpty)
                 {
-                    PropertyScan.Text(ref rest);
+                    Text(ref rest);
                     int options = head == 0x82 ? PropertyScan.Take(ref rest, 1)[0] : 0;
                     Require((options & 3) != 3 && options < (IsV5 ? 0x30 : 3), "The subscription options are invalid.");
                 }
@@ -152,17 +155,17 @@ internal sealed class PacketCodec
         Require((flags & 1) == 0 && (hasWill ? (flags & 0x18) != 0x18 : (flags & 0x38) == 0) && (IsV5 || hasName || !hasPassword), "The connect flags are invalid.");
         Properties(ref rest);
         Require(IsV5 || (flags & 2) != 0 || rest is not [0, 0, ..], "A durable session needs a client identifier.", Reason.InvalidClientId);
-        PropertyScan.Text(ref rest);
+        Text(ref rest);
         if (hasWill)
         {
             Properties(ref rest);
-            PropertyScan.Text(ref rest);
+            Text(ref rest);
             PropertyScan.Field(ref rest);
         }
 
         if (hasName)
         {
-            PropertyScan.Text(ref rest);
+            Text(ref rest);
         }
 
         if (hasPassword)

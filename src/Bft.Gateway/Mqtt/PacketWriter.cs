@@ -36,22 +36,13 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
         _signal.Set();
     }
 
-    /// <param name="take">Returns the next message or null. It is called under the hub's lock.</param>
-    /// <param name="discard">Acknowledges a message that the client cannot take.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    public async Task RunAsync(Func<Outgoing?> take, Action<Outgoing> discard, CancellationToken cancellationToken)
+    public async Task RunAsync(Attachment client, CancellationToken cancellationToken)
     {
         for (bool isLast = false; !isLast;)
         {
             await _signal.WaitAsync(cancellationToken);
             isLast = _isCompleted;
-            lock (broker.Hub.Gate)
-            {
-                for (int bytes = 0; bytes < BytesPerFlush && take() is { } next; bytes += next.Entry.Bytes)
-                {
-                    _messages.Add(next);
-                }
-            }
+            broker.Take(client, _messages, BytesPerFlush);
 
             // Answers go first, because a SUBACK was queued before its messages could be taken.
             while (_answers.TryDequeue(out MqttPacket? answer))
@@ -61,7 +52,7 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
 
             foreach (Outgoing message in _messages)
             {
-                Write(message, discard);
+                Write(client, message);
                 _signal.Set();
             }
 
@@ -79,7 +70,7 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
         _ => answer,
     };
 
-    private void Write(Outgoing message, Action<Outgoing> discard)
+    private void Write(Attachment client, Outgoing message)
     {
         if (TryWrite(broker.Messages.ToPacket(message, codec.IsV5)) || TryWrite(broker.Messages.ToPacket(message, codec.IsV5, mayNamePublisher: false)))
         {
@@ -88,7 +79,7 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
         }
 
         broker.Hub.Monitoring.OnDropped(message.Entry.Topic, $"'{message.Entry.Name}' exceeds the maximum packet size of a client, which does not get it.");
-        discard(message);
+        broker.Handle(client, User.Anonymous, new MqttPubAckPacket { PacketIdentifier = message.PacketId }); // This frees its place.
     }
 
     private bool TryWrite(MqttPacket packet)

@@ -43,14 +43,6 @@ internal static class PropertyScan
         return seen;
     }
 
-    public static void Text(ref ReadOnlySpan<byte> rest)
-    {
-        if (!IsText(Field(ref rest)))
-        {
-            throw new MqttRefusal(Reason.MalformedPacket, "A string is not valid UTF-8, or contains U+0000.");
-        }
-    }
-
     public static ReadOnlySpan<byte> Field(ref ReadOnlySpan<byte> rest) => Take(ref rest, BinaryPrimitives.ReadUInt16BigEndian(Take(ref rest, 2)));
 
     public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> rest, int length)

@@ -1,22 +1,22 @@
 namespace Bft.Gateway;
 
-/// <summary>A $share subscription: it gives each message to one of its connected members. Use it under the hub's lock.</summary>
+/// <summary>A $share subscription: it gives each message to one of its connected members. The broker owns it.</summary>
 internal sealed class SharedGroup
 {
     public const string Kind = "group";
 
-    private readonly Hub _hub;
     private readonly Queue<Outgoing> _returned = new(); // bound: the claims of the readers
-    private readonly Func<object?> _snapshot;
-    private volatile Session[] _online = [];
+    private volatile MqttSession[] _online = []; // A feed reads it on any thread, to wake the members.
     private int _turn;
 
-    public SharedGroup(Hub hub, Filter filter)
+    public SharedGroup(Broker broker, Filter filter)
     {
-        (_hub, Filter, Key) = (hub, filter, filter.GroupKey);
-        Readers = new ReaderSet(hub, () => Array.ForEach(_online, member => member.Wake()));
-        _snapshot = () => Members.Any(member => member.IsDurable) ? new Saved(Filter, Readers.Snapshot()) : null;
+        (Filter, Key) = (filter, filter.GroupKey);
+        Readers = new ReaderSet(broker.Hub, () => Array.ForEach(_online, member => member.Wake()));
+        File = broker.FileOf(Kind, Key, () => Members.Any(member => member.IsDurable) ? new Saved(Filter, Readers.Snapshot()) : null);
     }
+
+    public StateFolder.Item File { get; }
 
     public Filter Filter { get; }
 
@@ -24,16 +24,12 @@ internal sealed class SharedGroup
 
     public ReaderSet Readers { get; }
 
-    public HashSet<Session> Members { get; } = []; // bound: Limits.Sessions
-
-    public Task SaveAsync() => _hub.State.SaveAsync(Kind, Key, _snapshot);
-
-    public void SaveSoon() => _hub.State.SaveSoon(Kind, Key, _snapshot);
+    public HashSet<MqttSession> Members { get; } = []; // bound: Limits.Sessions
 
     /// <summary>Call it when a member has come, gone, connected or disconnected.</summary>
     public void OnMembersChanged()
     {
-        _online = [.. Members.Where(member => member.IsOnline)];
+        _online = [.. Members.Where(member => member.Client is not null)];
         if (_online.Length == 0)
         {
             Readers.Stop();

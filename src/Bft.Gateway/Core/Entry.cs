@@ -8,9 +8,10 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>A verified message, copied once for all clients that get it.</summary>
-internal sealed class Entry
+internal sealed class Entry : IRetainedMessage
 {
     public const string RetainHeader = "mqtt-retain";
+    private const string SealHeader = "bft-seal";
 
     public required Topic Topic { get; init; }
 
@@ -21,7 +22,7 @@ internal sealed class Entry
 
     public required Envelope Envelope { get; init; }
 
-    /// <summary>Its MQTT name, or null if MQTT cannot carry it.</summary>
+    /// <summary>Its name in the <see cref="NameMap"/>, or null if it has none or cannot be read.</summary>
     public string? Name { get; init; }
 
     public MessagePosition Position { get; init; }
@@ -35,7 +36,7 @@ internal sealed class Entry
     public string? Error { get; init; }
 
     /// <summary>Parts of large messages, bookkeeping of tables and expired messages are for no client.</summary>
-    public bool IsHidden => Envelope.Part is not null || Envelope.Round is not null || (Envelope.Expires is { } end && end <= DateTimeOffset.UtcNow);
+    public bool IsHidden { get => field || (Envelope.Expires is { } end && end <= DateTimeOffset.UtcNow); private init; }
 
     public bool IsRetained => !Header(RetainHeader).IsEmpty;
 
@@ -47,34 +48,32 @@ internal sealed class Entry
 
     public static Entry Of(in Delivery delivery, MessageBus bus, NameMap names)
     {
-        Message message = delivery.Message;
-        string? error = Envelope.Read(message, out Envelope envelope) is not null ? nameof(MessageErrorKind.MalformedHeader)
-            : delivery.Error != DecodeError.None ? delivery.Error.ToString()
-            : envelope.Transfer is not null ? "TooLarge"
-            : null;
-        if (error is null && envelope.IsSealed)
-        {
-            ReceivedMessage opened = MessageDecoder.DecodeWhole(bus, delivery);
-            (message, error) = ((envelope with { IsSealed = false }).Wrap(opened.Content), opened.Error?.Kind.ToString());
-        }
-
+        ReceivedMessage? received = bus.Decode(delivery);
+        string? error = delivery.Error != DecodeError.None ? delivery.Error.ToString()
+            : received is { IsLarge: true } ? "TooLarge"
+            : received?.Error?.Kind.ToString();
+        bool isReadable = received is not null && error is null;
+        Message message = isReadable ? PlainOf(received!, delivery.Message) : new Message { Subject = delivery.Message.Subject };
         return new Entry
         {
             Topic = delivery.Topic,
             Publisher = delivery.Publisher,
-            Message = error is not null ? new Message(default) { Subject = message.Subject } : message with
-            {
-                Payload = message.Payload.ToArray(),
-                Key = message.Key.ToArray(),
-                Headers = message.Headers?.Select(header => header with { Value = header.Value.ToArray() }).ToArray(),
-            },
-            Envelope = envelope,
-            Name = error is null ? names.NameOf(delivery.Topic, message.Subject) : null,
+            Message = message,
+            Envelope = received?.Envelope ?? Envelope.None,
+            Name = isReadable ? names.NameOf(delivery.Topic, message.Subject) : null,
             Position = delivery.MessagePosition,
-            After = delivery.Batch.PositionAfter(delivery.Position),
+            After = delivery.CommitPoint.Position,
             IsPossibleRepeat = delivery.IsPossibleRepeat,
+            IsHidden = received is null,
             Error = error,
         };
+    }
+
+    /// <summary>Makes the entry of a retained message that was saved. It has no position.</summary>
+    public static Entry Restore(Topic topic, PublicKey publisher, Message message, NameMap names)
+    {
+        _ = Envelope.Read(message, out Envelope envelope);
+        return new Entry { Topic = topic, Publisher = publisher, Message = message, Envelope = envelope, Name = names.NameOf(topic, message.Subject) };
     }
 
     /// <summary>Returns the first header's value with this name, which is empty if there is none.</summary>
@@ -90,4 +89,14 @@ internal sealed class Entry
 
         return default;
     }
+
+    /// <summary>Clients see the envelope's headers too, and in the sender's order. The others may have been encrypted.</summary>
+    private static Message PlainOf(ReceivedMessage received, in Message signed) => new(received.Payload)
+    {
+        Subject = received.Subject,
+        Key = received.Key,
+        ContentType = received.ContentType,
+        Headers = signed.Headers?.Where(header => !received.IsEncrypted || (Envelope.IsReserved(header.Name) && header.Name != SealHeader))
+            .Select(header => header with { Value = header.Value.ToArray() }).Concat(received.IsEncrypted ? received.Headers : []).ToArray(),
+    };
 }

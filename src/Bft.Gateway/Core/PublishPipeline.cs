@@ -4,24 +4,23 @@ using Bft.Client;
 namespace Bft.Gateway;
 
 /// <summary>Publishes one connection's messages in order with many in flight, and reports them in order once certified.</summary>
-internal sealed class PublishPipeline
+/// <typeparam name="TAck">What the protocol needs to acknowledge a message.</typeparam>
+internal sealed class PublishPipeline<TAck>
 {
     private readonly Channel<Item> _accepted = Channel.CreateUnbounded<Item>(new() { SingleReader = true }); // bound: HasRoom
     private readonly Channel<Item> _sent = Channel.CreateUnbounded<Item>(new() { SingleReader = true }); // bound: HasRoom
-    private readonly Broker _broker;
-    private readonly Action<Item> _onDone;
-    private readonly Action<Exception> _onFailed;
+    private readonly Hub _hub;
     private long _bytes;
 
-    /// <param name="broker">Counts the bytes of all connections.</param>
+    /// <param name="hub">Counts the bytes of all connections.</param>
     /// <param name="onDone">Acknowledges a message.</param>
     /// <param name="onFailed">Ends the connection. Nothing is acknowledged after it.</param>
     /// <param name="cancellationToken">Gives up what is not certified.</param>
-    public PublishPipeline(Broker broker, Action<Item> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
+    public PublishPipeline(Hub hub, Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
     {
-        (_broker, _onDone, _onFailed) = (broker, onDone, onFailed);
+        _hub = hub;
         Submitted = SubmitAsync(cancellationToken);
-        Completion = ReportAsync(cancellationToken);
+        Completion = ReportAsync(onDone, onFailed, cancellationToken);
     }
 
     /// <summary>Completes after <see cref="Complete"/>, when the publishers have taken every message.</summary>
@@ -31,7 +30,7 @@ internal sealed class PublishPipeline
 
     /// <summary>A connection may always have one message, so that others cannot stop it.</summary>
     public bool HasRoom => Volatile.Read(ref _bytes) is var own
-        && (own == 0 || (own < Limits.PublishBytesPerConnection && _broker.CountPublishBytes(0) < Limits.PublishBytes));
+        && (own == 0 || (own < Limits.PublishBytesPerConnection && _hub.CountPublishBytes(0) < Limits.PublishBytes));
 
     public void Add(Item item)
     {
@@ -46,7 +45,7 @@ internal sealed class PublishPipeline
     private void Count(long bytes)
     {
         Interlocked.Add(ref _bytes, bytes);
-        _broker.CountPublishBytes(bytes);
+        _hub.CountPublishBytes(bytes);
     }
 
     private async Task SubmitAsync(CancellationToken cancellationToken)
@@ -69,7 +68,7 @@ internal sealed class PublishPipeline
         _sent.Writer.Complete();
     }
 
-    private async Task ReportAsync(CancellationToken cancellationToken)
+    private async Task ReportAsync(Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
     {
         bool hasFailed = false;
         await foreach (Item item in _sent.Reader.ReadAllAsync(CancellationToken.None))
@@ -85,13 +84,13 @@ internal sealed class PublishPipeline
             catch (Exception error) when (IsFailure(error))
             {
                 hasFailed = true;
-                _onFailed(error);
+                onFailed(error);
             }
 
             Count(-item.Bytes);
             if (!hasFailed)
             {
-                _onDone(item);
+                onDone(item.Ack);
             }
         }
     }
@@ -106,12 +105,10 @@ internal sealed class PublishPipeline
         }
     }
 
-    /// <summary>A PUBLISH packet. One without a publication is refused, or repeats a QoS 2 message.</summary>
-    internal sealed record Item(ushort PacketId, int Qos, Publication? Publication)
+    /// <summary>A client's message. One without a publication is refused or a repeat, and only keeps its place in the order.</summary>
+    internal sealed record Item(TAck Ack, Publication? Publication)
     {
-        public MqttRefusal? Refusal { get; init; }
-
-        /// <summary>The certificate of the first QoS 2 message with this identifier.</summary>
+        /// <summary>The certificate of the message that this one repeats.</summary>
         public Task? Original { get; init; }
 
         /// <summary>Lets a repeat on a later connection wait for this message's certificate.</summary>

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
+using System.Threading.RateLimiting;
 using Bft.Configuration;
 using YamlDotNet.RepresentationModel;
 
@@ -9,11 +10,13 @@ namespace Bft.Gateway;
 internal sealed class UserFile
 {
     /// <summary>A hash is slow on purpose, so wrong passwords get one processor at most.</summary>
-    private static readonly SemaphoreSlim Hashing = new(1);
+    private static readonly ConcurrencyLimiter Hashing = new(new() { PermitLimit = 1, QueueLimit = int.MaxValue }); // bound: the connections
 
     private readonly Dictionary<string, (User User, PasswordHash Hash)> _users = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, byte[]> _proven = new(StringComparer.Ordinal); // bound: the users
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
+
+    public IEnumerable<User> All => _users.Values.Select(entry => entry.User);
 
     /// <exception cref="ClusterFileException">The file is missing or invalid.</exception>
     public static UserFile Load(string path) => Parse(SettingsFile.Read(path, "docs/gateway.md shows how to write a users file."), path);
@@ -59,21 +62,14 @@ internal sealed class UserFile
             return user;
         }
 
-        await Hashing.WaitAsync(cancellationToken);
-        try
+        using RateLimitLease permit = await Hashing.AcquireAsync(1, cancellationToken);
+        if (!IsProven() && !await Task.Run(() => hash.Matches(password), CancellationToken.None))
         {
-            if (!IsProven() && !await Task.Run(() => hash.Matches(password), CancellationToken.None))
-            {
-                return null;
-            }
+            return null;
+        }
 
-            _proven[name] = quick;
-            return user;
-        }
-        finally
-        {
-            Hashing.Release();
-        }
+        _proven[name] = quick;
+        return user;
 
         bool IsProven() => _proven.TryGetValue(name, out byte[]? known) && CryptographicOperations.FixedTimeEquals(known, quick);
     }

@@ -12,6 +12,10 @@ internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnl
 
     public bool MayRead(Topic topic) => Covers(Read, topic.Name);
 
+    /// <summary>Returns the patterns that match none of these topics.</summary>
+    public static List<string> Unmatched(IReadOnlyList<string> patterns, IReadOnlyList<string> topics) =>
+        [.. patterns.Where(pattern => !topics.Any(topic => Covers([pattern], topic)))];
+
     private static bool Covers(IReadOnlyList<string> patterns, string name) => patterns.Any(
         pattern => pattern.EndsWith('*') ? name.AsSpan().StartsWith(pattern.AsSpan(..^1), StringComparison.Ordinal) : pattern == name);
 }

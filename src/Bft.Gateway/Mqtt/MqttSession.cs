@@ -1,18 +1,18 @@
 using System.Security.Cryptography;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>What the gateway knows of one MQTT client, and which message it gets next. Use it under the hub's lock.</summary>
-internal sealed class Session
+/// <summary>What the gateway knows of one MQTT client, and which message it gets next. The broker owns it.</summary>
+internal sealed class MqttSession
 {
     public const string Kind = "session";
 
     private readonly Hub _hub;
-    private readonly Func<object?> _snapshot;
     private readonly Dictionary<ushort, Outgoing> _inFlight = []; // bound: Limits.InFlight
     private readonly Queue<Outgoing> _assigned = new(); // bound: Limits.SharedInFlight
     private readonly OrderedDictionary<string, (Filter Filter, Queue<Entry> Entries)> _retained = new(StringComparer.Ordinal); // bound: the filters
-    private volatile MqttConnection? _connection;
+    private volatile Attachment? _connection; // A feed reads it on any thread, to wake the client.
     private int _window;
     private int _shared;
     private long _bytesInFlight;
@@ -20,12 +20,14 @@ internal sealed class Session
     // A late acknowledgement from before a restart must not fit a new message.
     private int _lastId = RandomNumberGenerator.GetInt32(ushort.MaxValue);
 
-    public Session(Hub hub, string clientId, string user)
+    public MqttSession(Broker broker, string clientId, string user)
     {
-        (_hub, ClientId, UserName) = (hub, clientId, user);
-        Readers = new ReaderSet(hub, Wake);
-        _snapshot = () => IsDurable ? new Saved(ClientId, UserName, ExpirySeconds, OfflineSince, Origin, [.. Filters.Values], Readers.Snapshot()) : null;
+        (_hub, ClientId, UserName, Readers) = (broker.Hub, clientId, user, new ReaderSet(broker.Hub, Wake));
+        File = broker.FileOf(Kind, clientId, () =>
+            IsDurable ? new Saved(ClientId, UserName, ExpirySeconds, OfflineSince, Origin, [.. Filters.Values], Readers.Snapshot()) : null);
     }
+
+    public StateFolder.Item File { get; }
 
     public string ClientId { get; }
 
@@ -48,9 +50,7 @@ internal sealed class Session
 
     public ReaderSet Readers { get; }
 
-    public MqttConnection? Connection => _connection;
-
-    public bool IsOnline => _connection is not null;
+    public Attachment? Client => _connection;
 
     public bool IsDurable => ExpirySeconds > 0;
 
@@ -62,15 +62,15 @@ internal sealed class Session
 
     private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Limits.DeliveryBytesPerConnection;
 
-    public void Wake() => _connection?.Wake();
+    public void Wake() => _connection?.Writer.Wake();
 
-    public Task SaveAsync() => _hub.State.SaveAsync(Kind, ClientId, _snapshot);
+    public void FollowFilters(params Cursor[] starts)
+    {
+        Readers.Follow(Filters.Values.Where(filter => !filter.IsShared).SelectMany(filter => filter.Topics), starts);
+        Readers.Start();
+    }
 
-    public void SaveSoon() => _hub.State.SaveSoon(Kind, ClientId, _snapshot);
-
-    public void FollowFilters() => Readers.Follow(Filters.Values.Where(filter => !filter.IsShared).SelectMany(filter => filter.Topics));
-
-    public void Attach(MqttConnection connection, int window)
+    public void Attach(Attachment connection, int window)
     {
         (_connection, _window, OfflineSince) = (connection, window, null);
         Readers.Start();
@@ -165,10 +165,10 @@ internal sealed class Session
         _shared -= sent.Group is null ? 0 : 1;
         if (IsDurable)
         {
-            SaveSoon();
+            File.SaveSoon();
         }
 
-        sent.Group?.SaveSoon();
+        sent.Group?.File.SaveSoon();
     }
 
     private Outgoing? NextRetained()

@@ -2,7 +2,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Gateway;
 
-/// <summary>Maps MQTT names to topics and subjects, and back.</summary>
+/// <summary>Maps names such as rates/fx/eur, which subscriptions and retained messages use, to topics and subjects, and back.</summary>
 internal sealed class NameMap(IEnumerable<Topic> topics, Topic? root)
 {
     private readonly Topic[] _longestFirst = [.. topics.OrderByDescending(topic => topic.Name.Length)];

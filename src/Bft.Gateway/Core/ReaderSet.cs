@@ -3,13 +3,12 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>The readers of a session or shared group, one for each topic. Use it under the hub's lock.</summary>
+/// <summary>The readers of a session or shared group, one for each topic.</summary>
 /// <param name="hub">The gateway.</param>
 /// <param name="wake">Is called on any thread when there may be more to read.</param>
 internal sealed class ReaderSet(Hub hub, Action wake)
 {
     private readonly List<FeedReader> _readers = []; // bound: Limits.Topics
-    private bool _isStarted;
     private int _turn;
 
     /// <summary>Whether retention has deleted messages that a reader had not read.</summary>
@@ -19,14 +18,18 @@ internal sealed class ReaderSet(Hub hub, Action wake)
 
     public void Restore(IEnumerable<byte[]> saved)
     {
-        foreach (Cursor cursor in saved.Select(Cursors.Parse).Where(cursor => hub.Feeds.ContainsKey(cursor.Topic)))
+        foreach (Cursor cursor in saved.Select(Cursors.Parse))
         {
-            _readers.Add(new FeedReader(hub, hub.Feeds[cursor.Topic], cursor));
+            if (hub.FeedOf(cursor.Topic) is { } feed)
+            {
+                Add(feed, cursor);
+            }
         }
     }
 
-    /// <summary>Reads exactly these topics. One that is new is read from now on.</summary>
-    public void Follow(IEnumerable<string> topics)
+    /// <summary>Reads exactly these topics. A new one is read from now on, and its retained messages from <paramref name="starts"/>.</summary>
+    /// <remarks>A new reader is not woken before <see cref="Start"/>.</remarks>
+    public void Follow(IEnumerable<string> topics, params Cursor[] starts)
     {
         HashSet<Topic> wanted = [.. topics.Select(name => new Topic(name))];
         foreach (FeedReader unwanted in _readers.FindAll(reader => !wanted.Remove(reader.Topic)))
@@ -35,24 +38,15 @@ internal sealed class ReaderSet(Hub hub, Action wake)
             _readers.Remove(unwanted);
         }
 
-        _readers.AddRange(hub.Feeds.Values.Where(feed => wanted.Contains(feed.Topic) && feed.Ready.IsCompleted).Select(feed => new FeedReader(hub, feed, feed.Now())));
-        if (_isStarted)
+        foreach (TopicFeed feed in wanted.Select(hub.FeedOf).OfType<TopicFeed>().Where(feed => feed.Ready.IsCompleted))
         {
-            Start();
+            Add(feed, Array.Find(starts, start => start.Topic == feed.Topic) ?? feed.Now(), liveFrom: feed.Now());
         }
     }
 
-    public void Start()
-    {
-        _isStarted = true;
-        _readers.ForEach(reader => reader.Start(wake, _ => HasGap = true));
-    }
+    public void Start() => _readers.ForEach(reader => reader.Start());
 
-    public void Stop()
-    {
-        _isStarted = false;
-        _readers.ForEach(reader => reader.Stop());
-    }
+    public void Stop() => _readers.ForEach(reader => reader.Stop());
 
     /// <summary>Returns the next wanted message, taking the topics in turn, and passes over the others.</summary>
     public (Entry Entry, FeedReader Reader)? TryRead(Predicate<Entry> isWanted)
@@ -62,7 +56,7 @@ internal sealed class ReaderSet(Hub hub, Action wake)
             FeedReader reader = _readers[_turn = (_turn + 1) % _readers.Count];
             while (!HasGap && reader.TryRead() is { } entry && !HasGap)
             {
-                if (isWanted(entry))
+                if (reader.IsNews(entry) && isWanted(entry))
                 {
                     return (entry, reader);
                 }
@@ -73,4 +67,7 @@ internal sealed class ReaderSet(Hub hub, Action wake)
 
         return null;
     }
+
+    private void Add(TopicFeed feed, Cursor start, Cursor? liveFrom = null) =>
+        _readers.Add(new FeedReader(feed, start, wake, _ => HasGap = true) { LiveFrom = liveFrom });
 }

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using System.Threading.RateLimiting;
 using Bft.Client;
 using Bft.Protocol.Receiving;
 
@@ -44,7 +45,7 @@ internal sealed class CatchUp
 
     public void End()
     {
-        // The caller holds the hub's lock, under which the cancelled task must not go on.
+        // The caller may hold a lock, under which the cancelled task must not go on.
         _ = _over.CancelAsync().ContinueWith(_ => _over.Dispose(), TaskScheduler.Default);
     }
 
@@ -52,16 +53,9 @@ internal sealed class CatchUp
     {
         try
         {
-            await hub.CatchUps.WaitAsync(cancellationToken);
-            try
-            {
-                await ReadAsync(hub, from, wake, cancellationToken);
-                IsComplete = true;
-            }
-            finally
-            {
-                hub.CatchUps.Release();
-            }
+            using RateLimitLease permit = await hub.CatchUps.AcquireAsync(1, cancellationToken);
+            await ReadAsync(hub, from, wake, cancellationToken);
+            IsComplete = true;
         }
         catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException)
         {
@@ -82,7 +76,7 @@ internal sealed class CatchUp
     private async Task ReadAsync(Hub hub, Cursor from, Action wake, CancellationToken cancellationToken)
     {
         using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        SubscriptionOptions options = new() { StartAt = from, Until = Until, QueueBytesMax = 2 << 20 };
+        SubscriptionOptions options = new() { StartAt = from, Until = Until, KnownEnd = Until, QueueBytesMax = 2 << 20 };
         await using Subscription subscription = await hub.Client.SubscribeAsync(from.Topic, options, cancellationToken);
         bool hasBegun = false;
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))

@@ -5,39 +5,43 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>One reader's way through a topic: from the feed while it keeps up, and from the witnesses otherwise.</summary>
-/// <remarks>Use it under the hub's lock. It holds no message while it is stopped, because the witnesses are the queue.</remarks>
-internal sealed class FeedReader(Hub hub, TopicFeed feed, Cursor start)
+/// <remarks>It holds no message while it is stopped, because the witnesses are the queue.</remarks>
+/// <param name="feed">The topic.</param>
+/// <param name="start">Where it begins. The reader moves this cursor as messages are acknowledged.</param>
+/// <param name="wake">Is called on any thread when there may be more to read. It must only signal.</param>
+/// <param name="onGap">Is called by <see cref="TryRead"/> when retention has deleted messages that were not read.</param>
+internal sealed class FeedReader(TopicFeed feed, Cursor start, Action wake, Action<SlotsSkipped> onGap) : IDisposable
 {
     private readonly LinkedList<Claim> _claims = []; // bound: twice Limits.InFlight, checked by TryRead
     private Cursor _position = start.Copy();
     private Cursor? _readBefore;
     private CatchUp? _catchUp;
-    private long _index = -1;
-    private Action<SlotsSkipped> _onGap = _ => { };
+    private long _index = -1; // among the feed's recent messages
 
     public Topic Topic => feed.Topic;
 
     /// <summary>Everything before it is acknowledged.</summary>
     public Cursor Done => start;
 
-    /// <summary>Is called on any thread when there may be more to read. It must not block.</summary>
-    public Action Wake { get; private set; } = () => { };
+    /// <summary>Messages before it were acknowledged to their publishers before the reader began.</summary>
+    public Cursor? LiveFrom { get; init; }
 
-    public void Start(Action wake, Action<SlotsSkipped> onGap)
-    {
-        (Wake, _onGap) = (wake, onGap);
-        feed.Readers.Add(this);
-    }
+    /// <summary>A retained message counts even before <see cref="LiveFrom"/>, because the feed had not kept it yet.</summary>
+    public bool IsNews(Entry entry) => entry.IsRetained || LiveFrom?.Covers(entry.Position.Stream, entry.After) != true;
+
+    public void Start() => feed.Watch(this, wake);
 
     /// <summary>What is not acknowledged will be read again.</summary>
     public void Stop()
     {
-        feed.Readers.Remove(this);
+        feed.Unwatch(this);
         _catchUp?.End();
         _readBefore = _claims.Count == 0 ? _readBefore : _position.Raise(_readBefore ?? start);
         _claims.Clear();
         (_catchUp, _index, _position) = (null, -1, start.Copy());
     }
+
+    void IDisposable.Dispose() => Stop();
 
     public bool WasReadBefore(Entry entry) => _readBefore?.Covers(entry.Position.Stream, entry.After) == true;
 
@@ -102,21 +106,9 @@ internal sealed class FeedReader(Hub hub, TopicFeed feed, Cursor start)
             }
 
             _catchUp.End();
-            _catchUp = null;
         }
 
-        if (_index < feed.FirstIndex && !_position.Covers(feed.Tail))
-        {
-            _catchUp = new CatchUp(hub, _position.Copy(), feed.Head.Copy(), Wake);
-            return null;
-        }
-
-        if (_index < feed.FirstIndex)
-        {
-            _index = _position.Covers(feed.Head) ? feed.EndIndex : feed.FirstIndex;
-        }
-
-        return _index < feed.EndIndex ? feed[_index++] : null;
+        return feed.TryRead(ref _index, _position, wake, out _catchUp);
     }
 
     private bool NoteGap(StreamId stream, Sequence next)
@@ -124,7 +116,7 @@ internal sealed class FeedReader(Hub hub, TopicFeed feed, Cursor start)
         Sequence expected = _position.PositionOf(stream).Next;
         if (expected < next)
         {
-            _onGap(new SlotsSkipped(stream, expected, next));
+            onGap(new SlotsSkipped(stream, expected, next));
         }
 
         return expected < next;

@@ -1,0 +1,114 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Net;
+using System.Text;
+using System.Text.RegularExpressions;
+using Bft.Client;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using MQTTnet.Packets;
+
+namespace Bft.Gateway.Tests;
+
+/// <summary>A gateway in this process, on free ports of loopback.</summary>
+internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<GatewayOptions, GatewayOptions> change)
+    : IMqttServer, IAsyncDisposable
+{
+    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
+
+    private readonly LogLines _log = new();
+    private BftClient _client = null!;
+    private CancellationTokenSource? _stop;
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>The name of the gateway's key, and of its topic.</summary>
+    public string Name => name;
+
+    public int MqttPort { get; private set; }
+
+    public HttpClient Http { get; private set; } = null!;
+
+    public string Log => string.Join('\n', _log.Lines);
+
+    public string StateFolder => Directory.GetDirectories(Path.Combine(_client.DataDirectory!, "gateway")).Single();
+
+    public static async Task UntilAsync(Func<bool> isMet)
+    {
+        using CancellationTokenSource deadline = new(Deadline);
+        while (!isMet())
+        {
+            await Task.Delay(10, deadline.Token);
+        }
+    }
+
+    public async Task StartAsync()
+    {
+        IPEndPoint any = new(IPAddress.Loopback, 0);
+        GatewayOptions options = change(new() { Topics = [new Topic(name)], Mqtt = any, Http = any, Log = _log });
+        int starts = Starts().Count;
+        (_client, _stop) = (cluster.Connect(name), new CancellationTokenSource());
+        _running = GatewayHost.RunAsync(_client, options, _stop.Token);
+        await UntilAsync(() => _running.IsCompleted || Starts().Count > starts);
+        await (_running.IsCompleted ? _running : Task.CompletedTask);
+        GroupCollection addresses = Starts()[^1].Groups;
+        MqttPort = int.Parse(addresses["mqtt"].Value, CultureInfo.InvariantCulture);
+        Http = new HttpClient(new SocketsHttpHandler { UseProxy = false, MaxResponseDrainSize = 0 })
+        {
+            BaseAddress = new Uri(addresses["http"].Value),
+        };
+
+        MatchCollection Starts() => Regex.Matches(Log, @"ready on (?<http>\S+) and mqtt://127.0.0.1:(?<mqtt>\d+)");
+    }
+
+    public async Task StopAsync()
+    {
+        if (_stop is not null)
+        {
+            Http.Dispose();
+            await _stop.CancelAsync();
+            await _running.WaitAsync(Deadline);
+            await _client.DisposeAsync();
+            _stop = null;
+        }
+    }
+
+    public async Task RestartAsync()
+    {
+        await StopAsync();
+        await StartAsync();
+    }
+
+    public Task<RawMqtt> ConnectAsync(string id, bool isDurable = false, Action<MqttConnectPacket>? change = null) =>
+        RawMqtt.ConnectAsync(this, id, isDurable, change);
+
+    /// <summary>Makes a PUBLISH packet for a subject of the gateway's topic.</summary>
+    public MqttPublishPacket Packet(string subject, string text, bool isRetained = false)
+    {
+        MqttPublishPacket packet = RawMqtt.Publish($"{name}/{subject}", text);
+        packet.Retain = isRetained;
+        return packet;
+    }
+
+    /// <summary>Publishes in the gateway's topic with another key.</summary>
+    public async Task PublishAsOtherAsync(params Message[] messages)
+    {
+        await using BftClient other = cluster.Connect("other");
+        await using Publisher publisher = await other.OpenPublisherAsync(new Topic(name));
+        await (await publisher.SendManyAsync(messages)).Certified.WaitAsync(Deadline);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAsync();
+        Assert.DoesNotContain("Internal error", Log, StringComparison.Ordinal);
+    }
+
+    private sealed class LogLines : TextWriter
+    {
+        public ConcurrentQueue<string?> Lines { get; } = new();
+
+        public override Encoding Encoding => Encoding.UTF8;
+
+        public override void WriteLine(string? value) => Lines.Enqueue(value);
+    }
+}
