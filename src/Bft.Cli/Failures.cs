@@ -15,6 +15,7 @@ internal static class Failures
     public static (ExitCode Code, string Message) Of(Exception error) => error switch
     {
         CommandException command => (command.Code, command.Message),
+        ServiceDefaults.MetricsAddressException => Of(NodeFailure.Of(error)),
         NodeFailure node => ((ExitCode)node.ExitCode, node.Message),
         ClusterFileException or KeyFileException => (ExitCode.Usage, error.Message),
         PublishRefusedException { Reason: RefusalReason.ProvenFaulty } or JournalLostException or ForkException => (ExitCode.Evidence, error.Message),
@@ -23,6 +24,12 @@ internal static class Failures
         _ when DiskOf(error) is { } disk => (ExitCode.Machine, $"cannot use {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         PublisherJournalException or CursorInUseException => (ExitCode.Machine, error.Message),
         TooFewAnswersException few => (few.IsRefusal ? ExitCode.Invalid : few.Answers == 0 ? ExitCode.Unreachable : ExitCode.UnderQuorum, few.Message),
+        CommitteeException { Failure: CommitteeFailure.NotUrgent } => (ExitCode.Invalid, $"{error.Message}\n  Pass --urgent to approve it anyway."),
+        CommitteeException { Failure: CommitteeFailure.Unreachable } => (ExitCode.Unreachable, error.Message),
+        CommitteeException { Failure: CommitteeFailure.NoQuorum } => (ExitCode.UnderQuorum, error.Message),
+        CommitteeException => (ExitCode.Invalid, error.Message),
+        EndNotReachedException => (ExitCode.UnderQuorum, error.Message),
+        WorkerSetupException => (ExitCode.Machine, error.Message),
         ReplyTimeoutException => (ExitCode.Timeout, error.Message),
         PublishException or SubscriptionException or MessagingException => (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor

@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Bft.Node;
 using Bft.Protocol.Model;
+using Bft.ServiceDefaults;
 using Bft.Storage;
 
 namespace Bft.Cli;
@@ -37,13 +37,8 @@ internal static class HostOptions
         Description = "Send metrics and spans to this OpenTelemetry collector. Default: $OTEL_EXPORTER_OTLP_ENDPOINT, or none.",
     };
 
-    /// <summary>Adds the options of a command that connects to the cluster as a client.</summary>
-    public static void AddToClient(Command command)
-    {
-        command.Add(Data);
-        command.Add(KeyPermissions);
-        command.Add(Proxy);
-    }
+    /// <summary>The options of a command that connects to the cluster as a client.</summary>
+    public static Option[] OfClient { get; } = [Data, KeyPermissions, Proxy];
 
     /// <exception cref="CommandException">The value is neither strict nor relaxed.</exception>
     public static KeyPermissions KeyPermissionsOf(Session session)

@@ -44,24 +44,10 @@ internal static class Options
     };
 
     /// <summary>How long to wait; null: for ever.</summary>
-    public static Option<TimeSpan?> Timeout(string description) => new("--timeout", "-t")
-    {
-        HelpName = "TIME",
-        Description = description,
-        CustomParser = result =>
-        {
-            if (TryParseTime(result.Tokens[0].Value) is { } time)
-            {
-                return time;
-            }
-
-            result.AddError(NotADuration(result.Tokens[0].Value));
-            return null;
-        },
-    };
+    public static Option<TimeSpan?> Timeout(string description) => Time("--timeout", description, "-t");
 
     /// <summary>A time above 0.</summary>
-    public static Option<TimeSpan?> Time(string name, string description) => new(name)
+    public static Option<TimeSpan?> Time(string name, string description, params string[] aliases) => new(name, aliases)
     {
         HelpName = "TIME",
         Description = description,

@@ -10,11 +10,11 @@ internal static class Program
     {
         StandardDescriptors.SilenceThoseClosed();
         using Interruption interruption = new();
-        args = HelpCommand.Rewrite(args, interruption);
-        ParseResult parse = BftCommand.Parse(args.Length == 0 ? ["--help"] : args, interruption);
+        args = HelpCommand.Rewrite(args);
+        ParseResult parse = BftCommand.Parse(args.Length == 0 ? ["--help"] : args);
         if (parse.CommandResult.Command is BenchLauncher)
         {
-            return BenchLauncher.Run(args, parse, interruption);
+            return await new Session(parse, interruption).RunAsync(session => BenchLauncher.StartAsync(session, args));
         }
 
         int code = await RunAsync(parse, interruption, "bft");
@@ -34,7 +34,7 @@ internal static class Program
         }
 
         // Signals are ours (Interruption) and so are exceptions (Session), both with exit codes of their own.
-        InvocationConfiguration invocation = new() { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false };
+        Subcommand.Invocation invocation = new(interruption) { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false };
         return await parse.InvokeAsync(invocation, interruption.Token);
     }
 }

@@ -3,6 +3,8 @@ using System.Text.Json;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Messaging;
 
 namespace Bft.Cli;
 
@@ -19,6 +21,8 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     public bool IsQuiet { get; } = parse.GetValue(Options.Quiet);
 
     public JsonLines Json => _json ??= new JsonLines(StandardOutput.Open());
+
+    public Interruption Interruption => interruption;
 
     /// <summary>Cancelled by SIGINT and SIGTERM.</summary>
     public CancellationToken Interrupted => interruption.Token;
@@ -44,10 +48,7 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
         }
     }
 
-    /// <summary>A sentence on standard output, for people only. A plain string is escaped and stays one line.</summary>
-    public void Say(string text) => Say(TerminalText.Line(text));
-
-    /// <summary>The same for an interpolated string, whose literal parts may contain line feeds.</summary>
+    /// <summary>A sentence on standard output, for people only.</summary>
     public void Say(TerminalText text)
     {
         if (!IsQuiet)
@@ -57,9 +58,6 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     }
 
     /// <summary>What was asked for, in sentences: also when quiet.</summary>
-    public void Answer(string text) => Answer(TerminalText.Line(text));
-
-    /// <inheritdoc cref="Answer(string)"/>
     public void Answer(TerminalText text)
     {
         try
@@ -76,9 +74,6 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     }
 
     /// <summary>A sentence on standard error, with --json too.</summary>
-    public void Note(string text) => Note(TerminalText.Line(text));
-
-    /// <inheritdoc cref="Note(string)"/>
     public void Note(TerminalText text)
     {
         if (!IsQuiet)
@@ -88,38 +83,33 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     }
 
     /// <summary>The same about something that is lost: also when quiet.</summary>
-    public static void Warn(string text) => Warn(TerminalText.Line(text));
-
-    /// <inheritdoc cref="Warn(string)"/>
     public static void Warn(TerminalText text) => ProgressLine.Note(text);
 
-    /// <summary>Makes a command run <paramref name="run"/>, and turns whatever it throws into a sentence and an exit code.</summary>
-    public static void Bind(Command command, Interruption interruption, Func<Session, Task<ExitCode>> run) =>
-        command.SetAction(async (parse, _) =>
+    /// <summary>Runs the command, and turns whatever it throws into a sentence and an exit code.</summary>
+    public async Task<int> RunAsync(Func<Session, Task<ExitCode>> run)
+    {
+        try
         {
-            Session session = new(parse, interruption);
-            try
-            {
-                return LinuxOnlyCommands.WhyUnavailable(command.Name, OperatingSystem.IsLinux()) is { } reason
-                    ? throw new CommandException(ExitCode.Machine, reason)
-                    : (int)await run(session);
-            }
-            catch (ClosedOutputException)
-            {
-                // The reader of our output has seen enough (`| head`), which is no error.
-                return (int)ExitCode.Ok;
-            }
-            catch (OperationCanceledException) when (interruption.Code is { } code)
-            {
-                return code;
-            }
-            catch (Exception error)
-            {
-                (ExitCode code, string message) = Failures.Of(error);
-                session.Report(code, message, hasLines: error is CommandException { HasLines: true });
-                return (int)code;
-            }
-        });
+            return LinuxOnlyCommands.WhyUnavailable(parse.CommandResult.Command.Name, OperatingSystem.IsLinux()) is { } reason
+                ? throw new CommandException(ExitCode.Machine, reason)
+                : (int)await run(this);
+        }
+        catch (ClosedOutputException)
+        {
+            // The reader of our output has seen enough (`| head`), which is no error.
+            return (int)ExitCode.Ok;
+        }
+        catch (OperationCanceledException) when (interruption.Code is { } code)
+        {
+            return code;
+        }
+        catch (Exception error)
+        {
+            (ExitCode code, string message) = Failures.Of(error);
+            Report(code, message, hasLines: error is CommandException { HasLines: true } or CommitteeException or PolicyException);
+            return (int)code;
+        }
+    }
 
     /// <summary>Says what ended the command; with --json on both outputs.</summary>
     public void Report(ExitCode code, string message, bool hasLines = false)
@@ -129,14 +119,9 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
         // The report of a bug has several lines: its stack trace.
         TerminalText text = hasLines || code == ExitCode.Bug ? TerminalText.Lines(message.Split('\n')) : TerminalText.Line(message);
         ProgressLine.Note($"bft{UsageProblem.PathOf(command)}: {text}");
-        if (!IsJson)
-        {
-            return;
-        }
-
         try
         {
-            Json.Write("error", fields =>
+            Event("error", fields =>
             {
                 fields.WriteNumber("code", (int)code);
                 fields.WriteString("message", message);

@@ -42,9 +42,7 @@ public sealed class OptionsTests
     [InlineData("node", "--scrub", 16)]
     public void Numbers_may_have_separators_and_sizes_a_unit(string words, string option, object expected)
     {
-        using Interruption interruption = new();
-
-        ParseResult parse = BftCommand.Parse(words.Split(' '), interruption);
+        ParseResult parse = BftCommand.Parse(words.Split(' '));
 
         Assert.Empty(parse.Errors);
         Assert.Equal(expected, expected is long ? parse.GetValue<long?>(option) : (object)parse.GetValue<int>(option));
@@ -57,8 +55,6 @@ public sealed class OptionsTests
     [InlineData("status --timeout \u202e1s", @"'\u202e1s' is not a valid duration")]
     public void A_bad_value_is_quoted_safely(string words, string problem)
     {
-        using Interruption interruption = new();
-
-        Assert.Contains(problem, UsageProblem.Of(BftCommand.Parse(words.Split(' '), interruption)), StringComparison.Ordinal);
+        Assert.Contains(problem, UsageProblem.Of(BftCommand.Parse(words.Split(' '))), StringComparison.Ordinal);
     }
 }

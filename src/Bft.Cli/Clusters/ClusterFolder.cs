@@ -53,10 +53,6 @@ internal sealed record ClusterFolder(string ClusterFilePath)
 
     public string WitnessKey(int index) => Path.Combine(WitnessDirectory(index), WitnessKeyName);
 
-    public string TlsCertificate(int index) => Path.Combine(WitnessDirectory(index), TlsCertificateName);
-
-    public string TlsKey(int index) => Path.Combine(WitnessDirectory(index), TlsKeyName);
-
     public string ClientKey(string name) => Path.Combine(Clients, name, IdentityFileName);
 
     /// <summary>The identity.key that --identity or BFT_IDENTITY names, else the only one beside cluster.yaml.</summary>

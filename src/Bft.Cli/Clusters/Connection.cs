@@ -2,9 +2,10 @@ using System.CommandLine;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
-using Bft.Node;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
+using Bft.ServiceDefaults;
 
 namespace Bft.Cli.Clusters;
 
@@ -17,6 +18,8 @@ internal sealed class Connection : IAsyncDisposable
     // This time includes loading TLS and gRPC in a new process, which takes seconds on a slow or busy machine.
     // Only a silent witness uses all of it: a stopped witness refuses the connection at once.
     private static readonly TimeSpan AnswerTimeDefault = TimeSpan.FromSeconds(10);
+
+    private BusNoticeLimiter? _notices;
 
     private Connection(BftClient client, WitnessWatch watch, EvidenceFolder evidence)
     {
@@ -61,11 +64,27 @@ internal sealed class Connection : IAsyncDisposable
         };
     }
 
-    /// <summary>The same, for a command with <see cref="AnswerTime"/>.</summary>
+    /// <summary>Opens it for a process with a single reader, which can afford an HTTP/2 window of 48 MiB.</summary>
+    public static Connection OpenToRead(Session session)
+    {
+        // The runtime has no other setting for this, and reads it once, before the first connection.
+        const string Widest = "DOTNET_SYSTEM_NET_HTTP_SOCKETSHTTPHANDLER_FLOWCONTROL_MAXSTREAMWINDOWSIZE";
+        Environment.SetEnvironmentVariable(Widest, Environment.GetEnvironmentVariable(Widest) ?? "50331648");
+        return Open(session);
+    }
+
+    /// <summary>Opens it for a command with <see cref="AnswerTime"/>.</summary>
     public static Connection OpenToAsk(Session session) => Open(session, AnswerTimeOf(session));
 
     public static TimeSpan AnswerTimeOf(Session session) =>
         TimeSpan.FromMilliseconds(Math.Clamp((session.Get(AnswerTime) ?? AnswerTimeDefault).TotalMilliseconds, 100, 60_000));
+
+    /// <summary>Creates a bus whose notices go to standard error. Their totals follow when the connection is disposed.</summary>
+    public MessageBus CreateBus(PublisherOptions? publishing = null) => Client.CreateBus(new BusOptions
+    {
+        Publishing = publishing ?? PublisherOptions.Default,
+        OnNotice = (_notices ??= new BusNoticeLimiter(notice => Session.Warn(notice.Description))).OnNotice,
+    });
 
     /// <summary>A topic that some policy covers.</summary>
     /// <exception cref="CommandException">It is no topic's name, or no policy covers it.</exception>
@@ -110,6 +129,7 @@ internal sealed class Connection : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await Client.DisposeAsync();
+        _notices?.Dispose();
         Telemetry?.Dispose();
     }
 

@@ -1,5 +1,7 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Bft.Cli.Files;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Clusters;
 
@@ -18,6 +20,12 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
         ReadCommentHandling = JsonCommentHandling.Skip,
         RespectNullableAnnotations = true,
         RespectRequiredConstructorParameters = true,
+    };
+
+    private static readonly JsonSerializerOptions Strict = new(Format)
+    {
+        UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+        AllowDuplicateProperties = false,
     };
 
     public static string FilePath => Path.Combine(
@@ -49,7 +57,7 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
     {
         try
         {
-            ContextFile? file = File.Exists(FilePath) ? JsonSerializer.Deserialize<ContextFile>(File.ReadAllText(FilePath), Format) : new([]);
+            ContextFile? file = File.Exists(FilePath) ? Parse(File.ReadAllText(FilePath)) : new([]);
             return file is not null && !file.Contexts.ContainsValue(null!) ? file : throw new JsonException("A context is null.");
         }
         catch (JsonException error)
@@ -72,5 +80,22 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
     {
         Directory.CreateDirectory(Path.GetDirectoryName(FilePath)!);
         ReplacedFile.WriteAll(FilePath, "the contexts", [.. JsonSerializer.SerializeToUtf8Bytes(this, Format), (byte)'\n']);
+    }
+
+    /// <summary>Earlier versions accepted unknown and repeated names, so those are only reported.</summary>
+    private static ContextFile? Parse(string text)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize<ContextFile>(text, Strict);
+        }
+        catch (JsonException error)
+        {
+            ContextFile? file = JsonSerializer.Deserialize<ContextFile>(text, Format);
+            Session.Warn(PlainText.Escape(
+                $"warning: {FilePath}: {error.Path} is unknown or appears twice, so a setting has no effect. "
+                + "A context has the settings cluster, identity and data."));
+            return file;
+        }
     }
 }

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Bft.Cli.Files;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 
 namespace Bft.Cli.Clusters;
 
@@ -19,15 +18,7 @@ internal sealed record EvidenceFolder(string Path)
         string path = System.IO.Path.Combine(Path, $"{offender}-{evidence.Slot.Stream.ToString()[..8]}-{evidence.Slot.Sequence}.evidence");
         lock (Gate)
         {
-            try
-            {
-                CreateDirectory(System.IO.Path.GetFullPath(Path));
-            }
-            catch (Exception error) when (FileProblem.Is(error))
-            {
-                throw FileProblem.Of("write the evidence file", path, error);
-            }
-
+            FileProblem.Explaining("write the evidence file", path, () => NewFiles.CreateDirectory(System.IO.Path.GetFullPath(Path)));
             ReplacedFile.WriteAll(path, "the evidence file", evidence.Evidence.Encode());
         }
 
@@ -44,16 +35,6 @@ internal sealed record EvidenceFolder(string Path)
         catch (CommandException failure)
         {
             return $"Saving the evidence failed: {failure.Message}";
-        }
-    }
-
-    private static void CreateDirectory(string path)
-    {
-        if (!Directory.Exists(path) && System.IO.Path.GetDirectoryName(path) is { } parent)
-        {
-            CreateDirectory(parent);
-            Directory.CreateDirectory(path);
-            FileDisk.FlushName(path);
         }
     }
 }

@@ -22,13 +22,10 @@ internal sealed class Members
     /// <summary>Reads witness.yaml files, or the directories that contain them.</summary>
     public void AddWitnesses(IReadOnlyList<string> paths)
     {
-        if (paths.Count is < CommitteeSize.Min or > CommitteeSize.Max)
-        {
-            throw Usage(
-                $"a cluster needs {CommitteeSize.Min} to {CommitteeSize.Max} witnesses, but --from names {paths.Count}. "
-                + "Give --from once for each operator's witness.yaml.");
-        }
-
+        CommandException.ThrowIf(
+            paths.Count is < CommitteeSize.Min or > CommitteeSize.Max,
+            $"a cluster needs {CommitteeSize.Min} to {CommitteeSize.Max} witnesses, but --from names {paths.Count}. "
+            + "Give --from once for each operator's witness.yaml.");
         foreach (string given in paths)
         {
             string path = Directory.Exists(NonEmpty("--from", given)) ? Path.Combine(given, ClusterFolder.WitnessFileName) : given;
@@ -45,11 +42,9 @@ internal sealed class Members
     public void AddClient(string value)
     {
         // No message may repeat a value that contains a private key.
-        if (SettingsFile.HasPrivateKey(value))
-        {
-            throw Usage("--client was given a private key. Give the public key that `bft identity` printed.");
-        }
-
+        CommandException.ThrowIf(
+            SettingsFile.HasPrivateKey(value),
+            "--client was given a private key. Give the public key that `bft identity` printed.");
         string[] parts = value.Split('=', 2);
         string name = parts[0];
         if (ClusterFolder.WhyNoClient(name) is { } reason)
@@ -57,11 +52,9 @@ internal sealed class Members
             throw Usage($"--client: {reason}{(File.Exists(value) ? " To read a client's entry from a file, use --client-from." : "")}");
         }
 
-        if (_sources.ContainsKey(("client name", name)))
-        {
-            throw Usage($"--client: the same name was given twice: '{name}'.");
-        }
-
+        CommandException.ThrowIf(
+            _sources.ContainsKey(("client name", name)),
+            $"--client: the same name was given twice: '{name}'.");
         Claim("client name", name, "--client");
         if (parts is not [_, string digits])
         {

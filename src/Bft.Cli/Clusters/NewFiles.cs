@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Bft.Cli.Files;
 using Bft.Protocol.Model;
 using Bft.Storage;
 
@@ -53,7 +54,7 @@ internal sealed class NewFiles : IDisposable
     /// <summary>Explains why the system would not create something in a directory.</summary>
     public static CommandException Refused(string directory, Exception error)
     {
-        string advice = FileOnPath(directory) is { } file ? $"{file} is a file. Give a directory with --out."
+        string advice = FileProblem.FileOnPath(directory) is { } file ? $"{file} is a file. Give a directory with --out."
             : error is UnauthorizedAccessException or DiskException { IsWrongPlace: true }
                 ? "Give a directory with --out that this user may write to."
             : "Check the path and the disk, and run the command again.";
@@ -105,9 +106,6 @@ internal sealed class NewFiles : IDisposable
         }
     }
 
-    private static string? FileOnPath(string? path) =>
-        string.IsNullOrEmpty(path) ? null : File.Exists(path) ? path : FileOnPath(Path.GetDirectoryName(path));
-
     private static NewFiles Open(string root)
     {
         CreateDirectory(root);
@@ -137,13 +135,13 @@ internal sealed class NewFiles : IDisposable
     }
 
     /// <summary>Creates a directory and its parents with the usual permissions, and makes their names durable.</summary>
-    private static void CreateDirectory(string path)
+    public static void CreateDirectory(string path)
     {
         if (!Directory.Exists(path) && Path.GetDirectoryName(path) is { } parent)
         {
             CreateDirectory(parent);
             Directory.CreateDirectory(path);
-            FileDisk.At(parent).FlushDirectory();
+            FileDisk.FlushName(path);
         }
     }
 

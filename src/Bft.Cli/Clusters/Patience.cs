@@ -11,12 +11,8 @@ internal sealed class Patience : IAsyncDisposable
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
 
     private readonly WitnessWatch _watch;
-    private readonly Func<bool> _isWaiting;
-    private readonly string _what;
-    private readonly TimeSpan? _limit;
-    private readonly TimeSpan _firstAnswer;
     private readonly CancellationTokenSource _source;
-    private readonly CancellationTokenSource _ending = new();
+    private readonly PeriodicTimer _timer = new(Step);
     private readonly Task _watching;
     private long _since = Stopwatch.GetTimestamp();
 
@@ -29,12 +25,8 @@ internal sealed class Patience : IAsyncDisposable
     public Patience(WitnessWatch watch, TimeSpan? chosen, TimeSpan? byDefault, Func<bool> isWaiting, string what, CancellationToken interrupted)
     {
         _watch = watch;
-        _limit = chosen ?? byDefault;
-        _firstAnswer = chosen ?? FirstAnswer;
-        _isWaiting = isWaiting;
-        _what = what;
         _source = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
-        _watching = WatchAsync();
+        _watching = WatchAsync(chosen ?? byDefault, chosen ?? FirstAnswer, isWaiting, what);
     }
 
     /// <summary>Cancelled when the time is over, or by a signal.</summary>
@@ -56,20 +48,31 @@ internal sealed class Patience : IAsyncDisposable
         _watch.OnProgress();
     }
 
-    public async ValueTask DisposeAsync()
+    /// <summary>Awaits work that uses <see cref="Token"/>. If that is given up, the command ends with the cause and the outcome.</summary>
+    public async Task ExplainingAsync(Task work, Func<string> outcome)
     {
-        await _ending.CancelAsync();
-        await _watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _source.Dispose();
-        _ending.Dispose();
+        try
+        {
+            await work;
+        }
+        catch (OperationCanceledException) when (Failure is { } failure)
+        {
+            throw new CommandException(failure.Code, $"{failure.Message} {outcome()}");
+        }
     }
 
-    private async Task WatchAsync()
+    public async ValueTask DisposeAsync()
     {
-        using PeriodicTimer timer = new(Step);
-        BusyLine? line = _limit is { } chosen ? new BusyLine(chosen) : null;
+        _timer.Dispose();
+        await _watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _source.Dispose();
+    }
+
+    private async Task WatchAsync(TimeSpan? timeout, TimeSpan firstAnswer, Func<bool> isWaiting, string what)
+    {
+        BusyLine? line = timeout is { } chosen ? new BusyLine(chosen) : null;
         long since = 0;
-        while (await timer.WaitForNextTickAsync(_ending.Token))
+        while (await _timer.WaitForNextTickAsync())
         {
             if (IsUnwanted())
             {
@@ -78,7 +81,7 @@ internal sealed class Patience : IAsyncDisposable
                 return;
             }
 
-            if (!_isWaiting())
+            if (!isWaiting())
             {
                 OnProgress();
                 continue;
@@ -93,10 +96,10 @@ internal sealed class Patience : IAsyncDisposable
 
             TimeSpan waited = Stopwatch.GetElapsedTime(since);
             bool isBusy = line?.IsBusy(waited, bytes) == true && _watch.Answering >= _watch.Quorum;
-            TimeSpan? limit = _watch.WasReached ? _limit : _firstAnswer;
+            TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {
-                Failure = _watch.WhyNothing(waited > limit ? limit.Value : waited, _what);
+                Failure = _watch.WhyNothing(waited > limit ? limit.Value : waited, what);
                 await _source.CancelAsync();
                 return;
             }

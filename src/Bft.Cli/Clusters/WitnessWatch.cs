@@ -104,6 +104,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                     + "the witnesses no longer retain them.");
                 OnSkipped(skipped);
                 break;
+            case EndUnconfirmed end:
+                Session.Warn(end.Description);
+                break;
             case EvidenceSeen seen:
                 session.Note($"Found evidence of a fault: {seen.Evidence}. {evidence.SaveAndDescribe(seen.Evidence)}");
                 break;

@@ -20,26 +20,13 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         + "Install it with `dotnet tool install --global Bft.Bench --source DIR`, where DIR holds the packages "
         + "that `./bft pack` wrote. In a source checkout, `./bft bench` and `./bft plan` build it.";
 
-    public static int Run(string[] args, ParseResult parse, Interruption interruption)
+    /// <summary>It returns only if the program cannot be started.</summary>
+    public static Task<ExitCode> StartAsync(Session session, string[] args)
     {
-        if (LinuxOnlyCommands.WhyUnavailable(parse.CommandResult.Command.Name, OperatingSystem.IsLinux()) is { } reason)
-        {
-            return Fail(reason);
-        }
-
-        string? program = Folders().Select(folder => Path.Combine(folder, "bft-bench")).FirstOrDefault(File.Exists);
-        if (program is null)
-        {
-            return Fail(NotInstalled);
-        }
-
-        return interruption.Code ?? Fail($"Could not start {program}: {ReplaceProcess(program, [StartedByBft, .. args])}.");
-
-        int Fail(string message)
-        {
-            new Session(parse, interruption).Report(ExitCode.Machine, message);
-            return (int)ExitCode.Machine;
-        }
+        string program = Folders().Select(folder => Path.Combine(folder, "bft-bench")).FirstOrDefault(File.Exists)
+            ?? throw new CommandException(ExitCode.Machine, NotInstalled);
+        session.Interrupted.ThrowIfCancellationRequested();
+        throw new CommandException(ExitCode.Machine, $"Could not start {program}: {ReplaceProcess(program, [StartedByBft, .. args])}.");
     }
 
     /// <summary>Where `bft-bench` may be. The places that hold the same version as this program come first.</summary>

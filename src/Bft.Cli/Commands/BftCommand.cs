@@ -6,10 +6,10 @@ namespace Bft.Cli.Commands;
 internal static class BftCommand
 {
     /// <summary>Reads a command line. A message, topic or name may begin with '@': no word stands for what is in a file.</summary>
-    public static ParseResult Parse(IReadOnlyList<string> words, Interruption interruption) =>
-        Create(interruption).Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
+    public static ParseResult Parse(IReadOnlyList<string> words) =>
+        Create().Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
 
-    private static RootCommand Create(Interruption interruption)
+    private static RootCommand Create()
     {
         RootCommand root = new(
             "Byzantine-fault-tolerant publish and subscribe. A subscriber accepts a message only after a quorum of "
@@ -18,35 +18,37 @@ internal static class BftCommand
             Options.Json,
             Options.Quiet,
             Options.Context,
-            InitCommand.Create(interruption),
-            IdentityCommand.Create(interruption),
-            NodeCommand.Create(interruption),
-            WitnessCommand.Create(interruption),
-            CommitteeCommand.Create(interruption),
-            CheckCommand.Create(interruption),
-            PublishCommand.Create(interruption),
-            SubscribeCommand.Create(interruption),
-            TopicsCommand.Create(interruption),
-            CursorsCommand.Create(interruption),
-            LagCommand.Create(interruption),
-            SendCommand.Create(interruption),
-            InboxCommand.Create(interruption),
-            RequestCommand.Create(interruption),
-            ReplyCommand.Create(interruption),
-            ConsumeCommand.Create(interruption),
-            EncryptionKeyCommand.Create(interruption),
-            ExportCommand.Create(interruption),
-            VerifyCommand.Create(interruption),
-            StatusCommand.Create(interruption),
-            EvidenceCommand.Create(interruption),
-            DashboardCommand.Create(interruption),
-            GatewayCommand.Create(interruption),
-            DemoCommand.Create(interruption),
+            InitCommand.Create(),
+            IdentityCommand.Create(),
+            NodeCommand.Create(),
+            WitnessCommand.Create(),
+            CommitteeCommand.Create(),
+            CheckCommand.Create(),
+            PublishCommand.Create(),
+            SubscribeCommand.Create(),
+            TopicsCommand.Create(),
+            CursorsCommand.Create(),
+            LagCommand.Create(),
+            SendCommand.Create(),
+            InboxCommand.Create(),
+            RequestCommand.Create(),
+            ReplyCommand.Create(),
+            ConsumeCommand.Create(),
+            GroupCommand.Create(),
+            DeadCommand.Create(),
+            EncryptionKeyCommand.Create(),
+            ExportCommand.Create(),
+            VerifyCommand.Create(),
+            StatusCommand.Create(),
+            EvidenceCommand.Create(),
+            DashboardCommand.Create(),
+            GatewayCommand.Create(),
+            DemoCommand.Create(),
             new BenchLauncher("bench", BenchLauncher.BenchDescription),
             new BenchLauncher("plan", BenchLauncher.PlanDescription),
-            ContextCommand.Create(interruption),
-            CompletionCommand.Create(interruption),
-            HelpCommand.Create(interruption),
+            ContextCommand.Create(),
+            CompletionCommand.Create(),
+            HelpCommand.Create(),
         };
         NumberOptions.AddParsers(root);
         HelpWithExamples.Add(root, """

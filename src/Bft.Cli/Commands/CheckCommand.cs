@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using Bft.Cli.Clusters;
+using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -16,10 +17,11 @@ internal static class CheckCommand
         Arity = ArgumentArity.ZeroOrOne,
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "check", "Validate a cluster.yaml offline and print its cluster id.", Run)
     {
-        Command command = new("check", "Validate a cluster.yaml offline and print its cluster id.") { File, Options.Cluster };
-        HelpWithExamples.Add(command, """
+        Takes = [File, Options.Cluster],
+        Examples = """
             Examples:
               bft check cluster.yaml
               bft check --cluster /etc/bft/cluster.yaml && systemctl reload bft
@@ -27,32 +29,20 @@ internal static class CheckCommand
 
             The check needs no key and no network. With --quiet it prints only the cluster id, and any warnings. It
             exits with 1 if the file is invalid, or if a topic pattern can hardly be meant, such as "orders.>".
-            """);
-        Session.Bind(command, interruption, session => Task.FromResult(Run(session)));
-        return command;
-    }
+            It shows the address and pins that apply to each witness, and names the entries that are not used.
+            """,
+    };
 
-    private static ExitCode Run(Session session)
+    private static void Run(Session session)
     {
         ClusterFolder folder = FolderOf(session);
         ClusterFile cluster = folder.Load();
-        if (session.IsJson)
-        {
-            session.Json.Write("check", fields => Write(fields, folder, cluster));
-        }
-        else
-        {
-            foreach (string line in session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster))
-            {
-                session.Answer(PlainText.Escape(line));
-            }
-        }
-
-        return cluster.SuspectPatterns.Count == 0 ? ExitCode.Ok : throw new CommandException(
-            ExitCode.Usage,
-            PlainText.Escape(
-                $"{folder.ClusterFilePath} has topic patterns that can hardly be meant: "
-                + $"{string.Join(", ", cluster.SuspectPatterns.Select(pattern => $"'{pattern}'"))}. Correct them as the warnings say."));
+        session.Event("check", fields => Write(fields, folder, cluster));
+        session.Answer(TerminalText.Lines(session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster)));
+        string suspect = string.Join(", ", cluster.SuspectPatterns.Select(pattern => $"'{pattern}'"));
+        CommandException.ThrowIf(
+            suspect.Length > 0,
+            PlainText.Escape($"{folder.ClusterFilePath} has topic patterns that can hardly be meant: {suspect}. Correct them as the warnings say."));
     }
 
     private static ClusterFolder FolderOf(Session session) => (session.Get(File), session.Has(Options.Cluster)) switch
@@ -63,18 +53,26 @@ internal static class CheckCommand
         _ => throw new CommandException(ExitCode.Usage, "use only one of FILE and --cluster."),
     };
 
+    private static IEnumerable<WitnessEntry> Reached(ClusterFile cluster) =>
+        cluster.Witnesses.Concat(cluster.Followers.Where(follower => cluster.StandingOf(follower.Index) == WitnessStanding.Follower));
+
     private static string[] Describe(ClusterFile cluster)
     {
         CommitteeSize size = cluster.Committee.Size;
         return
         [
             $"Cluster '{cluster.Genesis.Name}' has {size.Count} witnesses. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.",
-            .. cluster.Witnesses.Select(witness => $"  witness {witness.Index.Value}  {witness.Key}  {witness.Address.GetLeftPart(UriPartial.Authority)}"),
-            .. cluster.Followers.Where(follower => cluster.StandingOf(follower.Index) == WitnessStanding.Follower)
-                .Select(follower => $"  follower {follower.Index.Value} {follower.Key}  {follower.Address.GetLeftPart(UriPartial.Authority)}"),
+            .. Reached(cluster).SelectMany(entry => (string[])
+            [
+                $"  {(cluster.StandingOf(entry.Index) == WitnessStanding.Member ? $"witness {entry.Index} " : $"follower {entry.Index}")} "
+                    + $"{entry.Key}  {entry.Address.GetLeftPart(UriPartial.Authority)}{(entry.Socket is null ? "" : $"  unix:{entry.Socket}")}",
+                $"        pin  {entry.Pin}",
+                .. entry.NextPin is { } next ? [$"    nextPin  {next}"] : Array.Empty<string>(),
+            ]),
             .. cluster.Committee.Previous is null ? Array.Empty<string>() : [$"Epoch: {cluster.Committee.Epoch.Value}, from {ClusterFile.ChainFileName}"],
             $"Clients: {List(cluster.Clients.Select(client => client.Name))}",
             $"Topics: {List(cluster.Topics.Select(topic => topic.Pattern))}",
+            .. EntryNotes.Of(cluster).Select(note => $"Note: {note.Text}"),
             $"Cluster id: {cluster.Genesis.Cluster}",
         ];
 
@@ -90,19 +88,18 @@ internal static class CheckCommand
         fields.WriteNumber("witnesses", cluster.Witnesses.Count);
         fields.WriteNumber("quorum", cluster.Committee.Size.Quorum);
         fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
-        WriteList("clients", cluster.Clients.Select(client => client.Name));
-        WriteList("topics", cluster.Topics.Select(topic => topic.Pattern));
-        WriteList("warnings", cluster.Warnings);
-
-        void WriteList(string name, IEnumerable<string> values)
+        fields.WriteStrings("clients", cluster.Clients.Select(client => client.Name));
+        fields.WriteStrings("topics", cluster.Topics.Select(topic => topic.Pattern));
+        fields.WriteStrings("warnings", cluster.Warnings);
+        fields.WriteStrings("notes", EntryNotes.Of(cluster).Select(note => note.Text));
+        fields.WriteObjects("entries", Reached(cluster), entry =>
         {
-            fields.WriteStartArray(name);
-            foreach (string value in values)
-            {
-                fields.WriteStringValue(value);
-            }
-
-            fields.WriteEndArray();
-        }
+            fields.WriteNumber("witness", entry.Index.Value);
+            fields.WriteString("key", entry.Key.ToString());
+            fields.WriteString("address", entry.Address.GetLeftPart(UriPartial.Authority));
+            fields.WriteString("pin", entry.Pin.ToString());
+            fields.WriteString("nextPin", entry.NextPin?.ToString());
+            fields.WriteString("unix", entry.Socket);
+        });
     }
 }

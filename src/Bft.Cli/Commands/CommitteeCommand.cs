@@ -5,6 +5,7 @@ using Bft.Cli.Clusters;
 using Bft.Cli.Committees;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 
@@ -17,12 +18,13 @@ internal static class CommitteeCommand
         Examples:
           bft committee propose --remove 3 --add w4/witness.yaml --out change.bft
           bft committee approve change.bft --key my-witness     each operator, for their own witness
+          bft committee cancel change.bft --key my-witness      each operator, if the plan is dropped
           bft committee status --wait 10m                       votes, take-over, and who may be switched off
           bft committee export                                  the chain of changes, to ship with cluster.yaml
 
         A change takes effect when the operators of a quorum of the present members have approved it. Running
-        publishers and subscribers follow by themselves. approve needs your witness's key; the other commands also
-        work with a client's identity. docs/committee.md has the runbooks.
+        publishers and subscribers follow by themselves. approve and cancel need your witness's key; the other commands
+        also work with a client's identity. docs/committee.md has the runbooks.
         """;
 
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(300);
@@ -36,31 +38,25 @@ internal static class CommitteeCommand
         Description = $"Where to write the chain. Default: {ClusterFile.ChainFileName} next to cluster.yaml, where every command finds it.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create()
     {
         Command command = new("committee", "Add or remove witnesses, or replace their keys, while the cluster runs.")
         {
-            Bound(ProposeCommand.Create(), ProposeCommand.RunAsync),
-            Bound(ApproveCommand.Create(), ApproveCommand.RunAsync, allowsClient: false),
-            Bound(new("status", "Show the committee, the votes on a change, and the progress of the take-over.") { Wait }, StatusAsync),
-            Bound(new("export", "Write the chain of changes, which a new client or witness needs once the first witnesses are gone.") { Out }, ExportAsync),
-        };
-        HelpWithExamples.Add(command, Examples);
-        return command;
-
-        Command Bound(Command one, Func<Session, Task> run, bool allowsClient = true)
-        {
-            Option[] shared = [Options.Cluster, WitnessKeyOptions.Key, WitnessKeyOptions.Index, .. allowsClient ? [Options.Identity] : Array.Empty<Option>(), Connection.AnswerTime];
-            Array.ForEach(shared, one.Add);
-            HostOptions.AddToClient(one);
-            HelpWithExamples.Add(one, Examples);
-            Session.Bind(one, interruption, async session =>
+            ProposeCommand.Create(),
+            ApproveCommand.Create(),
+            CancelCommand.Create(),
+            new Subcommand("status", "Show the committee, the votes on a change, and the progress of the take-over.", StatusAsync)
             {
-                await run(session);
-                return ExitCode.Ok;
-            });
-            return one;
-        }
+                Takes = [Wait, .. CommitteeConnection.AsAnybody],
+            },
+            new Subcommand(
+                "export", "Write the chain of changes, which a new client or witness needs once the first witnesses are gone.", ExportAsync)
+            {
+                Takes = [Out, .. CommitteeConnection.AsAnybody],
+            },
+        };
+        Array.ForEach([command, .. command.Subcommands], one => HelpWithExamples.Add(one, Examples));
+        return command;
     }
 
     /// <summary>Lets a file be overwritten only by one of its own kind, so that a slip cannot destroy a key or cluster.yaml.</summary>
@@ -68,11 +64,7 @@ internal static class CommitteeCommand
     {
         try
         {
-            if (path.Length == 0)
-            {
-                throw new CommandException(ExitCode.Usage, "--out is empty, but must be a path.");
-            }
-
+            CommandException.ThrowIf(path.Length == 0, "--out is empty, but must be a path.");
             if (new FileInfo(path) is { Exists: true, Length: > 0 })
             {
                 load(path);
@@ -86,31 +78,32 @@ internal static class CommitteeCommand
 
     private static async Task StatusAsync(Session session)
     {
-        await using CommitteeConnection connection = CommitteeConnection.Open(session);
+        await using CommitteeAdmin admin = CommitteeConnection.Open(session);
         long begun = Stopwatch.GetTimestamp();
-        CommitteeState state = await connection.GetStateAsync();
-        await using (new ProgressLine(session, () => $"Epoch {state.Committee.Epoch.Value}: {state.TakenOver} of {state.Committee.Size.Count} members have taken over …"))
+        CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
+        await using (new ProgressLine(session, () =>
+            $"Epoch {state.Committee.Epoch.Value}: {state.Survey.TakenOver} of {state.Committee.Size.Count} members have taken over …"))
         {
-            while (!state.IsSettled && Stopwatch.GetElapsedTime(begun) < session.Get(Wait))
+            while (!state.Survey.IsSettled && Stopwatch.GetElapsedTime(begun) < session.Get(Wait))
             {
                 await Task.Delay(Poll, session.Interrupted);
-                state = await connection.GetStateAsync();
+                state = await admin.GetStatusAsync(session.Interrupted);
             }
         }
 
         new CommitteeStatusView(state).Show(session);
         state.RequireQuorum();
-        if (!state.IsSettled && session.Has(Wait))
-        {
-            throw new CommandException(ExitCode.Timeout, "the change of committee was not complete within the time given by --wait.");
-        }
+        CommandException.ThrowIf(
+            !state.Survey.IsSettled && session.Has(Wait),
+            "the change of committee was not complete within the time given by --wait.",
+            ExitCode.Timeout);
     }
 
     private static async Task ExportAsync(Session session)
     {
         string path = session.Get(Out) ?? Path.Combine(ClusterFolder.Of(session).Root, ClusterFile.ChainFileName);
-        await using CommitteeConnection connection = CommitteeConnection.Open(session);
-        CommitteeState state = await connection.GetStateAsync();
+        await using CommitteeAdmin admin = CommitteeConnection.Open(session);
+        CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
         state.RequireQuorum();
         Committee newest = state.Committee;
         RequireReplaceable(path, file => newest = CommitteeFiles.LoadChain(file, newest));

@@ -12,26 +12,19 @@ internal static class CompletionCommand
     /// <summary>The scripts pass the command line up to the cursor.</summary>
     private static readonly Option<string?> Line = new("--line") { Hidden = true };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "completion", "Print a script that lets a shell complete commands, options and contexts.", Run)
     {
-        Command command = new("completion", "Print a script that lets a shell complete commands, options and contexts.") { Shell, Line };
-        HelpWithExamples.Add(command, """
+        Takes = [Shell, Line],
+        Examples = """
             Examples:
               source <(bft completion bash)
               source <(bft completion zsh)
               bft completion fish | source
 
             Put the line into your shell's start-up file to keep it.
-            """);
-        Session.Bind(command, interruption, session =>
-        {
-            Console.Out.Write(session.Get(Line) is { } line
-                ? string.Concat(Candidates(command.Parents.OfType<Command>().First(), line).Select(word => word + "\n"))
-                : ScriptFor(session.Get(Shell)));
-            return Task.FromResult(ExitCode.Ok);
-        });
-        return command;
-    }
+            """,
+    };
 
     /// <summary>Returns the words that can finish the line. Without any, the shell completes file names.</summary>
     internal static IEnumerable<string> Candidates(Command root, string line)
@@ -55,6 +48,10 @@ internal static class CompletionCommand
             : command.Subcommands.Where(next => !next.Hidden).Select(next => next.Name);
         return candidates.Where(word => word.StartsWith(words[^1], StringComparison.Ordinal)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal);
     }
+
+    private static void Run(Session session) => Console.Out.Write(session.Get(Line) is { } line
+        ? string.Concat(Candidates(BftCommand.Parse([]).RootCommandResult.Command, line).Select(word => word + "\n"))
+        : ScriptFor(session.Get(Shell)));
 
     /// <summary>The help writes fixed choices in lower case, as in text|json.</summary>
     private static IEnumerable<string> ChoicesIn(string? helpName) =>

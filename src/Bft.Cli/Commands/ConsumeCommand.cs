@@ -11,6 +11,7 @@ namespace Bft.Cli.Commands;
 internal static class ConsumeCommand
 {
     private const int ConcurrencyMax = 256;
+    private const int MaxAckPendingMax = 16_384;
 
     private static readonly TimeSpan AckWaitMax = TimeSpan.FromHours(12);
 
@@ -48,7 +49,22 @@ internal static class ConsumeCommand
 
     private static readonly Option<TimeSpan?> AckWait = Options.Time("--ack-wait", "Kill the command after this long, and count a failure. Default: 30s.");
 
-    private static readonly Option<TimeSpan?> RetryDelay = Options.Time("--retry-delay", "Wait this long before a failed job comes again. Default: 1s.");
+    private static readonly Option<TimeSpan?> RetryDelay = Options.Time(
+        "--retry-delay", "Wait this long before a failed job comes again. Default: 1s, and then 8 times as long after each failure.");
+
+    private static readonly Option<double?> RetryBackoff = new("--retry-backoff")
+    {
+        HelpName = "FACTOR",
+        Description = "Multiply the delay by this after each further failure. Default: 8, or 1 if --retry-delay is given.",
+    };
+
+    private static readonly Option<TimeSpan?> RetryDelayMax = Options.Time("--retry-delay-max", "Let the delay grow to at most this. Default: 10m.");
+
+    private static readonly Option<int?> MaxAckPending = new("--max-ack-pending")
+    {
+        HelpName = "N",
+        Description = "Claim at most this many unfinished jobs. After a crash, as many may come again as redeliveries. Default: 256.",
+    };
 
     private static readonly Option<string?> DeadLetters = new("--dead-letters")
     {
@@ -56,28 +72,29 @@ internal static class ConsumeCommand
         Description = "The topic for jobs that keep failing. Default: dead/ followed by the group or the name.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "consume", "Work on a topic's jobs, alone or in a group, with retries and dead letters.", BusConnection.Running(RunAsync))
     {
-        Command command = new("consume", "Work on a topic's jobs, alone or in a group, with retries and dead letters.")
-        {
-            Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, RetryDelay, DeadLetters,
-            MessageLoop.Count, SubscribeOptions.Raw, MessageLoop.Timeout,
-        };
-        HostOptions.AddToClient(command);
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, RetryDelay,
+            RetryBackoff, RetryDelayMax, MaxAckPending, DeadLetters, MessageLoop.Count, SubscribeOptions.Raw,
+            MessageLoop.Timeout, .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft consume jobs --exec ./resize.sh
               bft consume jobs --group mill --concurrency 8 --exec ./resize.sh
+              bft consume jobs --exec ./mail.sh --max-deliver 20 --retry-delay 5s --retry-backoff 2 --retry-delay-max 1h
               bft subscribe dead/mill --json
 
             The command finds BFT_SENDER, BFT_SUBJECT, BFT_KEY, BFT_ID, BFT_REDELIVERY and BFT_DELIVERIES in its
             environment. A job can come more than once. --count counts deliveries, including those that fail.
-            """);
-        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
-        return command;
-    }
+            If the command's program is missing or not executable, `bft consume` stops, and no job counts as failed.
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    private static async Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
         ConsumeOptions defaults = new();
         ConsumeOptions options = new()
@@ -87,19 +104,32 @@ internal static class ConsumeCommand
             Concurrency = session.Get(Concurrency) ?? defaults.Concurrency,
             MaxDeliver = session.Get(MaxDeliver) ?? defaults.MaxDeliver,
             AckWait = session.Get(AckWait) ?? defaults.AckWait,
-            RetryDelay = session.Get(RetryDelay) ?? defaults.RetryDelay,
+            RetryBackoff = session.Get(RetryBackoff),
+            RetryDelayMax = session.Get(RetryDelayMax) ?? defaults.RetryDelayMax,
+            MaxAckPending = session.Get(MaxAckPending) ?? defaults.MaxAckPending,
         };
+
+        // Setting the delay makes it fixed, so the default is left unset, unless the limit is below it.
+        TimeSpan? delay = session.Get(RetryDelay) ?? (options.RetryDelayMax < defaults.RetryDelay ? options.RetryDelayMax : null);
+        options = delay is null ? options : options with { RetryDelay = delay.Value };
         Topic topic = connection.Topic(session.Get(Topic));
         Topic dead = connection.Topic(session.Get(DeadLetters) ?? $"dead/{options.Group ?? options.Name}");
-        if (ProblemWith(session, options, dead == topic) is { } problem)
-        {
-            throw new CommandException(ExitCode.Usage, problem);
-        }
-
+        CommandException.ThrowIfAny(ProblemWith(session, options, dead == topic));
         options = options with { DeadLetterTopic = dead.Name };
         _ = options.Group is null ? default : connection.Topic($"group/{options.Group}");
+        _ = connection.ReadableTopic(topic.Name);
+        if (session.Has(RetryDelayMax) && session.Has(RetryDelay) && !session.Has(RetryBackoff))
+        {
+            session.Note("--retry-delay-max has no effect, because --retry-delay is fixed without --retry-backoff.");
+        }
+
+        if (session.Get(Exec) is { } exec)
+        {
+            ExecCheck.AtStart(exec);
+        }
+
         using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
-        return await new ConsumeRun(session, options, session.Get(Exec), printer).RunAsync(connection, bus, topic);
+        await new ConsumeRun(session, options, session.Get(Exec), printer).RunAsync(connection, bus, topic);
     }
 
     private static string? ProblemWith(Session session, ConsumeOptions options, bool isOwnDeadLetterTopic) =>
@@ -110,7 +140,12 @@ internal static class ConsumeCommand
         : session.Has(Concurrency) && !session.Has(Exec) ? "--concurrency needs --exec."
         : options.Concurrency is < 1 or > ConcurrencyMax ? $"--concurrency must be from 1 to {ConcurrencyMax}."
         : options.MaxDeliver < 1 ? "--max-deliver must be at least 1."
-        : options.AckWait > AckWaitMax || options.RetryDelay > AckWaitMax ? "--ack-wait and --retry-delay can be at most 12h."
+        : options.MaxAckPending < options.Concurrency || options.MaxAckPending > MaxAckPendingMax
+            ? $"--max-ack-pending must be from {options.Concurrency}, the concurrency, to {MaxAckPendingMax}."
+        : options.AckWait > AckWaitMax || options.RetryDelay > AckWaitMax || options.RetryDelayMax > AckWaitMax
+            ? "--ack-wait, --retry-delay and --retry-delay-max can be at most 12h."
+        : session.Get(RetryDelayMax) < options.RetryDelay ? "--retry-delay-max must be at least --retry-delay."
+        : options.RetryBackoff is not (null or (>= 1 and <= 1000)) ? "--retry-backoff must be from 1 to 1000."
         : isOwnDeadLetterTopic ? "the dead letters need another topic than the jobs. Set --dead-letters."
         : null;
 }

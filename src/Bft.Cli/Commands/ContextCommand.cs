@@ -9,43 +9,32 @@ internal static class ContextCommand
 {
     private static readonly Argument<string> Name = new("NAME") { Description = "The context's name." };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand("context", "Save a cluster and an identity under a name, and switch between them.", List)
     {
-        Command command = new("context", "Save a cluster and an identity under a name, and switch between them.")
-        {
-            Bound(new("add", "Save a context, or replace it. The first one becomes current.") { Name, Options.Cluster, Options.Identity, HostOptions.Data }, Add),
-            Bound(new("use", "Make a context the current one.") { Name }, Use),
-            Bound(new("list", "List the contexts."), List),
-            Bound(new("remove", "Forget a context. Its keys and data are not touched.") { Name }, Remove),
-        };
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            new Subcommand("add", "Save a context, or replace it. The first one becomes current.", Save)
+            {
+                Takes = [Name, Options.Cluster, Options.Identity, HostOptions.Data],
+            },
+            new Subcommand("use", "Make a context the current one.", Use) { Name },
+            new Subcommand("list", "List the contexts.", List),
+            new Subcommand("remove", "Forget a context. Its keys and data are not touched.", Remove) { Name },
+        ],
+        Examples = """
             Examples:
               bft context add prod --cluster /etc/bft/cluster.yaml --identity ~/keys/ledger
               bft context use prod
               bft topics --context test
 
             The current context applies when neither --cluster nor BFT_CLUSTER names a cluster.
-            """);
-        return Bound(command, List);
+            """,
+    };
 
-        Command Bound(Command one, Action<Session> run)
-        {
-            Session.Bind(one, interruption, session =>
-            {
-                run(session);
-                return Task.FromResult(ExitCode.Ok);
-            });
-            return one;
-        }
-    }
-
-    private static void Add(Session session)
+    private static void Save(Session session)
     {
         string name = session.Get(Name);
-        if (ClusterFolder.WhyNoClient(name) is { } problem)
-        {
-            throw new CommandException(ExitCode.Usage, problem.Replace("client name", "context name", StringComparison.Ordinal));
-        }
+        CommandException.ThrowIfAny(ClusterFolder.WhyNoClient(name)?.Replace("client name", "context name", StringComparison.Ordinal));
 
         // Without this, a forgotten --cluster would silently copy the current context.
         ClusterFolder folder = session.Has(Options.Cluster) || ClusterFolder.IsInEnvironment

@@ -20,17 +20,25 @@ internal static class CursorsCommand
         Description = "The cursor's subject patterns. They are needed only if several cursors have the name.",
     };
 
-    public static Command Create(Interruption interruption)
+    private static Option[] Client => [Options.Cluster, Options.Identity, .. HostOptions.OfClient];
+
+    public static Command Create() => new Subcommand(
+        "cursors", "List, reset or delete the read positions that this identity has saved.", ListAsync)
     {
-        Command reset = new("reset", "Move a cursor back or ahead. By default it moves to the oldest retained message.") { TopicName, Name, Subject };
-        StartOptions.AddTo(reset);
-        Command command = new("cursors", "List, reset or delete the read positions that this identity has saved.")
-        {
-            Bound(new("list", "List the cursors. This is the default."), ListAsync),
-            Bound(reset, ResetAsync),
-            Bound(new("delete", "Delete a cursor. The topic's messages are not touched.") { TopicName, Name, Subject }, DeleteAsync),
-        };
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            new Subcommand("list", "List the cursors. This is the default.", ListAsync) { Takes = Client },
+            new Subcommand("reset", "Move a cursor back or ahead. By default it moves to the oldest retained message.", ResetAsync)
+            {
+                Takes = [TopicName, Name, Subject, .. StartOptions.All, .. Client],
+            },
+            new Subcommand("delete", "Delete a cursor. The topic's messages are not touched.", DeleteAsync)
+            {
+                Takes = [TopicName, Name, Subject, .. Client],
+            },
+            .. Client,
+        ],
+        Examples = """
             Examples:
               bft cursors
               bft cursors reset orders ledger --since 1h
@@ -39,34 +47,16 @@ internal static class CursorsCommand
 
             Cursors are files on this machine, next to the identity's key or in --data. A cursor that a subscriber is using
             cannot be reset or deleted. `bft lag` shows how far behind a cursor is.
-            """);
-        return Bound(command, ListAsync);
-
-        Command Bound(Command one, Func<Session, Connection, Task> run)
-        {
-            one.Add(Options.Cluster);
-            one.Add(Options.Identity);
-            HostOptions.AddToClient(one);
-            Session.Bind(one, interruption, async session =>
-            {
-                await using Connection connection = Connection.OpenToAsk(session);
-                await run(session, connection);
-                return ExitCode.Ok;
-            });
-            return one;
-        }
-    }
+            """,
+    };
 
     /// <summary>Returns the patterns of the cursor with this name, or null if it has none.</summary>
     /// <exception cref="CommandException">The patterns are invalid, or are needed to tell several cursors apart.</exception>
     public static IReadOnlyList<string>? SubjectsOf(Session session, Connection connection, Topic topic, string name)
     {
         string[]? given = session.Get(Subject) is { Length: > 0 } patterns ? patterns : null;
-        if (new SubscriptionOptions { CursorName = name, Subjects = given }.WhyIllegal() is { } problem)
-        {
-            throw new CommandException(ExitCode.Usage, problem.Replace("CursorName", "a cursor's name", StringComparison.Ordinal));
-        }
-
+        string? problem = new SubscriptionOptions { CursorName = name, Subjects = given }.WhyIllegal();
+        CommandException.ThrowIfAny(problem?.Replace("CursorName", "a cursor's name", StringComparison.Ordinal));
         SavedCursor[] named = [.. connection.Client.Cursors.List().Where(cursor => cursor.Topic == topic && string.Equals(cursor.Name, name, StringComparison.Ordinal))];
         return given is not null || named.Length == 0 || Array.Exists(named, cursor => cursor.Subjects is null) ? given
             : named is [var only] ? only.Subjects
@@ -76,8 +66,9 @@ internal static class CursorsCommand
     public static CommandException Missing(Topic topic, string name) =>
         new(ExitCode.Usage, $"this identity has no cursor '{name}' for topic '{topic}'. `bft cursors` lists its cursors.");
 
-    private static Task ListAsync(Session session, Connection connection)
+    private static async Task ListAsync(Session session)
     {
+        await using Connection connection = Connection.OpenToAsk(session);
         TextTable table = new("Topic", "Cursor", "Subjects", ">Last used");
         foreach (SavedCursor cursor in connection.Client.Cursors.List())
         {
@@ -90,19 +81,15 @@ internal static class CursorsCommand
         {
             session.Note($"Cursors of an earlier version appear after their next use ({unnamed} here). Reset, delete and lag find them by name.");
         }
-
-        return Task.CompletedTask;
     }
 
-    private static async Task ResetAsync(Session session, Connection connection)
+    private static async Task ResetAsync(Session session)
     {
+        await using Connection connection = Connection.OpenToAsk(session);
         (Topic topic, string name) = (connection.ReadableTopic(session.Get(TopicName)), session.Get(Name));
         SubscriptionOptions to = StartOptions.Of(session) with { CursorName = name, Subjects = SubjectsOf(session, connection, topic, name) };
-        if (session.Get(StartOptions.From) is StartOptions.AtCursor)
-        {
-            throw new CommandException(ExitCode.Usage, "--from must be earliest, latest or a position.");
-        }
-
+        CommandException.ThrowIf(
+            session.Get(StartOptions.From) is StartOptions.AtCursor, "--from must be earliest, latest or a position.");
         // A mistyped name would otherwise create a second cursor and leave the real one where it is.
         _ = connection.Client.Cursors.Read(topic, name, to.Subjects) ?? throw Missing(topic, name);
         await using MessageBus bus = connection.Client.CreateBus();
@@ -111,8 +98,9 @@ internal static class CursorsCommand
         WriteJson(session, "reset", new SavedCursor(topic, name, to.Subjects, DateTimeOffset.UtcNow));
     }
 
-    private static async Task DeleteAsync(Session session, Connection connection)
+    private static async Task DeleteAsync(Session session)
     {
+        await using Connection connection = Connection.OpenToAsk(session);
         // A cursor can be deleted after its topic has lost its policy.
         Topic topic = Topic.WhyIllegal(session.Get(TopicName)) is { } reason ? throw new CommandException(ExitCode.Usage, reason) : new(session.Get(TopicName));
         SavedCursor cursor = new(topic, session.Get(Name), SubjectsOf(session, connection, topic, session.Get(Name)), DateTimeOffset.UtcNow);
@@ -127,13 +115,7 @@ internal static class CursorsCommand
     {
         fields.WriteString("topic", cursor.Topic.Name);
         fields.WriteString("cursor", cursor.Name);
-        fields.WriteStartArray("subjects");
-        foreach (string pattern in cursor.Subjects ?? [])
-        {
-            fields.WriteStringValue(pattern);
-        }
-
-        fields.WriteEndArray();
+        fields.WriteStrings("subjects", cursor.Subjects ?? []);
         fields.WriteString("lastUsed", cursor.LastUsed.UtcDateTime);
     });
 }

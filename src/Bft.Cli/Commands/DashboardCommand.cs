@@ -14,10 +14,11 @@ internal static class DashboardCommand
         Description = $"The port on 127.0.0.1 for the dashboard; 0 takes any free one. Default: {DashboardServer.DefaultPort}, or a free one if that is taken.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "dashboard", "Show the cluster, its topics and its proofs in a web browser.", RunAsync)
     {
-        Command command = new("dashboard", "Show the cluster, its topics and its proofs in a web browser.") { Options.Cluster, Options.Identity, Port };
-        HelpWithExamples.Add(command, """
+        Takes = [Options.Cluster, Options.Identity, Port, .. HostOptions.OfClient],
+        Examples = """
             Examples:
               bft dashboard --cluster cluster/cluster.yaml
               bft demo --dashboard
@@ -25,11 +26,8 @@ internal static class DashboardCommand
             This command is the verifying client: it holds the key and checks every message and proof, and the browser only
             shows the result. It listens on 127.0.0.1 without a password, so every user of this machine can read what the
             identity may read. To see it from another machine, use `ssh -L`.
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
     /// <exception cref="CommandException">The value is not a port.</exception>
     public static int? PortOf(Session session) => session.Get(Port) is var port && port is null or (>= 0 and <= IPEndPoint.MaxPort)
@@ -45,12 +43,11 @@ internal static class DashboardCommand
         await Task.Delay(Timeout.Infinite, session.Interrupted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
         int? port = PortOf(session);
         await using Connection connection = Connection.Open(session, StatusHistory.AnswerTime);
         await using DashboardServer server = await DashboardServer.StartAsync(connection.Client, port);
         await AnnounceAndWaitAsync(session, server);
-        return ExitCode.Ok;
     }
 }

@@ -23,13 +23,11 @@ internal static class DemoCommand
         Description = "Instead of the tour, keep the cluster running under light load, and serve its dashboard until Ctrl-C.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "demo", "Run a local four-witness cluster through a crash, forgeries, a faulty publisher and a new witness.", RunAsync)
     {
-        Command command = new("demo", "Run a local four-witness cluster through a crash, forgeries, a faulty publisher and a new witness.")
-        {
-            Input, Keep, WithDashboard, DashboardCommand.Port,
-        };
-        HelpWithExamples.Add(command, """
+        Takes = [Input, Keep, WithDashboard, DashboardCommand.Port],
+        Examples = """
             Examples:
               bft demo
               bft demo --dashboard
@@ -37,35 +35,27 @@ internal static class DemoCommand
 
             The demo starts four witness processes on free ports of 127.0.0.1, with their data in a temporary
             directory. It stops them at the end, and deletes the directory unless you pass --keep.
-            """);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
-        if (session.Get(WithDashboard) ? session.Has(Input) : session.Has(DashboardCommand.Port))
-        {
-            throw new CommandException(ExitCode.Usage, "--port needs --dashboard, and --input cannot be used with it.");
-        }
-
+        CommandException.ThrowIf(
+            session.Get(WithDashboard) ? session.Has(Input) : session.Has(DashboardCommand.Port),
+            "--port needs --dashboard, and --input cannot be used with it.");
         if (session.Get(WithDashboard))
         {
             int? port = DashboardCommand.PortOf(session);
             await using DemoCluster live = new(session.Get(Keep));
             await new DemoDashboard(session, live).RunAsync(port);
-            return ExitCode.Ok;
+            return;
         }
 
         string input = session.Get(Input) ?? Path.Combine(AppContext.BaseDirectory, "samples", "rates.log");
         InputFile.CheckExists(input, "the input file");
-        if (new FileInfo(input).Length == 0)
-        {
-            throw new CommandException(ExitCode.Usage, $"{input} is empty. Pass a file with at least one line to --input.");
-        }
-
+        CommandException.ThrowIf(
+            new FileInfo(input).Length == 0, $"{input} is empty. Pass a file with at least one line to --input.");
         await using DemoCluster cluster = new(session.Get(Keep));
         await new DemoScript(session, cluster, input, session.Get(Keep)).RunAsync();
-        return ExitCode.Ok;
     }
 }

@@ -16,13 +16,11 @@ internal static class EvidenceCommand
         Description = "Save each piece of evidence as a file in this directory, for `bft verify`.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "evidence", "List the publishers and witnesses that are proven faulty.", RunAsync)
     {
-        Command command = new("evidence", "List the publishers and witnesses that are proven faulty.")
-        {
-            Options.Cluster, Options.Identity, Connection.AnswerTime, Export,
-        };
-        HelpWithExamples.Add(command, """
+        Takes = [Options.Cluster, Options.Identity, Connection.AnswerTime, Export, .. HostOptions.OfClient],
+        Examples = """
             Examples:
               bft evidence --cluster cluster/cluster.yaml
               bft evidence --export proofs; bft verify proofs/witness-2-….evidence
@@ -37,11 +35,8 @@ internal static class EvidenceCommand
               10  the witnesses refused this identity
               12  fewer than a quorum answered, and none has evidence
               13  evidence was found
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
     private static async Task<ExitCode> RunAsync(Session session)
     {
@@ -60,29 +55,23 @@ internal static class EvidenceCommand
         foreach (WitnessEvidence answer in answers.Where(answer => answer.Problem is not null))
         {
             session.Note($"Witness {answer.Witness.Value}: {WitnessWatch.Sentence(answer.Problem!)}");
-            if (session.IsJson)
+            session.Event("witness", fields =>
             {
-                session.Json.Write("witness", fields =>
-                {
-                    fields.WriteNumber("witness", answer.Witness.Value);
-                    fields.WriteString("problem", answer.Problem);
-                });
-            }
+                fields.WriteNumber("witness", answer.Witness.Value);
+                fields.WriteString("problem", answer.Problem);
+            });
         }
 
         int answering = answers.Count(answer => answer.Problem is null);
         int quorum = connection.Cluster.Committee.Size.Quorum;
         session.Say($"{pieces} proven fault{(pieces == 1 ? "" : "s")}; {answering} of {answers.Length} witnesses sent a complete answer.");
-        if (session.IsJson)
+        session.Event("cluster", fields =>
         {
-            session.Json.Write("cluster", fields =>
-            {
-                fields.WriteNumber("faults", pieces);
-                fields.WriteNumber("witnesses", answers.Length);
-                fields.WriteNumber("answering", answering);
-                fields.WriteNumber("quorum", quorum);
-            });
-        }
+            fields.WriteNumber("faults", pieces);
+            fields.WriteNumber("witnesses", answers.Length);
+            fields.WriteNumber("answering", answering);
+            fields.WriteNumber("quorum", quorum);
+        });
 
         return pieces > 0 ? ExitCode.Evidence
             : answers.Count(answer => answer.IsRefusal) >= connection.Cluster.Committee.Size.OneCorrect ? ExitCode.Invalid

@@ -2,7 +2,6 @@ using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
-using Bft.Cli.Proofs;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -24,28 +23,22 @@ internal static class ExportCommand
     private static readonly Option<TimeSpan?> Timeout = Options.Timeout(
         "Give up when no batch arrives for this long. Default: 60s, or 10s if no witness has been reached yet.");
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "export", "Save a topic's messages with their proofs, for an audit with `bft verify`.", RunAsync)
     {
-        Command command = new("export", "Save a topic's messages with their proofs, for an audit with `bft verify`.")
-        {
-            TopicName, Out, Options.Cluster, Options.Identity, Timeout,
-        };
-        StartOptions.AddTo(command);
-        HelpWithExamples.Add(command, """
+        Takes = [TopicName, Out, Options.Cluster, Options.Identity, Timeout, .. StartOptions.All, .. HostOptions.OfClient],
+        Examples = """
             Examples:
               bft export orders --out orders.bft
               bft export orders --since 2026-12-01 --out - | gzip > december.bft.gz
               bft verify orders.bft --show
 
             The export ends at the topic's present end. It holds whole batches, so it can start a few messages early.
-            Encrypted messages stay encrypted.
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            It warns if a witness claims to have more and does not deliver it. Encrypted messages stay encrypted.
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
         string path = session.Get(Out);
         bool isPiped = path is "-";
@@ -54,16 +47,16 @@ internal static class ExportCommand
             : isPiped && session.IsJson ? "--out - and --json both need standard output."
             : isPiped && !Console.IsOutputRedirected ? "an export is binary, so it is not written to a terminal. Use a pipe or a file."
             : null;
-        ReadWindow.WidenForSingleReader();
-        await using Connection connection = problem is null ? Connection.Open(session) : throw new CommandException(ExitCode.Usage, problem);
+        CommandException.ThrowIfAny(problem);
+        await using Connection connection = Connection.OpenToRead(session);
         Topic topic = connection.ReadableTopic(session.Get(TopicName));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
-        ExportRun run = new(session, connection, session.Get(Timeout));
+        TopicExport run = new(connection.Client);
         try
         {
             // Opening a named pipe waits for its reader, and cannot be cancelled.
             using PendingFile? file = isPiped ? null : await Task.Run(() => new PendingFile(path)).WaitAsync(session.Interrupted);
-            await run.WriteAsync(topic, options, file?.Stream ?? new BufferedStream(StandardOutput.Open(), 64 * 1024));
+            await WriteAsync(session, connection, run, topic, options, file?.Stream ?? new BufferedStream(StandardOutput.Open(), 64 * 1024));
             file?.Complete();
         }
         catch (Exception error) when (error is not ClosedOutputException && FileProblem.Is(error))
@@ -71,11 +64,12 @@ internal static class ExportCommand
             throw FileProblem.Of("write the export", path, error);
         }
 
-        string done = $"✓ Exported {Counted.Messages(run.Messages)} in {Counted.Batches(run.Batches)} ({Amounts.Size(run.Bytes)}).";
+        string done = $"Exported {Counted.Messages(run.Messages)} in {Counted.Batches(run.Batches)} ({Amounts.Size(run.Bytes)})";
+        done = run.Unconfirmed.Count == 0 ? $"✓ {done}." : $"{done}, which may not be all.";
         if (isPiped)
         {
             session.Note(done);
-            return ExitCode.Ok;
+            return;
         }
 
         string cluster = session.Get(Options.Cluster) is { } named ? $" --cluster {Screen.Quoted(named)}" : "";
@@ -87,7 +81,26 @@ internal static class ExportCommand
             fields.WriteNumber("messages", run.Messages);
             fields.WriteNumber("batches", run.Batches);
             fields.WriteNumber("bytes", run.Bytes);
+            fields.WriteBoolean("complete", run.Unconfirmed.Count == 0);
         });
-        return ExitCode.Ok;
+    }
+
+    private static async Task WriteAsync(Session session, Connection connection, TopicExport run, Topic topic, SubscriptionOptions options, Stream output)
+    {
+        long seen = 0;
+        bool IsWaiting() => Interlocked.Exchange(ref seen, run.Batches) == seen && !run.IsWriting;
+        await using Patience patience = new(
+            connection.Watch, session.Get(Timeout), TimeSpan.FromSeconds(60), IsWaiting, "no batch arrived", session.Interrupted);
+        await using ProgressLine progress = new(
+            session, () => $"{Amounts.Bar(run.Batches, run.BatchesExpected)}{Counted.Messages(run.Messages)}, {Amounts.Size(run.Bytes)}");
+        try
+        {
+            await patience.ExplainingAsync(run.WriteAsync(topic.Name, output, options, patience.Token), () => "The export was not completed.");
+        }
+        catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
+        {
+            session.Note("Interrupted. The export was not completed.");
+            throw;
+        }
     }
 }

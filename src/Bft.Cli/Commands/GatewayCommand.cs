@@ -38,22 +38,22 @@ internal static class GatewayCommand
         Description = "Do not add the user property bft-publisher, which names the verified publisher, to MQTT 5 messages.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand("gateway", "Let MQTT and HTTP clients publish and read with this identity.", RunAsync)
     {
-        Command password = new("password", "Read a password from standard input, and print its hash for the users file.");
-        HelpWithExamples.Add(password, """
-            Examples:
-              bft gateway password
-              bft gateway password < password.txt
-            """);
-        Session.Bind(password, interruption, HashAsync);
-        Command command = new("gateway", "Let MQTT and HTTP clients publish and read with this identity.")
-        {
+        Takes =
+        [
             Options.Cluster, Options.Identity, Mqtt, Http, Topics, Root, Users, Certificate, Key, Origins, NoPublisher,
-            NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, password,
-        };
-        HostOptions.AddToClient(command);
-        HelpWithExamples.Add(command, """
+            NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
+            new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
+            {
+                Examples = """
+                    Examples:
+                      bft gateway password
+                      bft gateway password < password.txt
+                    """,
+            },
+        ],
+        Examples = """
             Examples:
               bft gateway --topic rates --root misc
               mosquitto_pub -q 1 -t rates/fx/eur -m 1.08
@@ -61,14 +61,12 @@ internal static class GatewayCommand
 
             The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
             message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users.
-            """);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
     private static Option<string?> Text(string name, string value, string description) => new(name) { HelpName = value, Description = description };
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
         await using Connection connection = Connection.Open(session, exportsTelemetry: false);
         bool isDefault = !session.Has(Mqtt) && !session.Has(Http);
@@ -81,6 +79,7 @@ internal static class GatewayCommand
             Root = session.Get(Root) is { } root ? Usable(connection, root) : null,
             Users = session.Get(Users) is { } users ? UserFile.Load(users) : null,
             Certificates = CertificatesOf(session),
+            Files = [ClusterFolder.Of(session).ClusterFilePath, .. new[] { Users, Certificate, Key }.Select(session.Get).OfType<string>()],
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],
             HasPublisherProperty = !session.Get(NoPublisher),
             Collector = HostOptions.CollectorOf(session),
@@ -88,15 +87,10 @@ internal static class GatewayCommand
             LogFormat = session.IsJson ? LogFormat.Json : NodeCommand.FormatOf(session),
             LogLevel = NodeCommand.LevelOf(session),
         };
-        if (options.WhyIllegal() is { } problem)
-        {
-            throw new CommandException(ExitCode.Usage, problem);
-        }
-
+        CommandException.ThrowIfAny(options.WhyIllegal());
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
         _ = session.Get(NodeCommand.StopWithInput) ? NodeCommand.StopWithInputAsync(stop) : null;
         await GatewayHost.RunAsync(connection.Client, options, stop.Token);
-        return ExitCode.Ok;
     }
 
     private static Topic Usable(Connection connection, string name) =>
@@ -131,7 +125,7 @@ internal static class GatewayCommand
         }
     }
 
-    private static async Task<ExitCode> HashAsync(Session session)
+    private static async Task HashAsync(Session session)
     {
         string? password = await Task.Run(() => Console.IsInputRedirected ? Console.ReadLine() : ReadHidden(session)).WaitAsync(session.Interrupted);
         string hash = string.IsNullOrEmpty(password)
@@ -139,7 +133,6 @@ internal static class GatewayCommand
             : PasswordHash.Of(Encoding.UTF8.GetBytes(password)).ToString();
         session.Answer(hash);
         session.Event("password", fields => fields.WriteString("hash", hash));
-        return ExitCode.Ok;
     }
 
     private static string ReadHidden(Session session)

@@ -9,28 +9,25 @@ internal static class HelpCommand
 
     private static readonly Argument<string[]> Words = new("COMMAND") { Description = "The command to explain. Default: list all." };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(Name, "Show the help of a command.", Refuse)
     {
-        Command command = new(Name, "Show the help of a command.") { Words };
-        HelpWithExamples.Add(command, """
+        Takes = [Words],
+        Examples = """
             Examples:
               bft help subscribe
               bft help cursors reset
-            """);
-        Session.Bind(command, interruption, session => throw new CommandException(
-            ExitCode.Usage, $"unknown command '{string.Join(' ', session.Get(Words))}'. `bft help` lists the commands."));
-        return command;
-    }
+            """,
+    };
 
     /// <summary>Turns a request for help into --help. A command that does not exist is left for the error above.</summary>
-    public static string[] Rewrite(string[] words, Interruption interruption)
+    public static string[] Rewrite(string[] words)
     {
         if (words is not [Name, .. var path])
         {
             return words;
         }
 
-        Command? command = BftCommand.Parse([], interruption).RootCommandResult.Command;
+        Command? command = BftCommand.Parse([]).RootCommandResult.Command;
         foreach (string word in path)
         {
             command = command?.Subcommands.FirstOrDefault(next => string.Equals(next.Name, word, StringComparison.Ordinal));
@@ -38,4 +35,7 @@ internal static class HelpCommand
 
         return command is null ? words : [.. path, "--help"];
     }
+
+    private static void Refuse(Session session) => throw new CommandException(
+        ExitCode.Usage, $"unknown command '{string.Join(' ', session.Get(Words))}'. `bft help` lists the commands.");
 }

@@ -17,13 +17,11 @@ internal static class IdentityCommand
         Description = "Directory for the new identity.key. Default: clients/NAME next to cluster.yaml.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "identity", "Create a key for a new client and print its cluster.yaml entry.", Run)
     {
-        Command command = new("identity", "Create a key for a new client and print its cluster.yaml entry.")
-        {
-            Name, Options.Cluster, Out, HostOptions.KeyPermissions,
-        };
-        HelpWithExamples.Add(command, """
+        Takes = [Name, Options.Cluster, Out, HostOptions.KeyPermissions],
+        Examples = """
             Examples:
               bft identity alice --out alice > alice.yaml
               bft identity alice --cluster cluster/cluster.yaml
@@ -31,27 +29,17 @@ internal static class IdentityCommand
             Run the first form on the client's own machine, so that the private key never leaves it. It needs no
             cluster.yaml. The printed entry is public. For a new cluster, give it to `bft init --client-from`. For a
             running cluster, add it to every copy of cluster.yaml and send SIGHUP to each witness.
-            """);
-        Session.Bind(command, interruption, session => Task.FromResult(Run(session)));
-        return command;
-    }
+            """,
+    };
 
-    private static ExitCode Run(Session session)
+    private static void Run(Session session)
     {
         string name = session.Get(Name);
-        if (ClusterFolder.WhyNoClient(name) is { } reason)
-        {
-            throw new CommandException(ExitCode.Usage, reason);
-        }
-
-        if (!session.Has(Out) && !session.Has(Options.Cluster) && !ClusterFolder.IsInEnvironment)
-        {
-            throw new CommandException(
-                ExitCode.Usage,
-                "no place for the key was given. Pass --out DIR, or pass --cluster or set BFT_CLUSTER to keep the key "
-                + "next to cluster.yaml.");
-        }
-
+        CommandException.ThrowIfAny(ClusterFolder.WhyNoClient(name));
+        CommandException.ThrowIf(
+            !session.Has(Out) && !session.Has(Options.Cluster) && !ClusterFolder.IsInEnvironment,
+            "no place for the key was given. Pass --out DIR, or pass --cluster or set BFT_CLUSTER to keep the key "
+            + "next to cluster.yaml.");
         string path = session.Get(Out) is { } directory ? Path.Combine(directory, ClusterFolder.IdentityFileName) : ClusterFolder.Of(session).ClientKey(name);
         PublicKey key = Make(path, HostOptions.KeyPermissionsOf(session));
         if (session.IsJson)
@@ -62,7 +50,7 @@ internal static class IdentityCommand
                 fields.WriteString("key", key.ToString());
                 fields.WriteString("file", path);
             });
-            return ExitCode.Ok;
+            return;
         }
 
         session.Note($"""
@@ -75,7 +63,6 @@ internal static class IdentityCommand
               - name: "{name}"
                 key: "{key}"
             """);
-        return ExitCode.Ok;
     }
 
     private static PublicKey Make(string path, KeyPermissions permissions)

@@ -9,29 +9,28 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft inbox`: prints this client's mail, and acknowledges each message once it is written.</summary>
 internal static class InboxCommand
 {
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "inbox", "Print the messages that were sent to this client and are not yet read.", BusConnection.Running(RunAsync))
     {
-        Command command = new("inbox", "Print the messages that were sent to this client and are not yet read.")
-        {
+        Takes =
+        [
             Options.Cluster, Options.Identity, MessageLoop.Count, SubscribeOptions.Raw, MessageLoop.Timeout,
-        };
-        HostOptions.AddToClient(command);
-        HelpWithExamples.Add(command, """
+            .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft inbox --identity bob
               bft inbox --identity bob --count 1 --raw > order.json
 
             Each line starts with the verified sender. A message that is printed counts as read, and a sender that
             uses `bft send --wait` is told that it was accepted.
-            """);
-        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
-        return command;
-    }
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    private static async Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
         using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
-        return await MessageLoop.RunAsync(session, connection, token => bus.ReadInboxAsync(cancellationToken: token), message =>
+        await MessageLoop.RunAsync(session, connection, token => bus.ReadInboxAsync(cancellationToken: token), message =>
         {
             printer.Print("message", message);
 

@@ -76,13 +76,11 @@ internal static class InitCommand
         AllowMultipleArgumentsPerToken = true,
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "init", "Create a cluster.yaml, with new keys or from the operators' public entries.", Run)
     {
-        Command command = new("init", "Create a cluster.yaml, with new keys or from the operators' public entries.")
-        {
-            Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom,
-        };
-        HelpWithExamples.Add(command, """
+        Takes = [Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom],
+        Examples = """
             Examples:
               bft init --witnesses 4 --out cluster
               bft init --out cluster --client alice --client bob
@@ -92,20 +90,15 @@ internal static class InitCommand
 
             Without --from, this command creates every witness's private keys, so you could sign for all of them. If
             the witnesses have different operators, let each run `bft witness init`, and use --from.
-            """);
-        Session.Bind(command, interruption, session => Task.FromResult(Run(session)));
-        return command;
-    }
+            """,
+    };
 
-    private static ExitCode Run(Session session)
+    private static void Run(Session session)
     {
         ClusterFolder folder = new(Path.Combine(session.Get(Out), ClusterFolder.ClusterFileName));
         string name = session.Get(Name);
-        if (Topic.WhyIllegal(name) is not null)
-        {
-            throw new CommandException(ExitCode.Usage, "--name must be 1 to 255 bytes long, without control characters.");
-        }
-
+        CommandException.ThrowIf(
+            Topic.WhyIllegal(name) is not null, "--name must be 1 to 255 bytes long, without control characters.");
         Members members = MembersOf(session);
         ClusterFile file = session.Has(From)
             ? ClusterMaker.Assemble(folder, name, members.Witnesses, members.NewClients, members.KnownClients)
@@ -117,7 +110,6 @@ internal static class InitCommand
                 Sockets(session.Get(Unix)),
                 members.KnownClients);
         InitReport.Print(session, session.Get(Out), file, members);
-        return ExitCode.Ok;
     }
 
     private static Members MembersOf(Session session)
@@ -149,27 +141,17 @@ internal static class InitCommand
 
     private static Uri[] Addresses(int witnesses, string[] hosts, int port)
     {
-        if (witnesses is < CommitteeSize.Min or > CommitteeSize.Max)
-        {
-            throw new CommandException(
-                ExitCode.Usage,
-                $"--witnesses must be from {CommitteeSize.Min} to {CommitteeSize.Max}. "
-                + $"It takes {CommitteeSize.Min} to tolerate one faulty witness.");
-        }
-
-        if (hosts.Length != 1 && hosts.Length != witnesses)
-        {
-            throw new CommandException(
-                ExitCode.Usage, $"--host must be given once, or once per witness ({witnesses} times), not {hosts.Length} times.");
-        }
-
+        CommandException.ThrowIf(
+            witnesses is < CommitteeSize.Min or > CommitteeSize.Max,
+            $"--witnesses must be from {CommitteeSize.Min} to {CommitteeSize.Max}. "
+            + $"It takes {CommitteeSize.Min} to tolerate one faulty witness.");
+        CommandException.ThrowIf(
+            hosts.Length != 1 && hosts.Length != witnesses,
+            $"--host must be given once, or once per witness ({witnesses} times), not {hosts.Length} times.");
         long last = hosts.Length == 1 ? (long)port + witnesses - 1 : port;
-        if (port < 1 || last > ushort.MaxValue)
-        {
-            throw new CommandException(
-                ExitCode.Usage, $"--port: the witnesses would use ports {port} to {last}, but ports must be from 1 to 65535.");
-        }
-
+        CommandException.ThrowIf(
+            port < 1 || last > ushort.MaxValue,
+            $"--port: the witnesses would use ports {port} to {last}, but ports must be from 1 to 65535.");
         return [.. Enumerable.Range(0, witnesses).Select(index => hosts.Length == 1 ? Address(hosts[0], port + index) : Address(hosts[index], port))];
     }
 

@@ -2,7 +2,6 @@ using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
-using Bft.Protocol.Model;
 
 namespace Bft.Cli.Commands;
 
@@ -12,29 +11,16 @@ internal static class InitReport
     public static void Print(Session session, string directory, ClusterFile file, Members members)
     {
         string path = Path.Combine(directory, ClusterFolder.ClusterFileName);
-        if (session.IsJson)
+        session.Event("cluster", fields =>
         {
-            session.Json.Write("cluster", fields =>
-            {
-                fields.WriteString("cluster", file.Genesis.Cluster.ToString());
-                fields.WriteString("file", path);
-                fields.WriteNumber("witnesses", file.Witnesses.Count);
-                fields.WriteNumber("quorum", file.Committee.Size.Quorum);
-                fields.WriteStartArray("clients");
-                foreach (ClientEntry client in file.Clients)
-                {
-                    fields.WriteStringValue(client.Name);
-                }
+            fields.WriteString("cluster", file.Genesis.Cluster.ToString());
+            fields.WriteString("file", path);
+            fields.WriteNumber("witnesses", file.Witnesses.Count);
+            fields.WriteNumber("quorum", file.Committee.Size.Quorum);
+            fields.WriteStrings("clients", file.Clients.Select(client => client.Name));
+        });
 
-                fields.WriteEndArray();
-            });
-        }
-
-        foreach (string line in Lines(directory, Screen.Quoted(path), file, members))
-        {
-            session.Say(PlainText.Escape(line));
-        }
-
+        session.Say(TerminalText.Lines(Lines(directory, Screen.Quoted(path), file, members)));
         if (file.Clients.Count == 0)
         {
             session.Note(

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
-using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Messaging;
@@ -9,7 +8,7 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Cli.Commands;
 
-/// <summary>`bft lag`: shows how many messages a cursor or a consumer group has not finished.</summary>
+/// <summary>`bft lag`: shows how many messages a cursor, a consumer or a group has not finished.</summary>
 internal static class LagCommand
 {
     private const int StreamsShown = 20;
@@ -24,31 +23,39 @@ internal static class LagCommand
 
     private static readonly Option<string?> Group = new("--group", "-g") { HelpName = "NAME", Description = "A consumer group of `bft consume`." };
 
-    public static Command Create(Interruption interruption)
+    private static readonly Option<string?> Name = new("--name")
     {
-        Command command = new("lag", "Show how far a cursor or a consumer group is behind a topic's end.")
-        {
-            TopicName, Options.Cluster, Options.Identity, Cursor, CursorsCommand.Subject, Group, Connection.AnswerTime,
-        };
-        HelpWithExamples.Add(command, """
+        HelpName = "NAME",
+        Description = "A consumer without a group, as named in `bft consume`. There the default name is consume.",
+    };
+
+    public static Command Create() => new Subcommand(
+        "lag", "Show how far a cursor, a consumer or a group is behind a topic's end.", RunAsync)
+    {
+        Takes =
+        [
+            TopicName, Options.Cluster, Options.Identity, Cursor, CursorsCommand.Subject, Group, Name, Connection.AnswerTime,
+            .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft lag orders --cursor ledger
               bft lag jobs --group mill --json
+              bft lag jobs --name consume
 
             The reader may be running. The numbers and ages of unread messages are the witnesses' claims, merged from at
             least n - f answers. For a cursor with subjects, they include the messages of other subjects. Without any cursor,
             the command lists the topic's streams as a new reader would find them.
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, session => BusConnection.ExplainingAsync(() => RunAsync(session)));
-        return command;
-    }
 
-    private static async Task<ExitCode> RunAsync(Session session)
+            For a consumer or a group, the command counts the open jobs. `bft group show` says more about a group.
+            """,
+    };
+
+    private static async Task RunAsync(Session session)
     {
-        await using Connection connection = session.Has(Cursor) && session.Has(Group)
-            ? throw new CommandException(ExitCode.Usage, "use only one of --cursor and --group.")
-            : Connection.OpenToAsk(session);
+        CommandException.ThrowIf(((Option[])[Cursor, Group, Name]).Count(session.Has) > 1, "use only one of --cursor, --group and --name.");
+        CommandException.ThrowIf(session.Get(Group) is "" || session.Get(Name) is "", "--group and --name must not be empty.");
+        await using Connection connection = Connection.OpenToAsk(session);
         (BftClient client, Topic topic) = (connection.Client, connection.ReadableTopic(session.Get(TopicName)));
         if (session.Get(Group) is { } group)
         {
@@ -61,7 +68,16 @@ internal static class LagCommand
             }
 
             Show(session, connection, topic, ("group", group), left ?? await client.GetStreamsAsync(topic, null, session.Interrupted));
-            return ExitCode.Ok;
+            return;
+        }
+
+        if (session.Get(Name) is { } consumer)
+        {
+            await using MessageBus bus = client.CreateBus();
+            IReadOnlyList<StreamInfo> left = await bus.GetConsumerLagAsync(topic.Name, consumer, session.Interrupted) ?? throw new CommandException(
+                ExitCode.Usage, $"this identity has no progress of a consumer '{consumer}' for topic '{topic}' on this machine.");
+            Show(session, connection, topic, ("consumer", consumer), left);
+            return;
         }
 
         (string Name, IReadOnlyList<string>? Subjects)[] cursors = session.Get(Cursor) is { } one
@@ -77,8 +93,6 @@ internal static class LagCommand
         {
             Show(session, connection, topic, ("cursor", null), await client.GetStreamsAsync(topic, null, session.Interrupted));
         }
-
-        return ExitCode.Ok;
     }
 
     private static void Show(Session session, Connection connection, Topic topic, (string Kind, string? Name) reader, IReadOnlyList<StreamInfo> streams)
@@ -108,20 +122,15 @@ internal static class LagCommand
             fields.WriteString(reader.Kind, reader.Name);
             fields.WriteNumber("messages", messages);
             fields.WriteBoolean("estimated", isEstimate);
-            fields.WriteStartArray("streams");
-            foreach (StreamInfo stream in sorted)
+            fields.WriteObjects("streams", sorted, stream =>
             {
-                fields.WriteStartObject();
                 fields.WriteString("stream", stream.Stream.ToString());
                 fields.WriteString("publisher", stream.Publisher.ToString());
                 fields.WriteNumber("next", stream.Start.Value);
                 fields.WriteNumber("end", stream.End.Value);
                 fields.WriteNumber("messages", stream.Messages);
                 fields.WriteString("oldest", stream.Oldest?.UtcDateTime.ToString("O"));
-                fields.WriteEndObject();
-            }
-
-            fields.WriteEndArray();
+            });
         });
     }
 }

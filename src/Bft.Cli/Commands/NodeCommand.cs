@@ -98,14 +98,14 @@ internal static class NodeCommand
     /// <summary>For those that start witnesses (the demo, tests): a witness without its starter would run for ever.</summary>
     internal static readonly Option<bool> StopWithInput = new("--stop-with-input") { Hidden = true };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand("node", "Run a witness.", RunAsync)
     {
-        Command command = new("node", "Run a witness.")
-        {
+        Takes =
+        [
             Options.Cluster, Index, Key, HostOptions.KeyPermissions, Data, DataLost, Listen, HostOptions.Proxy, Metrics,
             HostOptions.Otlp, Format, Level, Scrub, Tiering, TieringOff, ReloadOnChange, StopWithInput,
-        };
-        HelpWithExamples.Add(command, """
+        ],
+        Examples = """
             Examples:
               bft node --cluster cluster/cluster.yaml --index 0
               bft node --cluster cluster.yaml --key my-witness
@@ -118,17 +118,12 @@ internal static class NodeCommand
             SIGHUP reloads cluster.yaml and the TLS certificate. SIGTERM, SIGQUIT or Ctrl-C stops the witness cleanly
             with exit code 0, and another signal a second later ends it at once.
             Failures use exit codes 30 to 37 (see bft --help).
-            """);
-        Session.Bind(command, interruption, session =>
-        {
-            interruption.RepeatWindow = TimeSpan.FromSeconds(1);
-            return RunAsync(session);
-        });
-        return command;
-    }
+            """,
+    };
 
     private static async Task<ExitCode> RunAsync(Session session)
     {
+        session.Interruption.RepeatWindow = TimeSpan.FromSeconds(1);
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
         bool isJson = false;
         try
@@ -147,7 +142,8 @@ internal static class NodeCommand
         }
         catch (Exception error)
         {
-            (ExitCode code, string message) = Failures.Of(error);
+            // With --index, cluster.yaml is read here first. Its faults have a witness's exit codes all the same.
+            (ExitCode code, string message) = Failures.Of(error is ClusterFileException or CryptoLibraryException ? NodeFailure.Of(error) : error);
             await FailureOutput.TryPrintAsync(isJson
                 ? () => FailureOutput.WriteJson(Console.Error, (int)code, message)
                 : () => session.Report(code, message));
@@ -230,29 +226,12 @@ internal static class NodeCommand
         }
 
         // After a change of committee, the folder of a witness may be all that knows its index.
-        ClusterFile cluster = Load(folder);
+        ClusterFile cluster = ClusterFile.Load(folder.ClusterFilePath);
         return number is >= 0 and < CommitteeSize.Max && (cluster.EntryOf(new WitnessIndex(number)) is not null || File.Exists(folder.WitnessKey(number)))
             ? folder.WitnessKey(number)
             : throw new CommandException(ExitCode.NodeSettings, $"there is no witness {number}: {folder.ClusterFilePath} has witnesses {IndexesOf(cluster.Committee)}.");
 
         static string IndexesOf(Committee committee) => committee.Previous is null ? $"0 to {committee.Size.Count - 1}" : string.Join(", ", committee.Members);
-    }
-
-    /// <summary>With --index the file is read here first: what is wrong has the exit codes of a witness, as with --key.</summary>
-    private static ClusterFile Load(ClusterFolder folder)
-    {
-        try
-        {
-            return ClusterFile.Load(folder.ClusterFilePath);
-        }
-        catch (ClusterFileException slip)
-        {
-            throw new CommandException(ExitCode.NodeSettings, slip.Message);
-        }
-        catch (CryptoLibraryException missing)
-        {
-            throw new CommandException(ExitCode.NodeCrypto, missing.Message);
-        }
     }
 
     internal static IPEndPoint EndPoint(string option, string text) =>

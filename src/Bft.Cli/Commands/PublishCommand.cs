@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Threading.Channels;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
-using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Cli.Publishing;
 using Bft.Cli.Subscribing;
@@ -20,15 +19,17 @@ internal static class PublishCommand
     /// <summary>After a signal, what is in flight gets this long to be certified.</summary>
     private static readonly TimeSpan LastMoment = TimeSpan.FromSeconds(2);
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "publish", "Publish messages and wait until a quorum of witnesses has certified them.", RunAsync)
     {
-        Command command = new("publish", "Publish messages and wait until a quorum of witnesses has certified them.")
-        {
-            PublishOptions.Topic, PublishOptions.Text, Options.Cluster, Options.Identity, PublishOptions.Lines, PublishOptions.Encoding,
-            PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, PublishOptions.Compress, PublishOptions.Timeout,
-            MessageOptions.Id,
-        };
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            PublishOptions.Topic, PublishOptions.Text, Options.Cluster, Options.Identity, PublishOptions.Lines,
+            PublishOptions.Encoding, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt,
+            PublishOptions.Compress, PublishOptions.Timeout, MessageOptions.Id, .. MessageOptions.All,
+            .. PatternOptions.All, .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft publish news hello --cluster cluster/cluster.yaml
               bft publish rates --cluster cluster/cluster.yaml --lines rates.log --receipt rates.receipt
@@ -37,20 +38,16 @@ internal static class PublishCommand
               bft publish orders --lines export.txt --encoding utf-16
               bft publish docs --file big.iso --chunked --encrypt-to bob
               bft publish jobs --lines - --group mill --capacity 8
+              bft publish jobs 'send the reminder' --delay 2h
 
             Without TEXT, --lines, --message or --file, all of standard input is published as one message.
 
             Successive runs with the same identity and topic append to the same stream; the publisher keeps its
             position in a journal next to identity.key. Concurrent runs each get a stream of their own.
-            """);
-        MessageOptions.AddTo(command);
-        PatternOptions.AddTo(command);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, session => BusConnection.ExplainingAsync(() => RunAsync(session)));
-        return command;
-    }
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
         PublishSource source = new(session);
         source.Check();
@@ -61,14 +58,14 @@ internal static class PublishCommand
 
         await using Connection connection = Connection.Open(session);
         Topic topic = connection.Topic(session.Get(PublishOptions.Topic));
-        if (!connection.Cluster.MayPublish(topic, connection.Client.Identity))
-        {
-            throw new CommandException(
-                ExitCode.Invalid,
-                $"{connection.IdentityName} is not allowed to publish to topic '{topic}'. Use another --identity, "
-                + "or add this client to the topic's 'publish' list in every copy of cluster.yaml.");
-        }
-
+        CommandException.ThrowIf(
+            !connection.Cluster.MayPublish(topic, connection.Client.Identity),
+            $"{connection.IdentityName} is not allowed to publish to topic '{topic}'. Use another --identity, "
+            + "or add this client to the topic's 'publish' list in every copy of cluster.yaml.",
+            ExitCode.Invalid);
+        CommandException.ThrowIf(
+            session.Get(PatternOptions.Delay) >= connection.Cluster.PolicyFor(topic)?.RetainAge,
+            $"--delay must be less than the retainAge of topic '{topic}', or the job would be deleted before it is due.");
         string? receiptPath = session.Get(PublishOptions.Receipt);
 
         // Opening a named pipe waits for its reader, and cannot be cancelled.
@@ -80,7 +77,6 @@ internal static class PublishCommand
             await (session.Get(PatternOptions.Chunked)
                 ? new ChunkedPublish(session, source).RunAsync(connection, topic, receipts)
                 : PublishAsync(session, connection, topic, source, receipts));
-            return ExitCode.Ok;
         }
         catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
         {
@@ -91,10 +87,6 @@ internal static class PublishCommand
         catch (CommandException failure) when (receipts?.Previous is { } previous)
         {
             throw new CommandException(failure.Code, $"{failure.Message} The earlier receipt file is kept as {previous}.");
-        }
-        finally
-        {
-            receipts?.DeleteIfUnused();
         }
     }
 
@@ -141,10 +133,7 @@ internal static class PublishCommand
         {
             string? problem = await source.SendAsync(run, connection.Cluster.Limits.MessageBytesMax, ended.Token);
             await run.CompleteAsync(patience.Token);
-            if (problem is not null)
-            {
-                throw new CommandException(ExitCode.Invalid, problem);
-            }
+            CommandException.ThrowIfAny(problem, ExitCode.Invalid);
         }
         catch (OperationCanceledException) when (run.Failure is { } cause)
         {
@@ -221,14 +210,9 @@ internal static class PublishCommand
 
     private static void Show(Session session, CertifiedBatch batch)
     {
-        if (!session.IsJson)
-        {
-            return;
-        }
-
         try
         {
-            session.Json.Write("certified", fields =>
+            session.Event("certified", fields =>
             {
                 fields.WriteString("stream", batch.Header.Id.ToString());
                 fields.WriteNumber("sequence", batch.Sequence.Value);
@@ -245,31 +229,26 @@ internal static class PublishCommand
     private static void Summarize(Session session, Connection connection, Publisher publisher, PublishRun run, string? receiptPath)
     {
         double seconds = run.Elapsed.TotalSeconds;
-        if (session.IsJson)
+        session.Event("published", fields =>
         {
-            session.Json.Write("published", fields =>
+            fields.WriteNumber("messages", run.Certified);
+            fields.WriteNumber("bytes", run.Bytes);
+            fields.WriteNumber("batches", run.Batches);
+            fields.WriteNumber("seconds", Math.Round(seconds, 3));
+            fields.WriteString("topic", publisher.Topic.Name);
+            fields.WriteString("stream", publisher.Stream?.Id.ToString());
+            fields.WriteString("publisher", connection.Client.Identity.ToString());
+            if (run.Batches > 0)
             {
-                fields.WriteNumber("messages", run.Certified);
-                fields.WriteNumber("bytes", run.Bytes);
-                fields.WriteNumber("batches", run.Batches);
-                fields.WriteNumber("seconds", Math.Round(seconds, 3));
-                fields.WriteString("topic", publisher.Topic.Name);
-                fields.WriteString("stream", publisher.Stream?.Id.ToString());
-                fields.WriteString("publisher", connection.Client.Identity.ToString());
-                if (run.Batches > 0)
-                {
-                    fields.WriteNumber("lastSequence", run.LastSequence);
-                    fields.WriteNumber("witnessesMin", run.WitnessesMin);
-                }
+                fields.WriteNumber("lastSequence", run.LastSequence);
+                fields.WriteNumber("witnessesMin", run.WitnessesMin);
+            }
 
-                if (receiptPath is not null)
-                {
-                    fields.WriteString("receipt", receiptPath);
-                }
-            });
-            return;
-        }
-
+            if (receiptPath is not null)
+            {
+                fields.WriteString("receipt", receiptPath);
+            }
+        });
         session.Say(run.Certified == 0
             ? "The input is empty: nothing was published."
             : string.Create(

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Files;
 using Bft.Cli.Messaging;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
@@ -27,14 +28,15 @@ internal static class ReplyCommand
 
     private static readonly Option<TimeSpan?> ExecTimeout = Options.Time("--exec-timeout", "Kill the command after this long. Default: 1m.");
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "reply", "Answer requests with the output of a command.", BusConnection.Running(RunAsync))
     {
-        Command command = new("reply", "Answer requests with the output of a command.")
-        {
+        Takes =
+        [
             Exec, Options.Cluster, Options.Identity, Topic, ExecTimeout, MessageLoop.Count, MessageLoop.Timeout,
-        };
-        HostOptions.AddToClient(command);
-        HelpWithExamples.Add(command, """
+            .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft reply --identity bob --exec 'tr a-z A-Z'
               bft reply --identity bob --topic quotes --exec ./quote.sh
@@ -42,46 +44,34 @@ internal static class ReplyCommand
             Requests are handled one at a time. The command finds BFT_SENDER, BFT_SUBJECT, BFT_KEY, BFT_ID and
             BFT_REDELIVERY in its environment. If it exits with another code than 0, the requester is told that it
             failed. A crash or a signal before the answer is certified makes the next run handle the request again.
-            """);
-        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
-        return command;
-    }
+            If the command's program is missing or not executable, `bft reply` stops and answers nothing.
+            """,
+    };
 
-    private static Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    private static Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
-        string? topic = session.Get(Topic) is { } name ? connection.Topic(name).Name : null;
+        string? topic = session.Get(Topic) is { } name ? connection.ReadableTopic(name).Name : null;
+        ExecCheck.AtStart(session.Get(Exec));
         return MessageLoop.RunAsync(session, connection, token => bus.ServeAsync(topic, cancellationToken: token), async request =>
         {
-            HandlerResult result = await HandleAsync(session, request, OneMessage.PayloadBytesMax(connection));
+            HandlerResult result = request.Error is { } error ? new([], error.Description) : await Handler.RunAsync(
+                session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault,
+                (output, token) => ReadAnswerAsync(output, OneMessage.PayloadBytesMax(connection), token), session.Interrupted);
             await (result.Failure is { } failure
                 ? request.ReplyWithFailureAsync(failure, session.Interrupted)
                 : request.ReplyAsync(new Message(result.Output), session.Interrupted));
             session.Say($"Answered {MessagePrinter.SenderOf(request)}.{(result.Failure is null ? "" : " " + result.Failure)}");
-            if (session.IsJson)
+            session.Event("answered", fields =>
             {
-                session.Json.Write("answered", fields =>
-                {
-                    fields.WriteString("name", request.SenderName);
-                    fields.WriteString("id", request.Envelope.Id);
-                    fields.WriteBoolean("failed", result.Failure is not null);
-                });
-            }
+                fields.WriteString("name", request.SenderName);
+                fields.WriteString("id", request.Envelope.Id);
+                fields.WriteBoolean("failed", result.Failure is not null);
+            });
         });
     }
 
-    private static async Task<HandlerResult> HandleAsync(Session session, ReceivedMessage request, int answerBytesMax)
-    {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
-        limit.CancelAfter(session.Get(ExecTimeout) ?? ExecTimeoutDefault);
-        try
-        {
-            return request.Error is { } error
-                ? new HandlerResult([], error.Description)
-                : await Handler.RunAsync(session.Get(Exec), request, answerBytesMax, limit.Token);
-        }
-        catch (OperationCanceledException) when (!session.Interrupted.IsCancellationRequested)
-        {
-            return new HandlerResult([], "The command took too long and was killed.");
-        }
-    }
+    private static async Task<HandlerResult> ReadAnswerAsync(Stream output, int bytesMax, CancellationToken cancellationToken) =>
+        await InputFile.ReadAllAsync(output, bytesMax, cancellationToken) is { } answer
+            ? new HandlerResult(answer)
+            : new HandlerResult([], $"The command wrote more than {bytesMax} bytes.");
 }

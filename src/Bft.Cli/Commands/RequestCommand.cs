@@ -35,26 +35,24 @@ internal static class RequestCommand
 
     private static readonly Option<TimeSpan?> Timeout = Options.Timeout("Give up after this long. The request expires then. Default: 30s.");
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "request", "Send a request and print the answer.", BusConnection.Running(RunAsync))
     {
-        Command command = new("request", "Send a request and print the answer.")
-        {
-            Responders, Options.Cluster, Options.Identity, OneMessage.Text, OneMessage.File, Topic, Matching, All, OneMessage.Encrypt, Timeout,
-        };
-        MessageOptions.AddTo(command);
-        HostOptions.AddToClient(command);
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            Responders, Options.Cluster, Options.Identity, OneMessage.Text, OneMessage.File, Topic, Matching, All,
+            OneMessage.Encrypt, Timeout, .. MessageOptions.All, .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft request bob --message ping --timeout 5s
               bft request bob carol dave --topic quotes --matching 2 --message EURUSD
 
             The responders run `bft reply`. Answers from any other client are ignored.
-            """);
-        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
-        return command;
-    }
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    private static async Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
         string[] responders = [.. session.Get(Responders).Distinct(StringComparer.Ordinal)];
         (string? topic, int matching, bool isAll) = (session.Get(Topic), session.Get(Matching) ?? 1, session.Get(All));
@@ -63,18 +61,21 @@ internal static class RequestCommand
             : isAll && session.Has(Matching) ? "use only one of --all and --matching."
             : matching < 1 || matching > responders.Length ? $"--matching must be from 1 to the number of responders, which is {responders.Length}."
             : null;
-        if (problem is not null)
-        {
-            throw new CommandException(ExitCode.Usage, problem);
-        }
-
+        CommandException.ThrowIfAny(problem);
         Service? service = topic is null ? null : new Service(connection.Topic(topic).Name, responders) { Matching = matching };
         Message request = await OneMessage.ReadAsync(session, connection);
         TimeSpan timeout = session.Get(Timeout) ?? TimeoutDefault;
         using MessagePrinter printer = new(MessagePrinter.FormatOf(session, isRaw: !isAll && !session.IsJson), isDurable: false);
         if (isAll)
         {
-            return await BusConnection.AnswerAsync(connection, timeout, PrintAllAsync(session, bus, service!, request, timeout, printer));
+            List<string> silent = await BusConnection.AnswerAsync(
+                connection, timeout, PrintAllAsync(session, bus, service!, request, timeout, printer));
+            CommandException.ThrowIf(
+                silent.Count > 0,
+                $"no answer came in time from {string.Join(", ", silent)}. If such a responder is running, compare the clocks: "
+                + "it skips a request that has expired by its own clock.",
+                ExitCode.Timeout);
+            return;
         }
 
         ReceivedMessage answer = await BusConnection.AnswerAsync(connection, timeout, service is null
@@ -87,12 +88,12 @@ internal static class RequestCommand
         }
 
         printer.Print("reply", answer);
-        return ExitCode.Ok;
     }
 
     private static SendOptions OptionsOf(Session session) => new() { Encrypt = session.Get(OneMessage.Encrypt) };
 
-    private static async Task<ExitCode> PrintAllAsync(
+    /// <summary>Returns the responders that did not answer.</summary>
+    private static async Task<List<string>> PrintAllAsync(
         Session session, MessageBus bus, Service service, Message request, TimeSpan timeout, MessagePrinter printer)
     {
         List<string> silent = [.. service.Responders];
@@ -102,6 +103,6 @@ internal static class RequestCommand
             silent.Remove(answer.SenderName!);
         }
 
-        return silent.Count == 0 ? ExitCode.Ok : throw new CommandException(ExitCode.Timeout, $"no answer came in time from {string.Join(", ", silent)}.");
+        return silent;
     }
 }

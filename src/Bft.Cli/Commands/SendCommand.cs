@@ -25,27 +25,25 @@ internal static class SendCommand
         Description = "Save the message's receipt for `bft verify`, or with --wait the receipt of the recipient's acceptance.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "send", "Send a message to one client's inbox.", BusConnection.Running(RunAsync))
     {
-        Command command = new("send", "Send a message to one client's inbox.")
-        {
-            Recipient, Options.Cluster, Options.Identity, OneMessage.Text, OneMessage.File, MessageOptions.Id, Wait, TimeToLive, Receipt,
-            OneMessage.Encrypt, PublishOptions.Timeout,
-        };
-        MessageOptions.AddTo(command);
-        HostOptions.AddToClient(command);
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            Recipient, Options.Cluster, Options.Identity, OneMessage.Text, OneMessage.File, MessageOptions.Id, Wait,
+            TimeToLive, Receipt, OneMessage.Encrypt, PublishOptions.Timeout, .. MessageOptions.All,
+            .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft send bob --message hi
               bft send bob --file order.json --wait 30s --receipt accepted.receipt
 
             The recipient reads with `bft inbox`. To reach a group, all or none, publish to a topic that it may read.
-            """);
-        Session.Bind(command, interruption, session => BusConnection.RunAsync(session, (connection, bus) => RunAsync(session, connection, bus)));
-        return command;
-    }
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session, Connection connection, MessageBus bus)
+    private static async Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
         string recipient = session.Get(Recipient);
         SendOptions options = new()
@@ -57,37 +55,24 @@ internal static class SendCommand
         };
         Message message = await OneMessage.ReadAsync(session, connection);
         using ReplacedFile? receipt = session.Get(Receipt) is { } path ? new ReplacedFile(path, "the receipt file", flushesEachWrite: true) : null;
-        try
-        {
-            SendResult sent = options.WaitForAck is { } wait
-                ? await BusConnection.AnswerAsync(connection, wait, bus.SendAsync(recipient, message, options, session.Interrupted))
-                : await BusConnection.CertifyAsync(
-                    session, connection, session.Get(PublishOptions.Timeout), token => bus.SendAsync(recipient, message, options, token));
-            receipt?.Write((sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
-            receipt?.Complete();
-            Report(session, recipient, sent);
-            return ExitCode.Ok;
-        }
-        finally
-        {
-            receipt?.DeleteIfUnused();
-        }
+        SendResult sent = options.WaitForAck is { } wait
+            ? await BusConnection.AnswerAsync(connection, wait, bus.SendAsync(recipient, message, options, session.Interrupted))
+            : await BusConnection.CertifyAsync(
+                session, connection, session.Get(PublishOptions.Timeout), token => bus.SendAsync(recipient, message, options, token));
+        receipt?.Write((sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
+        receipt?.Complete();
+        Report(session, recipient, sent);
     }
 
     private static void Report(Session session, string recipient, SendResult sent)
     {
         string name = PlainText.Escape(recipient);
         session.Say(sent.Acceptance is null ? $"✓ The message is certified in the inbox of {name}." : $"✓ {name} has accepted the message.");
-        if (session.IsJson)
+        session.Event("sent", fields =>
         {
-            session.Json.Write("sent", fields =>
-            {
-                fields.WriteString("recipient", recipient);
-                fields.WriteString("stream", sent.Published.Batch.Header.Id.ToString());
-                fields.WriteNumber("sequence", sent.Published.Sequence.Value);
-                fields.WriteNumber("position", sent.Published.Position);
-                fields.WriteBoolean("accepted", sent.Acceptance is not null);
-            });
-        }
+            fields.WriteString("recipient", recipient);
+            MessageJson.WritePosition(fields, sent.Published.MessagePosition);
+            fields.WriteBoolean("accepted", sent.Acceptance is not null);
+        });
     }
 }

@@ -8,13 +8,11 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft status`: what each witness says of itself.</summary>
 internal static class StatusCommand
 {
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "status", "Show the state of each witness and whether the cluster has a quorum.", RunAsync)
     {
-        Command command = new("status", "Show the state of each witness and whether the cluster has a quorum.")
-        {
-            Options.Cluster, Options.Identity, Connection.AnswerTime,
-        };
-        HelpWithExamples.Add(command, """
+        Takes = [Options.Cluster, Options.Identity, Connection.AnswerTime, .. HostOptions.OfClient],
+        Examples = """
             Examples:
               bft status --cluster cluster/cluster.yaml
               bft status --json
@@ -24,7 +22,7 @@ internal static class StatusCommand
 
             Columns:
               State     serving, recovering (starting up), not acking (after data loss), stalled (no progress),
-                        or taking over (after a change of committee)
+                        following (not a member yet), taking over (after a change of committee), or left (no longer a member)
               Commits   the number of the witness's last journal commit
               Journal   the size of its journal
               Evidence  how many proofs of faults it has (see bft evidence)
@@ -36,11 +34,8 @@ internal static class StatusCommand
                2  no witness answered
               10  the witnesses refused this identity
               12  fewer than a quorum are serving
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
     private static async Task<ExitCode> RunAsync(Session session)
     {

@@ -218,21 +218,14 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         fields.WriteNumber("allocatedBytes", status.Work.AllocatedBytes);
         fields.WriteNumber("behindBatches", status.Load.BehindBatches);
         fields.WriteNumber("queueLength", status.Load.QueueLength);
-        fields.WriteStartArray("peers");
-        foreach (PeerStatus peer in status.Peers)
+        fields.WriteObjects("peers", status.Peers, peer =>
         {
-            fields.WriteStartObject();
             fields.WriteNumber("witness", peer.Witness.Value);
             fields.WriteBoolean("connected", peer.IsConnected);
             fields.WriteNumber("lastHeardMs", peer.LastHeardMs);
-            fields.WriteEndObject();
-        }
-
-        fields.WriteEndArray();
-        fields.WriteStartArray("streams");
-        foreach (StreamStatus stream in status.Streams)
+        });
+        fields.WriteObjects("streams", status.Streams, stream =>
         {
-            fields.WriteStartObject();
             fields.WriteString("stream", stream.Stream.ToString());
             fields.WriteString("topic", stream.Topic.Name);
             fields.WriteString("publisher", stream.Publisher.ToString());
@@ -242,10 +235,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             }
 
             fields.WriteNumber("floor", stream.Floor.Value);
-            fields.WriteEndObject();
-        }
-
-        fields.WriteEndArray();
+        });
     }
 
     private static Table NewTable(params string[] headings)

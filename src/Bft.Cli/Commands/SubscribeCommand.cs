@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
+using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -13,15 +14,17 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft subscribe`: writes the messages of a topic, each verified here.</summary>
 internal static class SubscribeCommand
 {
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "subscribe", "Print a topic's messages after verifying that a quorum certified them.", RunAsync)
     {
-        Command command = new("subscribe", "Print a topic's messages after verifying that a quorum certified them.")
-        {
-            SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.From, StartOptions.Tail, StartOptions.Since, SubscribeOptions.UntilEnd, SubscribeOptions.Cursor, SubscribeOptions.Count,
-            SubscribeOptions.Subject, SubscribeOptions.Raw, SubscribeOptions.Output, SubscribeOptions.Timeout,
-            SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
-        };
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            SubscribeOptions.Topic, Options.Cluster, Options.Identity, .. StartOptions.All, SubscribeOptions.UntilEnd,
+            SubscribeOptions.Cursor, MessageLoop.Count, SubscribeOptions.Subject, SubscribeOptions.Raw,
+            SubscribeOptions.Output, MessageLoop.Timeout, SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
+            .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft subscribe news --cluster cluster/cluster.yaml
               bft subscribe rates --from earliest --count 12000 --raw > rates.log
@@ -35,24 +38,19 @@ internal static class SubscribeCommand
             exact bytes in a pipe or a file. Messages that are encrypted for this client are decrypted, and large
             messages are assembled from their parts.
 
-            --since trusts the witnesses' clocks to say how old a message is, and this machine's clock to turn a date into
-            an age. Up to f lying witnesses cannot make it skip a message. It may start about a second early.
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            --since turns a date into an age with this machine's clock, and the witnesses say how old a message is at least.
+            Neither their wrong clocks nor f lying witnesses can make it skip a message. It may start about a second early.
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
-        bool isRaw = session.Get(SubscribeOptions.Raw);
+        MessageFormat format = MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw));
         string? cursor = session.Get(SubscribeOptions.Cursor);
-        long? count = session.Get(SubscribeOptions.Count);
-        string? problem = isRaw && session.IsJson ? "use only one of --raw and --json."
-            : session.Get(StartOptions.From) is StartOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
+        long? count = session.Get(MessageLoop.Count);
+        string? problem = session.Get(StartOptions.From) is StartOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
             : cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
-            : count < 1 ? "--count must be at least 1."
-            : session.Get(SubscribeOptions.Dedupe) is < 1 or > DuplicateFilter.WindowMax ? "--dedupe must be from 1 to 10,000,000."
+            : session.Get(SubscribeOptions.Dedupe) is < 1 or > ReadOptions.DuplicateWindowMax ? "--dedupe must be from 1 to 10,000,000."
             : LastValues.ConflictIn(session) is { } other ? $"--last-per-key cannot be used with {other.Name}."
             : null;
         SubscriptionOptions options = StartOptions.Of(session) with
@@ -61,11 +59,7 @@ internal static class SubscribeCommand
             CursorName = cursor,
             Subjects = session.Get(SubscribeOptions.Subject) is { Length: > 0 } subjects ? subjects : null,
         };
-        if ((problem ?? options.WhyIllegal()) is { } wrong)
-        {
-            throw new CommandException(ExitCode.Usage, wrong);
-        }
-
+        CommandException.ThrowIfAny(problem ?? options.WhyIllegal());
         if (Wildcards.NoteFor(session.Get(SubscribeOptions.Topic)) is { } wildcard)
         {
             session.Note(wildcard);
@@ -76,14 +70,13 @@ internal static class SubscribeCommand
             session.Note(foreign);
         }
 
-        ReadWindow.WidenForSingleReader();
-        await using Connection connection = Connection.Open(session);
+        await using Connection connection = Connection.OpenToRead(session);
         Topic topic = connection.ReadableTopic(session.Get(SubscribeOptions.Topic));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
-        MessageFormat format = isRaw ? MessageFormat.Raw : session.IsJson ? MessageFormat.Json : MessageFormat.Text;
         if (session.Get(SubscribeOptions.LastPerKey))
         {
-            return await LastValues.PrintAsync(session, connection, topic, options.Subjects, format);
+            await LastValues.PrintAsync(session, connection, topic, options.Subjects, format);
+            return;
         }
 
         using IRecordOutput output = await MessageOutput.OpenAsync(session, format);
@@ -91,14 +84,15 @@ internal static class SubscribeCommand
         connection.Watch.OnSkipped = writer.Skip;
 
         // A slow reader of the output is no silent topic.
-        await using Patience patience = new(connection.Watch, session.Get(SubscribeOptions.Timeout), null, () => !writer.IsBusy, "no message arrived", session.Interrupted)
+        await using Patience patience = new(
+            connection.Watch, session.Get(MessageLoop.Timeout), null, () => !writer.IsBusy, "no message arrived", session.Interrupted)
         {
             IsUnwanted = () => output is StandardRecords && StandardOutput.IsUnread,
         };
         bool hasAll;
         try
         {
-            hasAll = await new SubscribeRun(session, writer, patience).ReadAsync(connection.Client, topic, options, count ?? long.MaxValue);
+            hasAll = await new SubscribeRun(session, writer, patience).ReadAsync(connection, topic, options, count ?? long.MaxValue);
             if (hasAll && output is ReplacedFile { IsWritten: false })
             {
                 output.Write([]); // All payloads were empty.
@@ -119,7 +113,7 @@ internal static class SubscribeCommand
         if (hasAll)
         {
             Summarize(session, writer);
-            return ExitCode.Ok;
+            return;
         }
 
         if (patience.Failure is { } failure)

@@ -22,13 +22,14 @@ internal static class TopicsCommand
     private static readonly Option<string?> After = new("--after") { HelpName = "TOPIC", Description = "Continue the list after this name." };
     private static readonly Option<bool> All = new("--all") { Description = "List all topics, however many there are." };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "topics", "List the topics that this identity may read, with their size and last activity.", RunAsync)
     {
-        Command command = new("topics", "List the topics that this identity may read, with their size and last activity.")
-        {
-            Prefix, Options.Cluster, Options.Identity, Limit, After, All, Connection.AnswerTime,
-        };
-        HelpWithExamples.Add(command, """
+        Takes =
+        [
+            Prefix, Options.Cluster, Options.Identity, Limit, After, All, Connection.AnswerTime, .. HostOptions.OfClient,
+        ],
+        Examples = """
             Examples:
               bft topics
               bft topics inbox/ --all --json
@@ -36,13 +37,10 @@ internal static class TopicsCommand
             A topic appears with its first certified message. The figures count what retention keeps. They are the
             witnesses' claims and not proofs: the command merges at least n - f answers, so that f lying witnesses can
             neither invent a topic nor inflate a figure. A ~ marks a count that the witnesses have not finished.
-            """);
-        HostOptions.AddToClient(command);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
-    private static async Task<ExitCode> RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
         (string prefix, string? after) = (session.Get(Prefix) ?? "", session.Get(After));
         int left = session.Get(All) ? int.MaxValue : session.Get(Limit) ?? LimitByDefault;
@@ -51,7 +49,8 @@ internal static class TopicsCommand
             : Math.Max(Encoding.UTF8.GetByteCount(prefix), Encoding.UTF8.GetByteCount(after ?? "")) > Topic.LengthMax
                 ? $"a topic name has at most {Topic.LengthMax} bytes."
             : null;
-        await using Connection connection = problem is null ? Connection.OpenToAsk(session) : throw new CommandException(ExitCode.Usage, problem);
+        CommandException.ThrowIfAny(problem);
+        await using Connection connection = Connection.OpenToAsk(session);
         TextTable table = new("Topic", ">Publishers", ">Streams", ">Messages", ">Size", ">Last activity");
         long listed = 0;
         await using (new ProgressLine(session, () => $"{Amounts.Number(Volatile.Read(ref listed))} topics listed"))
@@ -80,8 +79,6 @@ internal static class TopicsCommand
         {
             session.Note("The figures are the witnesses' claims, merged from a quorum. They are not verified.");
         }
-
-        return ExitCode.Ok;
     }
 
     private static void Add(Session session, TextTable table, TopicInfo topic)

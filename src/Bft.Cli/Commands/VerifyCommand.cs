@@ -33,13 +33,11 @@ internal static class VerifyCommand
     private static readonly Option<bool> Show = new("--show") { Description = "Print the messages as `bft subscribe` does, each after it is verified." };
     private static readonly Option<bool> Raw = new("--raw") { Description = "With --show, write only the payloads, byte for byte." };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create() => new Subcommand(
+        "verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.", RunAsync)
     {
-        Command command = new("verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.")
-        {
-            Proof, Options.Cluster, Payload, Show, Raw,
-        };
-        HelpWithExamples.Add(command, """
+        Takes = [Proof, Options.Cluster, Payload, Show, Raw],
+        Examples = """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
               bft verify rates.receipt --cluster cluster/cluster.yaml --payload rates.log
@@ -48,23 +46,18 @@ internal static class VerifyCommand
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
             A receipt proves that a quorum of witnesses certified the messages. It does not prove that any subscriber read
-            them. An export also proves that each stream is complete and in order between its first and last batch. The exit
+            them. An export also proves that each stream is complete and in order between its first and last batch, and
+            that linked streams are in order. The report names every epoch, and each link that leads outside the file. The exit
             code is 0 for a valid file, and 10 for an invalid one, also if --show has printed some of its messages.
-            """);
-        Session.Bind(command, interruption, RunAsync);
-        return command;
-    }
+            """,
+    };
 
     /// <summary>A read of a pipe cannot be cancelled: a signal leaves it behind.</summary>
-    private static Task<ExitCode> RunAsync(Session session) => Task.Run(() => CheckAsync(session)).WaitAsync(session.Interrupted);
+    private static Task RunAsync(Session session) => Task.Run(() => CheckAsync(session)).WaitAsync(session.Interrupted);
 
-    private static async Task<ExitCode> CheckAsync(Session session)
+    private static async Task CheckAsync(Session session)
     {
-        if (session.Get(Raw) && !session.Get(Show))
-        {
-            throw new CommandException(ExitCode.Usage, "--raw needs --show.");
-        }
-
+        CommandException.ThrowIf(session.Get(Raw) && !session.Get(Show), "--raw needs --show.");
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
         string path = session.Get(Proof);
@@ -85,10 +78,19 @@ internal static class VerifyCommand
             {
                 using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
                 await new ExportCheck(session, cluster).RunAsync(receipts, File.Exists(path) ? new FileInfo(path).Length : 0, shown, comparison);
-                return ExitCode.Ok;
             }
-
-            return evidence is null ? Verify(session, cluster, receipts, shown) : Verify(session, cluster, evidence);
+            else if (evidence is null)
+            {
+                Verify(session, cluster, receipts, shown);
+            }
+            else
+            {
+                Verify(session, cluster, evidence);
+            }
+        }
+        catch (InvalidDataException error)
+        {
+            throw new CommandException(ExitCode.Invalid, $"{path}: {error.Message}");
         }
         catch (CommandException error) when (error.Code == ExitCode.Invalid)
         {
@@ -100,13 +102,10 @@ internal static class VerifyCommand
     private static Evidence? EvidenceIn(ReadOnlySequence<byte> file, ClusterFile cluster) =>
         file.Length <= Evidence.LengthMax && Evidence.TryParse(cluster.Genesis.Cluster, file.ToArray(), out Evidence? evidence) ? evidence : null;
 
-    private static ExitCode Verify(Session session, ClusterFile cluster, Evidence evidence)
+    private static void Verify(Session session, ClusterFile cluster, Evidence evidence)
     {
-        if (session.Get(Payload) is not null)
-        {
-            throw new CommandException(ExitCode.Usage, "this file is evidence, which has no payload. Remove --payload.");
-        }
-
+        CommandException.ThrowIf(
+            session.Get(Payload) is not null, "this file is evidence, which has no payload. Remove --payload.");
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
         if (!verifier.TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason))
         {
@@ -114,19 +113,17 @@ internal static class VerifyCommand
         }
 
         EvidenceReport.Of(verified, cluster).Show(session, "verified", heldBy: []);
-        return ExitCode.Ok;
     }
 
-    private static ExitCode Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)
+    private static void Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)
     {
-        ReceiptFileReader receipts = new(file);
-        ReceiptVerifier verifier = new(cluster.Committee, Ed25519.Instance);
-        ReceiptSummary summary = new();
+        ReceiptReader receipts = new(file, cluster.Committee);
+        ReceiptSummary summary = new(receipts);
         using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
-        while (receipts.Next() is { } receipt)
+        while (receipts.ReadNext() is { } verified)
         {
             session.Interrupted.ThrowIfCancellationRequested();
-            VerifiedReceipt verified = summary.Verify(verifier, receipt, receipts, comparison);
+            summary.Add(verified, comparison);
             foreach (ProvenMessage message in shown is null ? [] : verified.Messages)
             {
                 shown!.Write(ShownMessage.Of(verified, message));
@@ -135,13 +132,8 @@ internal static class VerifyCommand
             shown?.Flush();
         }
 
-        if (receipts.Count == 0)
-        {
-            throw new CommandException(ExitCode.Invalid, "the file is empty.");
-        }
-
+        CommandException.ThrowIf(receipts.Batches == 0, "the file is empty.", ExitCode.Invalid);
         comparison?.Complete();
         summary.Show(session, cluster, shown is null ? session.Say : session.Note);
-        return ExitCode.Ok;
     }
 }

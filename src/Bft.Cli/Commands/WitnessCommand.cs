@@ -33,50 +33,43 @@ internal static class WitnessCommand
         DefaultValueFactory = _ => "witness",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create()
     {
-        Command init = new("init", "Create one witness's private keys, and a public witness.yaml for `bft init --from`.")
+        Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.")
         {
-            Address, Out, HostOptions.KeyPermissions,
+            new Subcommand("init", "Create one witness's private keys, and a public witness.yaml for `bft init --from`.", Run)
+            {
+                Takes = [Address, Out, HostOptions.KeyPermissions],
+                Examples = Examples,
+            },
+            new Subcommand("rotate", "Create a witness's next signing key, for `bft committee propose --rotate`.", Rotate)
+            {
+                Takes = [WitnessKeyOptions.Key, WitnessKeyOptions.Index, Options.Cluster, HostOptions.KeyPermissions],
+                Examples = """
+                    Examples:
+                      bft witness rotate --key my-witness
+
+                    The key is written to witness.key.next. If that file exists, its public key is printed again.
+                    """,
+            },
         };
-        HelpWithExamples.Add(init, Examples);
-        Session.Bind(init, interruption, session => Task.FromResult(Run(session)));
-
-        Command rotate = new("rotate", "Create a witness's next signing key, for `bft committee propose --rotate`.")
-        {
-            WitnessKeyOptions.Key, WitnessKeyOptions.Index, Options.Cluster, HostOptions.KeyPermissions,
-        };
-        HelpWithExamples.Add(rotate, """
-            Examples:
-              bft witness rotate --key my-witness
-
-            The key is written to witness.key.next. If that file exists, its public key is printed again.
-            """);
-        Session.Bind(rotate, interruption, session => Task.FromResult(Rotate(session)));
-
-        Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.") { init, rotate };
         HelpWithExamples.Add(command, Examples);
         return command;
     }
 
-    private static ExitCode Run(Session session)
+    private static void Run(Session session)
     {
         Uri address = AddressOf(session.Get(Address));
         string directory = session.Get(Out);
         string file = Path.Combine(directory, ClusterFolder.WitnessFileName);
         WitnessEntry witness = Make(directory, file, address, HostOptions.KeyPermissionsOf(session));
-        if (session.IsJson)
+        session.Event("witness", fields =>
         {
-            session.Json.Write("witness", fields =>
-            {
-                fields.WriteString("address", address.GetLeftPart(UriPartial.Authority));
-                fields.WriteString("key", witness.Key.ToString());
-                fields.WriteString("pin", witness.Pin.ToString());
-                fields.WriteString("file", file);
-            });
-            return ExitCode.Ok;
-        }
-
+            fields.WriteString("address", address.GetLeftPart(UriPartial.Authority));
+            fields.WriteString("key", witness.Key.ToString());
+            fields.WriteString("pin", witness.Pin.ToString());
+            fields.WriteString("file", file);
+        });
         session.Say($"""
             Created a witness for {PlainText.Escape(address.GetLeftPart(UriPartial.Authority))} in {PlainText.Escape(directory)}.
               witness.yaml          public; send it to whoever runs `bft init --from`
@@ -88,10 +81,9 @@ internal static class WitnessCommand
               {Screen.Program} check --cluster cluster.yaml
               {Screen.Program} node --cluster cluster.yaml --key {PlainText.Escape(Screen.Quoted(directory))}
             """);
-        return ExitCode.Ok;
     }
 
-    private static ExitCode Rotate(Session session)
+    private static void Rotate(Session session)
     {
         string present = WitnessKeyOptions.RequiredFileOf(session);
         string next = present + ClusterFolder.NextKeySuffix;
@@ -113,7 +105,6 @@ internal static class WitnessCommand
             When the change is complete, destroy the old key:
               mv {Screen.Quoted(next)} {Screen.Quoted(present)}
             """);
-        return ExitCode.Ok;
     }
 
     private static Uri AddressOf(string text)

@@ -15,59 +15,71 @@ internal static class ApproveCommand
 
     private static readonly Option<bool> Urgent = new("--urgent") { Description = "Do not wait for every new witness or key. A quorum of the proposed members must be ready." };
 
-    public static Command Create() => new("approve", "Show what a proposal changes, and have your witness vote for it.") { File, Yes, Urgent };
+    public static Command Create() => new Subcommand(
+        "approve", "Show what a proposal changes, and have your witness vote for it.", RunAsync)
+    {
+        Takes = [File, Yes, Urgent, .. CommitteeConnection.AsOperator],
+    };
 
-    public static async Task RunAsync(Session session)
+    private static async Task RunAsync(Session session)
     {
         string key = WitnessKeyOptions.RequiredFileOf(session);
         Votes proposal = CommitteeFiles.LoadProposal(session.Get(File));
-        await using CommitteeConnection connection = CommitteeConnection.Open(session);
-        if (proposal.Change.Cluster != connection.Cluster.Committee.Cluster)
+        DateTimeOffset expires = CommitteeFiles.LoadExpiry(session.Get(File))
+            ?? DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.AddMilliseconds(ApprovalTerms.DefaultLifetimeMs).ToUnixTimeSeconds());
+        await using CommitteeAdmin admin = CommitteeConnection.Open(session);
+        if (proposal.Change.Cluster != admin.Cluster.Committee.Cluster)
         {
-            throw new CommandException(ExitCode.Invalid, proposal.Change.WhyNotAfter(connection.Cluster.Committee)!);
+            throw new CommandException(ExitCode.Invalid, proposal.Change.WhyNotAfter(admin.Cluster.Committee)!);
         }
 
-        CommitteeState state = await connection.GetStateAsync();
+        CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
         if (ReportsInEffect(session, state, proposal))
         {
             return;
         }
 
-        if (CommitteeFiles.WhyInvalid(proposal.Change, state.Committee) is { } why)
-        {
-            throw new CommandException(ExitCode.Invalid, why);
-        }
-
-        WitnessEntry own = state.Members.FirstOrDefault(member => member.Witness.Index == connection.Own)?.Witness
-            ?? throw new CommandException(ExitCode.Invalid, $"{key} is not the key of a member in epoch {state.Committee.Epoch.Value}, so it has no vote.");
-        new ChangeView(state.Cluster, proposal).Show(session);
-        state.RequireQuorum();
+        CommandException.ThrowIfAny(CommitteeFiles.WhyInvalid(proposal.Change, state.Committee), ExitCode.Invalid);
+        WitnessIndex own = CommitteeConnection.VoterOf(admin, key);
+        new ChangeView(state.Cluster, proposal, expires).Show(session);
+        ApprovalTerms terms = new(expires.ToUnixTimeMilliseconds(), session.Get(Urgent));
         try
         {
-            await new Readiness(session, connection, state, proposal).RequireAsync(session.Get(Urgent));
-            await ConfirmAsync(session, own.Index);
-            await VoteAsync(session, connection, own, proposal);
+            CheckedProposal ready;
+            await using (new ProgressLine(session, () => "Checking that the proposed members are ready …"))
+            {
+                ready = await admin.CheckAsync(state, proposal, terms, session.Interrupted);
+            }
+
+            foreach (string warning in ready.Warnings)
+            {
+                Session.Warn($"warning: {warning}");
+            }
+
+            await ConfirmAsync(session, own);
+            (int approvals, ApprovalTerms? recorded) = await ready.ApproveAsync(session.Interrupted);
+            Report(session, state, proposal, own, approvals, recorded, terms);
         }
-        catch (CommandException failure) when (failure.Code != ExitCode.Usage)
+        catch (CommitteeException)
         {
             // The other operators may have finished the change meanwhile.
-            if (!ReportsInEffect(session, await connection.GetStateAsync(), proposal))
+            if (!ReportsInEffect(session, await admin.GetStatusAsync(session.Interrupted), proposal))
             {
                 throw;
             }
         }
     }
 
-    private static bool ReportsInEffect(Session session, CommitteeState state, Votes proposal)
+    private static bool ReportsInEffect(Session session, CommitteeStatus state, Votes proposal)
     {
         CommitteeChange change = proposal.Change;
         bool isInEffect = state.Committee.Change?.Digest == change.Digest;
         if (isInEffect)
         {
-            session.Answer($"✓ The change {ChangeView.IdOf(change)} is in effect, and epoch {change.Epoch.Value} has begun. It needs no more approvals.");
+            session.Answer($"✓ The change {CommitteeStatus.IdOf(change)} is in effect, and epoch {change.Epoch.Value} has begun. It needs no more approvals.");
             session.Event("inEffect", fields =>
             {
-                fields.WriteString("change", ChangeView.IdOf(change));
+                fields.WriteString("change", CommitteeStatus.IdOf(change));
                 fields.WriteNumber("epoch", change.Epoch.Value);
             });
         }
@@ -82,39 +94,35 @@ internal static class ApproveCommand
             return;
         }
 
-        if (Console.IsInputRedirected || session.IsJson)
-        {
-            throw new CommandException(ExitCode.Usage, "the proposal passed all checks, but nothing was approved. Pass --yes to approve it.");
-        }
-
-        await Console.Error.WriteAsync($"Approve this change as witness {own}? An approval cannot be withdrawn. [y/N] ");
-        string? answer = await Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(session.Interrupted);
-        if (answer?.Trim().ToLowerInvariant() is not ("y" or "yes"))
-        {
-            throw new CommandException(ExitCode.Usage, "nothing was approved.");
-        }
+        CommandException.ThrowIf(
+            Console.IsInputRedirected || session.IsJson,
+            "the proposal passed all checks, but nothing was approved. Pass --yes to approve it.");
+        bool isApproved = await Question.AskAsync(
+            session, $"Approve this change as witness {own}? Once a quorum has approved, it may be too late to cancel.");
+        CommandException.ThrowIf(!isApproved, "nothing was approved.");
     }
 
-    private static async Task VoteAsync(Session session, CommitteeConnection connection, WitnessEntry own, Votes proposal)
+    private static void Report(
+        Session session, CommitteeStatus state, Votes proposal, WitnessIndex own, int approvals, ApprovalTerms? terms, ApprovalTerms wanted)
     {
-        int quorum = connection.Cluster.Committee.Size.Quorum;
-        CommitteeAnswer answer = await connection.AskAsync(own, new ApprovalRequest(proposal));
-        CommitteeReport report = answer.Report ?? throw new CommandException(ExitCode.Unreachable, $"{CommitteeState.ProblemOf(answer)} It is safe to run this command again.");
-        if (report.Refusal.Length > 0)
+        int quorum = state.Committee.Size.Quorum;
+        session.Answer($"✓ Witness {own} has approved. It knows of {approvals} of the {quorum} approvals that are needed.");
+        if (terms?.ExpiresAtMs < wanted.ExpiresAtMs)
         {
-            throw new CommandException(ExitCode.Invalid, report.Refusal);
+            session.Answer($"It had approved before, and that approval still expires at {FateView.TextOf(FateView.TimeOf(terms))}.");
         }
 
-        int approvals = report.Votes.Where(votes => (votes.Kind, votes.Attempt, votes.Change.Digest) == (VoteKind.Approval, proposal.Attempt, proposal.Change.Digest))
-            .SelectMany(votes => votes.Signatures.Select(vote => vote.Witness)).Append(own.Index).Distinct().Count();
-        session.Answer($"✓ Witness {own.Index} has approved. It knows of {approvals} of the {quorum} approvals that are needed.");
         session.Say($"`{Screen.Program} committee status` shows the votes and the take-over.");
         session.Event("approved", fields =>
         {
-            fields.WriteString("change", ChangeView.IdOf(proposal.Change));
-            fields.WriteNumber("witness", own.Index.Value);
+            fields.WriteString("change", CommitteeStatus.IdOf(proposal.Change));
+            fields.WriteNumber("witness", own.Value);
             fields.WriteNumber("approvals", approvals);
             fields.WriteNumber("quorum", quorum);
+            if (terms is not null)
+            {
+                fields.WriteString("expires", FateView.TimeOf(terms));
+            }
         });
     }
 }

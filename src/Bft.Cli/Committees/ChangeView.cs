@@ -1,24 +1,22 @@
 using System.Text.Json;
 using Bft.Cli.Output;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 
 namespace Bft.Cli.Committees;
 
 /// <summary>Shows what a proposal changes.</summary>
-internal sealed class ChangeView(ClusterFile cluster, Votes proposal)
+internal sealed class ChangeView(ClusterFile cluster, Votes proposal, DateTimeOffset expires)
 {
     private Committee Present => cluster.Committee;
 
     private CommitteeChange Change => proposal.Change;
 
-    /// <summary>The first digits of a change's digest, which operators compare.</summary>
-    public static string IdOf(CommitteeChange change) => change.Digest.ToString()[..32];
-
     public void Show(Session session, string? file = null)
     {
         CommitteeSize size = new(Change.Members.Count);
-        session.Answer($"Change {IdOf(Change)} of cluster '{cluster.Genesis.Name}' begins epoch {Change.Epoch.Value} (attempt {proposal.Attempt}).");
+        session.Answer($"Change {CommitteeStatus.IdOf(Change)} of cluster '{cluster.Genesis.Name}' begins epoch {Change.Epoch.Value} (attempt {proposal.Attempt}).");
         TextTable table = new("Witness", "Change", "Key", "Address");
         foreach ((CommitteeMember member, string what) in Rows())
         {
@@ -27,33 +25,39 @@ internal sealed class ChangeView(ClusterFile cluster, Votes proposal)
 
         table.Show(session, "");
         session.Answer($"The committee will have {size.Count} witnesses. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.");
+        foreach (CommitteeMember member in Change.Members.Where(member => cluster.EntryOf(member) is var used
+            && (used.Address != WitnessAddress.Parse(member.Address) || !used.Accepts(member.Pin))))
+        {
+            Session.Warn($"warning: the proposal has another address or pin for witness {member.Index} than your cluster.yaml, which "
+                + "will still apply. Find out which is right, and correct cluster.yaml or the proposal.");
+        }
+
+        session.Answer($"The proposal expires at {FateView.TextOf(expires)}.");
         session.Event("proposal", fields => Write(fields, size, file));
     }
 
     private void Write(Utf8JsonWriter fields, CommitteeSize size, string? file)
     {
-        fields.WriteString("change", IdOf(Change));
+        fields.WriteString("change", CommitteeStatus.IdOf(Change));
         fields.WriteNumber("epoch", Change.Epoch.Value);
         fields.WriteNumber("attempt", proposal.Attempt);
         fields.WriteNumber("quorum", size.Quorum);
+        fields.WriteString("expires", expires);
         fields.WriteString("file", file);
-        fields.WriteStartArray("witnesses");
-        foreach ((CommitteeMember member, string what) in Rows())
+        fields.WriteObjects("witnesses", Rows(), row =>
         {
-            fields.WriteStartObject();
+            (CommitteeMember member, string what) = row;
             fields.WriteNumber("witness", member.Index.Value);
             fields.WriteString("change", what);
             fields.WriteString("key", member.Key.ToString());
             fields.WriteString("address", member.Address);
             fields.WriteString("pin", member.Pin.ToString());
-            fields.WriteEndObject();
-        }
-
-        fields.WriteEndArray();
+        });
     }
 
     private IEnumerable<(CommitteeMember Member, string What)> Rows() => Change.Members.Select(member => (Member: member, WhatHappensTo(member)))
-        .Concat(cluster.Witnesses.Where(entry => Change.Members.All(member => member.Index != entry.Index)).Select(entry => (Member: Proposals.MemberOf(entry), "leaves")))
+        .Concat(cluster.Witnesses.Where(entry => Change.Members.All(member => member.Index != entry.Index))
+            .Select(entry => (Member: new CommitteeMember(entry.Index, entry.Key, entry.Address.GetLeftPart(UriPartial.Authority), entry.Pin), "leaves")))
         .OrderBy(row => row.Member.Index);
 
     private string WhatHappensTo(CommitteeMember member)

@@ -2,12 +2,13 @@ using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 
 namespace Bft.Cli.Committees;
 
 /// <summary>Shows the committee, the votes on the next change, and the progress of the last one.</summary>
-internal sealed class CommitteeStatusView(CommitteeState state)
+internal sealed class CommitteeStatusView(CommitteeStatus state)
 {
     private Committee Committee => state.Committee;
 
@@ -23,9 +24,9 @@ internal sealed class CommitteeStatusView(CommitteeState state)
 
         table.Show(session, "");
         ShowVotes(session);
-        foreach (CommitteeAnswer silent in state.Answers.Where(answer => answer.Report is null).Except(state.Leavers))
+        foreach (CommitteeAnswer silent in state.Answers.Where(answer => answer.Report is null && !IsLeaver(answer)))
         {
-            session.Answer($"  {CommitteeState.ProblemOf(silent)}");
+            session.Answer($"  {silent.DescribeProblem()}");
         }
 
         session.Event("committee", fields =>
@@ -33,42 +34,59 @@ internal sealed class CommitteeStatusView(CommitteeState state)
             fields.WriteNumber("epoch", Committee.Epoch.Value);
             fields.WriteNumber("witnesses", Committee.Size.Count);
             fields.WriteNumber("quorum", Committee.Size.Quorum);
-            fields.WriteNumber("takenOver", state.TakenOver);
-            fields.WriteBoolean("settled", state.IsSettled);
+            fields.WriteNumber("takenOver", state.Survey.TakenOver);
+            fields.WriteBoolean("settled", state.Survey.IsSettled);
         });
     }
 
     private void ShowVotes(Session session)
     {
-        foreach (Votes votes in state.Votes)
+        List<Votes> live = [];
+        foreach (IGrouping<(uint, Digest), Votes> proposal in state.Survey.Votes.GroupBy(votes => (votes.Attempt, votes.Change.Digest)))
         {
-            string kind = votes.Kind == VoteKind.Approval ? "approved" : "confirmed";
-            session.Answer($"Change {ChangeView.IdOf(votes.Change)}, attempt {votes.Attempt}: {kind} by witness "
-                + $"{string.Join(", ", votes.Signatures.Select(vote => vote.Witness))} ({Committee.Size.Quorum} are needed).");
-            session.Event("votes", fields =>
+            FateView fate = new(state.Survey, proposal.First());
+            foreach (Votes votes in proposal)
             {
-                fields.WriteString("change", ChangeView.IdOf(votes.Change));
-                fields.WriteNumber("attempt", votes.Attempt);
-                fields.WriteString("kind", kind);
-                fields.WriteStartArray("witnesses");
-                foreach ((WitnessIndex witness, _) in votes.Signatures)
-                {
-                    fields.WriteNumberValue(witness.Value);
-                }
+                Show(session, votes, fate);
+            }
 
-                fields.WriteEndArray();
-            });
+            foreach (string line in fate.Lines())
+            {
+                session.Answer($"  {line}");
+            }
+
+            if (fate.Fate != ProposalFate.Dead)
+            {
+                live.Add(proposal.First());
+            }
         }
 
-        if (state.Votes.Count == 0)
+        if (live.Count == 0)
         {
             session.Answer("No change is being voted on.");
         }
-        else if (state.Votes.Where(votes => votes.Attempt == state.Votes[0].Attempt).DistinctBy(votes => votes.Change.Digest).Count() > 1)
+        else if (live.Count(votes => votes.Attempt == live[0].Attempt) > 1)
         {
             session.Answer("The vote is split. Agree on one change, propose it again, and let every operator approve the new file.");
         }
     }
+
+    private void Show(Session session, Votes votes, FateView fate)
+    {
+        string kind = votes.Kind == VoteKind.Approval ? "approved" : "confirmed";
+        session.Answer($"Change {CommitteeStatus.IdOf(votes.Change)}, attempt {votes.Attempt}: {kind} by witness "
+            + $"{string.Join(", ", votes.Signatures.Select(vote => vote.Witness))} ({Committee.Size.Quorum} are needed).");
+        session.Event("votes", fields =>
+        {
+            fields.WriteString("change", CommitteeStatus.IdOf(votes.Change));
+            fields.WriteNumber("attempt", votes.Attempt);
+            fields.WriteString("kind", kind);
+            fields.WriteNumbers("witnesses", votes.Signatures.Select(vote => vote.Witness.Value));
+            fields.WriteString("fate", fate.JsonName);
+        });
+    }
+
+    private bool IsLeaver(CommitteeAnswer answer) => state.Cluster.StandingOf(answer.Witness.Index) == WitnessStanding.Leaver;
 
     private string RoleOf(CommitteeAnswer answer) => state.Cluster.StandingOf(answer.Witness.Index) switch
     {
@@ -79,13 +97,15 @@ internal sealed class CommitteeStatusView(CommitteeState state)
 
     private string ProgressOf(CommitteeAnswer answer) => (state.Cluster.StandingOf(answer.Witness.Index), answer.Report) switch
     {
-        (WitnessStanding.Leaver, null) => state.MaySwitchOff(answer) ? "no answer; it may stay switched off" : "no answer; start it if you can",
-        (WitnessStanding.Leaver, _) => state.MaySwitchOff(answer)
+        (WitnessStanding.Leaver, null) =>
+            state.Survey.MaySwitchOff(answer.Witness.Index) ? "no answer; it may stay switched off" : "no answer; start it if you can",
+        (WitnessStanding.Leaver, _) => state.Survey.MaySwitchOff(answer.Witness.Index)
             ? "may be switched off"
-            : $"keep it running: {state.ReleasesOf(answer)} members have its data, and {Committee.Size.Responsive} must",
+            : $"keep it running: {state.Survey.ReleasesOf(answer.Witness.Index)} members have its data, and {Committee.Size.Responsive} must",
         (_, null) => answer.IsTooOld ? "too old; upgrade it" : answer.IsRefusal ? "refuses this key" : "no answer",
         (_, { } report) when report.Epoch != Committee.Epoch => $"still in epoch {report.Epoch.Value}",
-        (WitnessStanding.Follower, { } report) => $"has copied {Math.Min(report.StoredBatches, state.StoredBatches):N0} of {state.StoredBatches:N0} batches",
+        (WitnessStanding.Follower, { } report) =>
+            $"has copied {Math.Min(report.StoredBatches, state.Survey.StoredBatches):N0} of {state.Survey.StoredBatches:N0} batches",
         (_, { } report) when report.TakenOver != Committee.Epoch =>
             $"taking over: has heard from {report.Inventories.Count} peers, {report.PendingStreams:N0} streams to go",
         _ => Committee.Previous is null ? "ready" : "has taken over",
@@ -111,9 +131,16 @@ internal sealed class CommitteeStatusView(CommitteeState state)
             fields.WriteString("problem", answer.Problem);
         }
 
-        if (state.Leavers.Contains(answer))
+        if (state.Survey.VoterOf(answer.Witness.Index) is { Terms: { } terms } voter && voter.ApprovedAttempt > voter.EndedAttempt)
         {
-            fields.WriteBoolean("maySwitchOff", state.MaySwitchOff(answer));
+            fields.WriteString("approvalExpires", FateView.TimeOf(terms));
+            fields.WriteBoolean("urgent", terms.IsUrgent);
+            fields.WriteNumbers("waitsFor", FateView.MembersOf(voter.Unready).Select(member => member.Value));
+        }
+
+        if (IsLeaver(answer))
+        {
+            fields.WriteBoolean("maySwitchOff", state.Survey.MaySwitchOff(answer.Witness.Index));
         }
     }
 }

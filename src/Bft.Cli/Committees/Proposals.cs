@@ -1,5 +1,6 @@
 using System.Globalization;
 using Bft.Cli.Clusters;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
@@ -9,56 +10,44 @@ namespace Bft.Cli.Committees;
 /// <summary>Makes a change of committee from the options of `bft committee propose`.</summary>
 internal static class Proposals
 {
-    public static CommitteeMember MemberOf(WitnessEntry entry) =>
-        new(entry.Index, entry.Key, entry.Address.GetLeftPart(UriPartial.Authority), entry.Pin);
-
-    /// <summary>Returns where to reach a proposed member. An entry of cluster.yaml overrides the proposal.</summary>
-    public static WitnessEntry EntryOf(ClusterFile cluster, CommitteeMember member) =>
-        cluster.EntryOf(member.Index) is { } listed && (listed.Key == member.Key || (listed.Address == WitnessAddress.Parse(member.Address) && listed.Accepts(member.Pin)))
-            ? listed
-            : new WitnessEntry(member.Index, WitnessAddress.Parse(member.Address)!, member.Key, member.Pin);
-
     /// <exception cref="CommandException">An option is wrong, or the change would be invalid.</exception>
     public static CommitteeChange Make(ClusterFile cluster, int[] removed, string[] added, string[] rotated)
     {
-        Dictionary<WitnessIndex, CommitteeMember> members = cluster.Witnesses.ToDictionary(entry => entry.Index, MemberOf);
-        foreach (int index in removed)
+        CommitteeChangeBuilder change = new(cluster);
+        string option = "--remove: ";
+        try
         {
-            members.Remove(Member("--remove", index));
-        }
-
-        foreach (string value in rotated)
-        {
-            (int index, PublicKey key) = Rotation(value);
-            WitnessIndex member = Member("--rotate", index);
-            members[member] = members[member].Key == key ? throw Usage($"--rotate: witness {index} has this key already.") : members[member] with { Key = key };
-        }
-
-        foreach (string given in added)
-        {
-            string path = given.Length == 0 ? throw Usage("--add is empty, but must be a path.")
-                : Directory.Exists(given) ? Path.Combine(given, ClusterFolder.WitnessFileName)
-                : given;
-            WitnessEntry entry = EntryFile.LoadWitness(path, 0);
-            WitnessIndex index = cluster.WitnessOf(entry.Key) is (var follower, WitnessStanding.Follower) ? follower : FreeIndex();
-            if (!members.TryAdd(index, MemberOf(entry with { Index = index })))
+            Array.ForEach(removed, change.Remove);
+            option = "--rotate: ";
+            foreach ((int index, PublicKey key) in rotated.Select(Rotation))
             {
-                throw Usage($"--add names the witness in {path} twice.");
+                change.Rotate(index, key);
             }
+
+            option = "--add: ";
+            Array.ForEach(added, given => Add(change, cluster, given));
+            option = "";
+            return change.Build();
         }
+        catch (CommitteeException wrong)
+        {
+            throw Usage(option + wrong.Message);
+        }
+    }
 
-        CommitteeChange change = members.Values.All(member => System.Text.Ascii.IsValid(member.Address))
-            ? CommitteeChange.Create(cluster.Committee, members.Values)
-            : throw Usage("an address has letters outside ASCII. Write the host name in its xn-- form.");
-        return CommitteeFiles.WhyInvalid(change, cluster.Committee) is { } why ? throw Usage(why) : change;
-
-        WitnessIndex Member(string option, int index) => cluster.Committee.TryMember(index, out WitnessIndex member) && members.ContainsKey(member)
-            ? member
-            : throw Usage($"{option}: witness {index} is not a member, or is removed already. The members are {string.Join(", ", cluster.Committee.Members)}.");
-
-        WitnessIndex FreeIndex() => Enumerable.Range(0, CommitteeSize.Max).Select(index => (WitnessIndex?)new WitnessIndex(index))
-            .FirstOrDefault(index => cluster.EntryOf(index!.Value) is null && !members.ContainsKey(index.Value))
-            ?? throw Usage($"all {CommitteeSize.Max} witness indexes of this cluster have been used.");
+    private static void Add(CommitteeChangeBuilder change, ClusterFile cluster, string given)
+    {
+        string path = given.Length == 0 ? throw Usage("--add is empty, but must be a path.")
+            : Directory.Exists(given) ? Path.Combine(given, ClusterFolder.WitnessFileName)
+            : given;
+        WitnessEntry entry = EntryFile.LoadWitness(path, 0);
+        WitnessEntry? listed = cluster.ListedOf(change.Add(entry).Index);
+        if (listed is null ? entry is not { Socket: null, NextPin: null } : listed.Address != entry.Address || !listed.Accepts(entry.Pin))
+        {
+            Session.Warn(listed is null
+                ? $"warning: 'unix' and 'nextPin' in {path} are not used. Add them to the witness's entry under 'followers'."
+                : $"warning: the address and pin in {path} are not used, because cluster.yaml lists others for this witness.");
+        }
     }
 
     private static (int Index, PublicKey Key) Rotation(string value) =>

@@ -3,6 +3,7 @@ using System.Text;
 using Bft.Cli.Commands;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 
@@ -27,6 +28,9 @@ internal static class ProposeCommand
 
     private static readonly Option<bool> Repeat = new("--repeat") { Description = "Propose again the change that a quorum has approved, if its vote has stalled." };
 
+    private static readonly Option<TimeSpan?> ExpiresIn = Options.Time(
+        "--expires-in", "Let the proposal and its approvals expire after this long, such as 2h or 7d. Default: 1d. At most 30d.");
+
     private static readonly Option<string> Out = new("--out", "-o")
     {
         HelpName = "FILE",
@@ -34,23 +38,30 @@ internal static class ProposeCommand
         DefaultValueFactory = _ => "change.bft",
     };
 
-    public static Command Create() => new("propose", "Write a proposal to add or remove witnesses, or to replace their keys.") { Remove, Add, Rotate, Repeat, Out };
-
-    public static async Task RunAsync(Session session)
+    public static Command Create() => new Subcommand(
+        "propose", "Write a proposal to add or remove witnesses, or to replace their keys.", RunAsync)
     {
-        if (session.Get(Repeat) == (session.Has(Remove) || session.Has(Add) || session.Has(Rotate)))
-        {
-            throw new CommandException(ExitCode.Usage, "say what changes with --remove, --add or --rotate, or pass --repeat alone.");
-        }
+        Takes = [Remove, Add, Rotate, Repeat, ExpiresIn, Out, .. CommitteeConnection.AsAnybody],
+    };
 
+    private static async Task RunAsync(Session session)
+    {
+        CommandException.ThrowIf(
+            session.Get(Repeat) == (session.Has(Remove) || session.Has(Add) || session.Has(Rotate)),
+            "say what changes with --remove, --add or --rotate, or pass --repeat alone.");
+        TimeSpan lifetime = session.Get(ExpiresIn) ?? TimeSpan.FromMilliseconds(ApprovalTerms.DefaultLifetimeMs);
+        CommandException.ThrowIf(
+            lifetime.TotalMilliseconds is < 1000 or > ApprovalTerms.LifetimeMaxMs,
+            "--expires-in must be between 1s and 30d.");
         string path = session.Get(Out);
         CommitteeCommand.RequireReplaceable(path, file => CommitteeFiles.LoadProposal(file));
-        await using CommitteeConnection connection = CommitteeConnection.Open(session);
-        CommitteeState state = await connection.GetStateAsync();
+        await using CommitteeAdmin admin = CommitteeConnection.Open(session);
+        CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
         state.RequireQuorum();
-        Votes proposal = Votes.Propose(ChangeOf(session, state), Attempts.Next(state.Votes, state.Committee.Size));
-        ReplacedFile.WriteAll(path, "the proposal", Encoding.ASCII.GetBytes(CommitteeFiles.ProposalText(proposal)));
-        new ChangeView(state.Cluster, proposal).Show(session, path);
+        Votes proposal = ProposalOf(session, state);
+        DateTimeOffset expires = DateTimeOffset.FromUnixTimeSeconds((DateTimeOffset.UtcNow + lifetime).ToUnixTimeSeconds());
+        ReplacedFile.WriteAll(path, "the proposal", Encoding.ASCII.GetBytes(CommitteeFiles.ProposalText(proposal, expires)));
+        new ChangeView(state.Cluster, proposal, expires).Show(session, path);
         ShowFollowers(session, state.Cluster, proposal.Change);
         session.Say($"""
 
@@ -59,23 +70,26 @@ internal static class ProposeCommand
             """);
     }
 
-    private static CommitteeChange ChangeOf(Session session, CommitteeState state)
+    private static Votes ProposalOf(Session session, CommitteeStatus state)
     {
-        CommitteeChange? binding = state.Binding;
-        if (session.Get(Repeat))
+        CommitteeSurvey survey = state.Survey;
+        CommitteeChange change = session.Get(Repeat)
+            ? survey.Repeatable ?? throw new CommandException(ExitCode.Usage, "no change has a quorum of approvals, so there is nothing to repeat.")
+            : Proposals.Make(state.Cluster, session.Get(Remove), session.Get(Add), session.Get(Rotate));
+        Votes proposal = state.Propose(change);
+        if (survey.Repeatable is { } other && other.Digest != change.Digest && survey.BoundTo(other) is { Count: > 0 } bound)
         {
-            return binding ?? throw new CommandException(ExitCode.Usage, "no change has a quorum of approvals, so there is nothing to repeat.");
+            Session.Warn($"warning: witness {string.Join(", ", FateView.MembersOf(bound))} confirmed the change {CommitteeStatus.IdOf(other)}, and will "
+                + $"approve no other. This proposal needs {state.Committee.Size.Quorum} of the other members.");
         }
 
-        CommitteeChange change = Proposals.Make(state.Cluster, session.Get(Remove), session.Get(Add), session.Get(Rotate));
-        return binding is null || binding.Digest == change.Digest ? change : throw new CommandException(
-            ExitCode.Invalid, $"a quorum has approved the change {ChangeView.IdOf(binding)}, which must be finished first. If it has stalled, use --repeat.");
+        return proposal;
     }
 
     private static void ShowFollowers(Session session, ClusterFile cluster, CommitteeChange change)
     {
         string entries = string.Concat(change.Members.Where(member => cluster.StandingOf(member.Index) is null)
-            .Select(member => ClusterFileWriter.FollowerText(Proposals.EntryOf(cluster, member))));
+            .Select(member => ClusterFileWriter.FollowerText(cluster.EntryOf(member))));
         if (entries.Length > 0)
         {
             session.Answer(TerminalText.Lines(

@@ -13,6 +13,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
 
     private readonly StatusHistory _status = new(client);
     private readonly TopicViews _topics = new(client);
+    private readonly GroupViews _groups = new(client);
     private readonly ProofViews _proofs = new(client);
 
     public async Task AnswerAsync(HttpContext http)
@@ -65,7 +66,9 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
     private async Task<object> RouteAsync(HttpRequest request, CancellationToken cancellationToken) => (request.Method, request.Path.Value) switch
     {
         ("GET", "/api/status") => await _status.NowAsync(cancellationToken),
-        ("GET", "/api/topics") => await _topics.PageAsync(request.Query["prefix"].ToString(), request.Query["after"], cancellationToken),
+        ("GET", "/api/topics") => await _topics.PageAsync(request.Query["prefix"].ToString(), request.Query["after"], _groups, cancellationToken),
+        ("GET", "/api/groups") => await _groups.PageAsync(cancellationToken),
+        ("GET", "/api/dead") => await _groups.DeadLettersAsync(request.Query["group"].ToString(), cancellationToken),
         ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),
         ("GET", "/api/receipt") => await _topics.ReceiptAsync(TopicIn(request), PositionIn(request), cancellationToken),
         ("GET", "/api/evidence") => await _proofs.EvidenceAsync(cancellationToken),

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using Bft.Client;
-using Bft.Node;
 using Bft.Protocol.Receipts;
+using Bft.ServiceDefaults;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

@@ -29,7 +29,10 @@ internal static class MessageView
             Headers = (message.Headers ?? []).Select(header => $"{PlainText.Escape(header.Name)}: {TextOf(header.Value.Span)}").ToArray(),
             Bytes = message.Payload.Length,
             Payload = shown.Error != DecodeError.None ? "" : TextOf(message.Payload.Span),
-            Note = shown.Error != DecodeError.None ? $"malformed ({shown.Error})" : envelope.IsSealed ? "encrypted" : envelope.Transfer is null ? null : "part of a large message",
+            Note = shown.Error != DecodeError.None ? $"malformed ({shown.Error})"
+                : envelope.IsEncrypted ? "encrypted"
+                : envelope.IsLarge ? "part of a large message"
+                : null,
             Signers = certificate.Certificate.Entries.Select(entry => entry.Witness.Value).ToArray(),
             CertifiedBatch = certificate.Batch.Sequence.ToString(),
             CertifiedDigest = certificate.Batch.Digest.ToString(),

@@ -4,7 +4,6 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
 
 namespace Bft.Cli.Dashboard;
@@ -38,7 +37,7 @@ internal sealed class ProofViews(BftClient client)
                 : Evidence.TryParse(Cluster.Genesis.Cluster, bytes, out Evidence? evidence) ? VerifyEvidence(evidence)
                 : VerifyReceipts(file);
         }
-        catch (CommandException invalid)
+        catch (Exception invalid) when (invalid is CommandException or InvalidDataException)
         {
             return new Verdict(IsValid: false, char.ToUpperInvariant(invalid.Message[0]) + invalid.Message[1..]);
         }
@@ -46,14 +45,11 @@ internal sealed class ProofViews(BftClient client)
 
     private Verdict VerifyReceipts(Stream file)
     {
-        ReceiptFileReader receipts = new(file);
-        ReceiptVerifier verifier = new(Cluster.Committee, Ed25519.Instance);
-        ReceiptSummary summary = new();
+        ReceiptReader receipts = new(file, Cluster.Committee);
         List<object> shown = []; // bound: MessagesShown
         long count = 0;
-        while (receipts.Next() is { } receipt)
+        while (receipts.ReadNext() is { } verified)
         {
-            VerifiedReceipt verified = summary.Verify(verifier, receipt, receipts, comparison: null);
             count += verified.Messages.Count;
             shown.AddRange(verified.Messages.Take(MessagesShown - shown.Count).Select(message =>
                 MessageView.Of(ShownMessage.Of(verified, message), verified.Certificate, Cluster)).ToArray());

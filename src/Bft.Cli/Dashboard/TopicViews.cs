@@ -1,6 +1,5 @@
 using Bft.Cli.Subscribing;
 using Bft.Client;
-using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Microsoft.AspNetCore.Http;
@@ -14,15 +13,16 @@ internal sealed class TopicViews(BftClient client)
 
     private const int PageLength = 25;
 
-    /// <summary>Each reader's lag costs calls to the witnesses, so a page shows at most this many of each kind.</summary>
+    /// <summary>Each cursor's lag costs calls to the witnesses, so a page shows at most this many.</summary>
     private const int ReadersMax = 16;
 
-    public async Task<object> PageAsync(string prefix, string? after, CancellationToken cancellationToken)
+    public async Task<object> PageAsync(string prefix, string? after, GroupViews groups, CancellationToken cancellationToken)
     {
         TopicPage page = await client.GetTopicsAsync(prefix, after, PageLength, cancellationToken);
         HashSet<Topic> shown = [.. page.Topics.Select(topic => topic.Topic)];
         List<Reader> readers = await CursorsAsync(shown, cancellationToken);
-        readers.AddRange(await GroupsAsync(shown, cancellationToken));
+        readers.AddRange((await groups.ReadAsync(cancellationToken)).Groups.SelectMany(group => (group.Status?.Topics ?? []).Select(
+            jobs => new Reader(jobs.Topic, "group", PlainText.Escape(group.Name), jobs.IsProgressLost ? null : jobs.Open))));
         return new
         {
             page.Next,
@@ -89,28 +89,6 @@ internal sealed class TopicViews(BftClient client)
             }
 
             readers.Add(new Reader(cursor.Topic, "cursor", PlainText.Escape(cursor.Name), lag));
-        }
-
-        return readers;
-    }
-
-    private async Task<List<Reader>> GroupsAsync(HashSet<Topic> topics, CancellationToken cancellationToken)
-    {
-        const string Prefix = "group/";
-        List<Reader> readers = [];
-        await using MessageBus bus = client.CreateBus();
-        foreach (TopicInfo progress in (await client.GetTopicsAsync(Prefix, null, ReadersMax, cancellationToken)).Topics)
-        {
-            // A topic that only looks like a group's has no policy of its own.
-            string group = progress.Topic.Name[Prefix.Length..];
-            IReadOnlyList<Topic> consumed = client.Cluster.PolicyFor(progress.Topic) is null or { Pattern: "*" }
-                ? []
-                : await GroupTopic.ConsumedAmongAsync(client, progress.Topic, topics, cancellationToken);
-            foreach (Topic jobs in consumed)
-            {
-                IReadOnlyList<StreamInfo>? left = await bus.GetGroupLagAsync(jobs.Name, group, cancellationToken);
-                readers.Add(new Reader(jobs, "group", PlainText.Escape(group), left?.Sum(stream => stream.Messages)));
-            }
         }
 
         return readers;

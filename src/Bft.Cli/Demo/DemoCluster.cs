@@ -23,15 +23,9 @@ internal sealed class DemoCluster : IAsyncDisposable
     public DemoCluster(bool isKept)
     {
         _isKept = isKept;
-        try
-        {
-            string root = Directory.CreateTempSubdirectory("bft-demo-").FullName;
-            Folder = new ClusterFolder(Path.Combine(root, ClusterFolder.ClusterFileName));
-        }
-        catch (Exception error) when (FileProblem.Is(error))
-        {
-            throw FileProblem.Of("create the demo's directory", Path.Combine(Path.GetTempPath(), "bft-demo-…"), error);
-        }
+        DirectoryInfo root = FileProblem.Explaining(
+            "create the demo's directory", Path.Combine(Path.GetTempPath(), "bft-demo-…"), () => Directory.CreateTempSubdirectory("bft-demo-"));
+        Folder = new ClusterFolder(Path.Combine(root.FullName, ClusterFolder.ClusterFileName));
     }
 
     public ClusterFolder Folder { get; }

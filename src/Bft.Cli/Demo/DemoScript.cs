@@ -42,23 +42,24 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         _steps.Say("[bold]Bft demo[/]: four witnesses (servers), of which any one may crash or lie.\n");
         await _steps.DoAsync("Create keys, TLS certificates and cluster.yaml", Make);
         await _steps.DoAsync("Start four witnesses as separate processes", StartAsync);
-        await using DemoReceiver alice = new(DemoCluster.FirstReceiver, demo.Connect(DemoCluster.FirstReceiver), Rates, _lines.Length);
-        await using DemoReceiver bob = new(DemoCluster.SecondReceiver, demo.Connect(DemoCluster.SecondReceiver), Rates, _lines.Length);
+
+        // If a step fails, the receivers end with their clients.
+        Task<DemoReceiver[]> receiving = Task.WhenAll(
+            DemoReceiver.ReadAsync(demo, DemoCluster.FirstReceiver, Rates, _lines.Length, _token),
+            DemoReceiver.ReadAsync(demo, DemoCluster.SecondReceiver, Rates, _lines.Length, _token));
         await using Publisher publisher = await demo.Connect(DemoCluster.Publisher).OpenPublisherAsync(Rates, cancellationToken: _token);
         _desk = demo.Connect(DemoCluster.Publisher, Path.Combine(demo.Folder.Root, "observer"));
         await _steps.DoAsync("Publish the first line and wait until it is certified", () => PublishFirstAsync(publisher));
         await _steps.DoAsync($"Publish the rest, and kill witness {Victim} with SIGKILL halfway", () => PublishRestAsync(publisher));
-        await _steps.DoAsync("Check that two subscribers received exactly the input", () => ReceiveAsync(alice, bob));
+        await _steps.DoAsync("Check that two subscribers received exactly the input", () => ReceiveAsync(receiving));
         await _steps.DoAsync($"Restart witness {Victim} and wait for it to catch up", CatchUpAsync);
         await _steps.DoAsync("Check that three forgeries are rejected", ForgeAsync);
         await _steps.DoAsync("Catch a publisher that signs two conflicting batches", EquivocateAsync);
         await _steps.DoAsync("Verify the evidence against that publisher offline", VerifyEvidenceAsync);
         await using Publisher other = await demo.Connect(DemoCluster.Publisher).OpenPublisherAsync(Payments, cancellationToken: _token);
         await _steps.DoAsync($"Replace witness {DemoReplacement.Leaver} with a new one while the cluster runs", () => new DemoReplacement(demo, _token).RunAsync(other));
-        End(alice);
+        End((await receiving)[0]);
     }
-
-    private static string N(long number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
     private static string Short(string digest) => digest[..16] + "…";
 
@@ -131,15 +132,15 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         long bytes = _lines.Sum(line => (long)line.Length);
         return
         [
-            $"{N(_lines.Length)} lines ({N(bytes)} bytes) of {Path.GetFileName(input)}, all certified",
-            $"killed before line {N(half + 1)}; {N((long)(_lines.Length / seconds))} lines/s, with no leader to fail over",
+            $"{_lines.Length:N0} lines ({bytes:N0} bytes) of {Path.GetFileName(input)}, all certified",
+            $"killed before line {half + 1:N0}; {(long)(_lines.Length / seconds):N0} lines/s, with no leader to fail over",
         ];
     }
 
-    private async Task<string[]> ReceiveAsync(DemoReceiver alice, DemoReceiver bob)
+    private async Task<string[]> ReceiveAsync(Task<DemoReceiver[]> receiving)
     {
-        await Task.WhenAll(alice.WhenCompleteAsync(_token), bob.WhenCompleteAsync(_token)).WaitAsync(CatchUpLimit, _token);
-        foreach (DemoReceiver receiver in new[] { alice, bob })
+        DemoReceiver[] receivers = await receiving.WaitAsync(CatchUpLimit, _token);
+        foreach (DemoReceiver receiver in receivers)
         {
             if (receiver.Count != _lines.Length || receiver.Digest != _inputDigest)
             {
@@ -149,9 +150,8 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
         return
         [
-            $"alice  {N(alice.Count)} messages  SHA-256 {Short(alice.Digest)}",
-            $"bob    {N(bob.Count)} messages  SHA-256 {Short(bob.Digest)}",
-            $"input  {N(_lines.Length)} lines     SHA-256 {Short(_inputDigest)}",
+            .. receivers.Select(one => $"{one.Name,-5}  {one.Count:N0} messages  SHA-256 {Short(one.Digest)}"),
+            $"input  {_lines.Length:N0} lines     SHA-256 {Short(_inputDigest)}",
         ];
     }
 
@@ -198,7 +198,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         return
         [
             "mallory signed \"pay Bob\" and \"pay Carol\" for the same slot of her stream",
-            $"{holding} of {DemoCluster.Count} witnesses have the evidence; saved as mallory.evidence ({N(new FileInfo(_evidencePath).Length)} bytes)",
+            $"{holding} of {DemoCluster.Count} witnesses have the evidence; saved as mallory.evidence ({new FileInfo(_evidencePath).Length:N0} bytes)",
         ];
     }
 
@@ -226,21 +226,16 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private void End(DemoReceiver receiver)
     {
-        if (session.IsJson)
+        session.Event("demo", fields =>
         {
-            session.Json.Write("demo", fields =>
+            fields.WriteNumber("messages", receiver.Count);
+            fields.WriteString("sha256", receiver.Digest);
+            fields.WriteNumber("seconds", Math.Round(Elapsed, 3));
+            if (isKept)
             {
-                fields.WriteNumber("messages", receiver.Count);
-                fields.WriteString("sha256", receiver.Digest);
-                fields.WriteNumber("seconds", Math.Round(Elapsed, 3));
-                if (isKept)
-                {
-                    fields.WriteString("folder", demo.Folder.Root);
-                }
-            });
-            return;
-        }
-
+                fields.WriteString("folder", demo.Folder.Root);
+            }
+        });
         string bft = Screen.Program;
         _steps.Say(string.Create(CultureInfo.InvariantCulture, $"\n[green]✓[/] All steps passed in {Elapsed:0.0} s. {(isKept ? $"The files are kept in {PlainText.Escape(demo.Folder.Root).EscapeMarkup()}" : "The temporary cluster is removed")}.\n"));
         _steps.Say("[bold]To run your own cluster:[/]");

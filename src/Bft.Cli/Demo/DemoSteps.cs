@@ -65,20 +65,13 @@ internal sealed class DemoSteps(Session session)
 
     private void Show(string title, double seconds, string[] details)
     {
-        if (session.IsJson)
+        session.Event("step", fields =>
         {
-            session.Json.Write("step", fields =>
-            {
-                fields.WriteNumber("number", _number);
-                fields.WriteString("title", title);
-                fields.WriteNumber("seconds", Math.Round(seconds, 3));
-                fields.WriteStartArray("details");
-                Array.ForEach(details, fields.WriteStringValue);
-                fields.WriteEndArray();
-            });
-            return;
-        }
-
+            fields.WriteNumber("number", _number);
+            fields.WriteString("title", title);
+            fields.WriteNumber("seconds", Math.Round(seconds, 3));
+            fields.WriteStrings("details", details);
+        });
         Say(string.Create(CultureInfo.InvariantCulture, $"[green]{_number,2} ✓[/] [bold]{title.EscapeMarkup().PadRight(TitleWidth)}[/] [grey]{seconds,5:0.0} s[/]"));
         foreach (string detail in details)
         {

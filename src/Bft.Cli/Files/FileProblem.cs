@@ -50,6 +50,25 @@ internal static class FileProblem
         }
     }
 
+    /// <summary>Runs a step, and ends the command with <see cref="Of"/> if the system refuses it.</summary>
+    public static T Explaining<T>(string action, string path, Func<T> step, ExitCode code = ExitCode.Machine)
+    {
+        try
+        {
+            return step();
+        }
+        catch (Exception error) when (Is(error))
+        {
+            throw Of(action, path, error, code);
+        }
+    }
+
+    public static void Explaining(string action, string path, Action step) => Explaining(action, path, () =>
+    {
+        step();
+        return true;
+    });
+
     /// <summary>Makes the error that ends a command.</summary>
     /// <param name="action">What failed, such as "write the receipt file".</param>
     /// <param name="path">The file, as the user named it.</param>
@@ -61,7 +80,7 @@ internal static class FileProblem
     /// <summary>Returns the cause, in lower case, and a sentence of advice.</summary>
     public static string Explain(Exception error, string? path = null) => NumberOf(error) switch
     {
-        NotFound or NotDirectory or Exists when FileInPlaceOfDirectory(path) is { } file =>
+        NotFound or NotDirectory or Exists when FileOnPath(Path.GetDirectoryName(path)) is { } file =>
             $"{file} is a file, not a directory. Check the path.",
         NotFound when Path.GetDirectoryName(path) is { Length: > 0 } parent && !Directory.Exists(parent) =>
             $"no such file, because the directory {parent} does not exist. Check the path, or create the directory.",
@@ -90,6 +109,10 @@ internal static class FileProblem
         _ => $"the system reported \"{Marshal.GetPInvokeErrorMessage(number)}\". Check the path and the disk.",
     };
 
+    /// <summary>Returns the file that stands in the place of this directory or of one above it, if any.</summary>
+    public static string? FileOnPath(string? directory) =>
+        string.IsNullOrEmpty(directory) ? null : File.Exists(directory) ? directory : FileOnPath(Path.GetDirectoryName(directory));
+
     /// <summary>The system's error number, or 0 if the exception does not tell it.</summary>
     private static int NumberOf(Exception error) => error switch
     {
@@ -103,14 +126,4 @@ internal static class FileProblem
         { HResult: WindowsDiskFull } => NoSpace,
         _ => Math.Max(0, error.HResult), // Outside Windows, the framework puts the error number there.
     };
-
-    private static string? FileInPlaceOfDirectory(string? path)
-    {
-        do
-        {
-            path = Path.GetDirectoryName(path);
-        }
-        while (!string.IsNullOrEmpty(path) && !Path.Exists(path));
-        return File.Exists(path) ? path : null;
-    }
 }

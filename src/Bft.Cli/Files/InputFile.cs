@@ -19,15 +19,8 @@ internal sealed class InputFile(Stream source, string role, string path) : ReadO
     /// <exception cref="CommandException">The file cannot be opened.</exception>
     public static InputFile Open(string path, string role, ExitCode code)
     {
-        try
-        {
-            FileStreamOptions options = new() { Share = FileShare.ReadWrite, BufferSize = 0, Options = FileOptions.SequentialScan };
-            return new InputFile(new FileStream(path, options), role, path);
-        }
-        catch (Exception error) when (FileProblem.Is(error))
-        {
-            throw FileProblem.Of($"read {role}", path, error, code);
-        }
+        FileStreamOptions options = new() { Share = FileShare.ReadWrite, BufferSize = 0, Options = FileOptions.SequentialScan };
+        return new InputFile(FileProblem.Explaining($"read {role}", path, () => new FileStream(path, options), code), role, path);
     }
 
     public static InputFile OpenStandardInput() => new(StandardDescriptors.OpenInput(), "standard", "input");
@@ -36,17 +29,23 @@ internal sealed class InputFile(Stream source, string role, string path) : ReadO
     /// <exception cref="CommandException">The path names no file.</exception>
     public static void CheckExists(string path, string role)
     {
-        try
+        FileAttributes attributes = FileProblem.Explaining($"read {role}", path, () => File.GetAttributes(path), ExitCode.Usage);
+        CommandException.ThrowIf(attributes.HasFlag(FileAttributes.Directory), $"{path} is a directory. Name a file instead.");
+    }
+
+    /// <summary>Reads any stream to its end. Returns null if it is too long.</summary>
+    public static async Task<byte[]?> ReadAllAsync(Stream input, int bytesMax, CancellationToken cancellationToken)
+    {
+        using MemoryStream all = new();
+        byte[] buffer = new byte[64 * 1024];
+
+        // Reading a terminal or a pipe cannot be cancelled, only left alone.
+        while (all.Length <= bytesMax && await input.ReadAsync(buffer, cancellationToken).AsTask().WaitAsync(cancellationToken) is > 0 and int count)
         {
-            if (File.GetAttributes(path).HasFlag(FileAttributes.Directory))
-            {
-                throw new CommandException(ExitCode.Usage, $"{path} is a directory. Name a file instead.");
-            }
+            all.Write(buffer, 0, count);
         }
-        catch (Exception error) when (FileProblem.Is(error))
-        {
-            throw FileProblem.Of($"read {role}", path, error, ExitCode.Usage);
-        }
+
+        return all.Length <= bytesMax ? all.ToArray() : null;
     }
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));

@@ -40,10 +40,7 @@ internal sealed class PendingFile : IDisposable
             return;
         }
 
-        FileDisk.Flush(_file);
-        _file.Dispose();
-        File.Move(_temporary, _target, overwrite: true);
-        FileDisk.FlushName(_target);
+        DurableFile.Replace(_target, _file);
     }
 
     public void Dispose()

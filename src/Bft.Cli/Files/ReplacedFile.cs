@@ -25,17 +25,13 @@ internal sealed class ReplacedFile : IRecordOutput
         _action = $"write {role}";
         _flushesEachWrite = flushesEachWrite;
         _isNew = !Path.Exists(path);
-        try
-        {
-            _file = new RecordFile(path, FileMode.OpenOrCreate);
-        }
-        catch (Exception error) when (FileProblem.Is(error))
-        {
-            throw FileProblem.Of(_action, path, error);
-        }
+        _file = FileProblem.Explaining(_action, path, () => new RecordFile(path, FileMode.OpenOrCreate));
     }
 
     public bool IsTerminal => _file.IsTerminal;
+
+    /// <summary>Whether a file that this run has created stays although nothing was written.</summary>
+    public bool KeepsUnwritten { get; init; }
 
     /// <summary>Whether the file holds this run's records instead of its earlier content.</summary>
     public bool IsWritten { get; private set; }
@@ -48,15 +44,8 @@ internal sealed class ReplacedFile : IRecordOutput
     public static void WriteAll(string path, string role, ReadOnlySpan<byte> content)
     {
         using ReplacedFile file = new(path, role, flushesEachWrite: true);
-        try
-        {
-            file.Write(content);
-            file.Complete();
-        }
-        finally
-        {
-            file.DeleteIfUnused();
-        }
+        file.Write(content);
+        file.Complete();
     }
 
     public void Write(ReadOnlySpan<byte> records)
@@ -84,16 +73,9 @@ internal sealed class ReplacedFile : IRecordOutput
     /// <exception cref="CommandException">The flush failed.</exception>
     public void Complete()
     {
-        try
+        if (IsWritten && !_flushesEachWrite)
         {
-            if (IsWritten && !_flushesEachWrite)
-            {
-                _file.Flush();
-            }
-        }
-        catch (Exception error) when (FileProblem.Is(error))
-        {
-            throw FileProblem.Of(_action, _path, error);
+            FileProblem.Explaining(_action, _path, _file.Flush);
         }
 
         if (Previous is { } previous && FileProblem.Try(() => File.Delete(previous)))
@@ -122,17 +104,14 @@ internal sealed class ReplacedFile : IRecordOutput
         return partial;
     }
 
-    /// <summary>Ends a failed run: deletes the file if this run created it and wrote nothing.</summary>
-    public void DeleteIfUnused()
+    public void Dispose()
     {
-        if (_isNew && !IsWritten)
+        _file.Dispose();
+        if (_isNew && !IsWritten && !KeepsUnwritten)
         {
-            _file.Dispose();
             _ = FileProblem.Try(() => File.Delete(_file.Target));
         }
     }
-
-    public void Dispose() => _file.Dispose();
 
     /// <summary>Returns false if the records must be written in place instead.</summary>
     private bool TryReplace(ReadOnlySpan<byte> records)

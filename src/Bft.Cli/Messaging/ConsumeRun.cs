@@ -6,49 +6,47 @@ using Bft.Protocol.Model;
 
 namespace Bft.Cli.Messaging;
 
-/// <summary>Runs the workers of `bft consume`, each of which prints a job or passes it to the command.</summary>
+/// <summary>Handles the jobs of `bft consume`: prints each, or passes it to the command.</summary>
 internal sealed class ConsumeRun(Session session, ConsumeOptions options, string? exec, MessagePrinter printer)
 {
     private readonly Lock _reporting = new();
-    private long _claimed;
     private long _acknowledged;
     private int _busy;
 
-    public async Task<ExitCode> RunAsync(Connection connection, MessageBus bus, Topic topic)
+    public async Task RunAsync(Connection connection, MessageBus bus, Topic topic)
     {
         await using Patience patience = new(
             connection.Watch, session.Get(MessageLoop.Timeout), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
 
-        // The command is killed when its time is over, so the consumer's own timer must not deliver the job a second time.
-        await using Consumer consumer = await bus.OpenConsumerAsync(
-            topic.Name, options with { AckWait = TimeSpan.FromDays(1), OnDeadLetter = ReportDeadLetter });
-        try
+        // The command is killed when its time is over, so the consumer needs no timer of its own.
+        ConsumeOptions consuming = options with
         {
-            await Task.WhenAll(Enumerable.Range(0, options.Concurrency).Select(_ => Task.Run(() => WorkAsync(consumer, patience, ended))));
-            return ExitCode.Ok;
-        }
-        catch (OperationCanceledException) when (patience.Failure is { } failure)
-        {
-            throw new CommandException(failure.Code, $"{failure.Message} Acknowledged {Counted.Messages(_acknowledged)} so far.");
-        }
+            AckWait = Timeout.InfiniteTimeSpan,
+            StopAfter = session.Get(MessageLoop.Count),
+            OnDeadLetter = (job, reason) =>
+            {
+                patience.OnProgress();
+                ReportDeadLetter(job, reason);
+            },
+        };
+        await patience.ExplainingAsync(
+            bus.ConsumeAsync(topic.Name, (job, _) => WorkAsync(job, patience, ended), consuming, ended.Token),
+            () => $"Acknowledged {Counted.Messages(_acknowledged)} so far.");
     }
 
-    private async Task WorkAsync(Consumer consumer, Patience patience, CancellationTokenSource ended)
+    private async Task WorkAsync(Job job, Patience patience, CancellationTokenSource ended)
     {
         try
         {
-            while (Interlocked.Increment(ref _claimed) <= (session.Get(MessageLoop.Count) ?? long.MaxValue))
-            {
-                Job job = (await consumer.FetchAsync(1, ended.Token))[0];
-                Interlocked.Increment(ref _busy);
-                await (job.Error is { } error ? job.TermAsync(error.Description) : HandleAsync(job, ended.Token));
-                patience.OnProgress();
-                Interlocked.Decrement(ref _busy);
-            }
+            Interlocked.Increment(ref _busy);
+            await HandleAsync(job, ended.Token);
+            patience.OnProgress();
+            Interlocked.Decrement(ref _busy);
         }
-        catch
+        catch (Exception error) when (error is not WorkerSetupException)
         {
+            // An output or a shell that fails is not the job's fault, so the command ends and the job is not given back.
             await ended.CancelAsync();
             throw;
         }
@@ -66,28 +64,20 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         }
         else
         {
-            failure = await RunCommandAsync(exec, job, cancellationToken);
+            failure = (await Handler.RunAsync(
+                exec, job, options.AckWait, session.IsJson ? Handler.CopyToErrorAsync : null, cancellationToken)).Failure;
         }
 
-        await (failure is null ? job.AckAsync(CancellationToken.None) : job.NakAsync(options.RetryDelay, failure));
+        TimeSpan delay = options.RetryDelayAfter(job.DeliveryCount);
+        await (failure is null ? job.AckAsync(CancellationToken.None) : job.NakAsync(delay, failure));
         Interlocked.Add(ref _acknowledged, failure is null ? 1 : 0);
         if (exec is not null)
         {
-            Report(failure is null ? "acked" : "failed", job.Position, job.DeliveryCount, failure, $"Delivery {job.DeliveryCount} of a job failed.");
-        }
-    }
-
-    private async Task<string?> RunCommandAsync(string command, Job job, CancellationToken cancellationToken)
-    {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(options.AckWait);
-        try
-        {
-            return await Handler.WorkAsync(command, job, writesToError: session.IsJson, limit.Token);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return "The command took too long and was killed.";
+            double? retry = failure is not null && job.DeliveryCount < options.MaxDeliver ? Math.Round(delay.TotalSeconds, 3) : null;
+            string again = retry is null ? "" : FormattableString.Invariant($", and it comes again in {retry} s");
+            Report(
+                failure is null ? "acked" : "failed", job.Position, job.DeliveryCount, failure,
+                $"Delivery {job.DeliveryCount} of a job failed{again}.", retry);
         }
     }
 
@@ -103,7 +93,7 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         }
     }
 
-    private void Report(string kind, MessagePosition job, int? deliveries, string? reason, string sentence)
+    private void Report(string kind, MessagePosition job, int? deliveries, string? reason, string sentence, double? retrySeconds = null)
     {
         lock (_reporting)
         {
@@ -112,16 +102,9 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
                 session.Note($"{sentence} {reason}");
             }
 
-            if (!session.IsJson)
+            session.Event(kind, fields =>
             {
-                return;
-            }
-
-            session.Json.Write(kind, fields =>
-            {
-                fields.WriteString("stream", job.Stream.ToString());
-                fields.WriteNumber("sequence", job.Sequence.Value);
-                fields.WriteNumber("position", job.Index);
+                MessageJson.WritePosition(fields, job);
                 if (deliveries is { } count)
                 {
                     fields.WriteNumber("deliveries", count);
@@ -130,6 +113,11 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
                 if (reason is not null)
                 {
                     fields.WriteString("reason", reason);
+                }
+
+                if (retrySeconds is { } seconds)
+                {
+                    fields.WriteNumber("retrySeconds", seconds);
                 }
             });
         }

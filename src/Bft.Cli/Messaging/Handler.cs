@@ -7,7 +7,7 @@ using Bft.Messaging;
 namespace Bft.Cli.Messaging;
 
 /// <summary>What a handler wrote, or why it failed.</summary>
-internal sealed record HandlerResult(byte[] Output, string? Failure);
+internal sealed record HandlerResult(byte[] Output, string? Failure = null);
 
 /// <summary>Runs the command of --exec for one message.</summary>
 /// <remarks>The message is never part of the command line. Its payload is the input, and the rest is in variables.</remarks>
@@ -15,60 +15,60 @@ internal static class Handler
 {
     private const int VariableBytesMax = 4096;
 
-    /// <exception cref="OperationCanceledException">The token was cancelled, and the command was killed.</exception>
+    /// <summary>Runs the command, and kills it when its time is over.</summary>
+    /// <param name="command">The shell command.</param>
+    /// <param name="message">Its input.</param>
+    /// <param name="timeout">Its time.</param>
+    /// <param name="read">Takes its output, or is null to leave that on standard output. A failure ends the command.</param>
+    /// <param name="cancellationToken">Kills the command, and is not a failure of it.</param>
     /// <exception cref="CommandException">The shell could not be started.</exception>
-    public static async Task<HandlerResult> RunAsync(string command, ReceivedMessage message, int outputBytesMax, CancellationToken cancellationToken)
+    /// <exception cref="WorkerSetupException">A program of the command is missing, so it would fail for every message.</exception>
+    public static async Task<HandlerResult> RunAsync(
+        string command, ReceivedMessage message, TimeSpan timeout, Func<Stream, CancellationToken, Task<HandlerResult>>? read,
+        CancellationToken cancellationToken)
     {
-        using Process process = Start(command, message, readsOutput: true);
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(timeout);
+        using Process process = Start(command, message, readsOutput: read is not null);
         try
         {
             _ = FeedAsync(process.StandardInput.BaseStream, message);
-            byte[]? output = await ReadAsync(process.StandardOutput.BaseStream, outputBytesMax, cancellationToken).WaitAsync(cancellationToken);
-            if (output is null)
+            HandlerResult result = read is null ? new([]) : await read(process.StandardOutput.BaseStream, limit.Token).WaitAsync(limit.Token);
+            if (result.Failure is not null)
             {
-                return new HandlerResult([], $"The command wrote more than {outputBytesMax} bytes.");
+                return result;
             }
 
-            await process.WaitForExitAsync(cancellationToken);
-            return new HandlerResult(output, FailureOf(process));
+            await process.WaitForExitAsync(limit.Token);
+            if (process.ExitCode == 0)
+            {
+                return result;
+            }
+
+            // Ctrl-C and systemd signal the command too, and its end may be seen first. That is no failure of the message.
+            await Task.Delay(process.ExitCode is 130 or 131 or 143 ? 2000 : 50, cancellationToken);
+            return ExecCheck.AfterFailure(command, process.ExitCode) is { } problem
+                ? throw new WorkerSetupException($"the command of --exec cannot run, because {problem} The message will come again.")
+                : result with { Failure = $"The command exited with code {process.ExitCode}." };
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return new HandlerResult([], "The command took too long and was killed.");
         }
         finally
         {
-            KillIfRunning(process);
-        }
-    }
-
-    /// <summary>Runs a command whose output goes to standard output, or to standard error. Returns why it failed, or null.</summary>
-    /// <inheritdoc cref="RunAsync"/>
-    public static async Task<string?> WorkAsync(string command, Job job, bool writesToError, CancellationToken cancellationToken)
-    {
-        using Process process = Start(command, job, readsOutput: writesToError);
-        try
-        {
-            _ = FeedAsync(process.StandardInput.BaseStream, job);
-            if (writesToError)
+            if (!process.HasExited)
             {
-                await using Stream error = Console.OpenStandardError();
-                await process.StandardOutput.BaseStream.CopyToAsync(error, cancellationToken).WaitAsync(cancellationToken);
+                process.Kill(entireProcessTree: true);
             }
-
-            await process.WaitForExitAsync(cancellationToken);
-            return FailureOf(process);
-        }
-        finally
-        {
-            KillIfRunning(process);
         }
     }
 
-    private static string? FailureOf(Process process) => process.ExitCode == 0 ? null : $"The command exited with code {process.ExitCode}.";
-
-    private static void KillIfRunning(Process process)
+    public static async Task<HandlerResult> CopyToErrorAsync(Stream output, CancellationToken cancellationToken)
     {
-        if (!process.HasExited)
-        {
-            process.Kill(entireProcessTree: true);
-        }
+        await using Stream error = Console.OpenStandardError();
+        await output.CopyToAsync(error, cancellationToken);
+        return new HandlerResult([]);
     }
 
     private static Process Start(string command, ReceivedMessage message, bool readsOutput)
@@ -112,17 +112,5 @@ internal static class Handler
         {
             // The command need not read its input.
         }
-    }
-
-    private static async Task<byte[]?> ReadAsync(Stream output, int bytesMax, CancellationToken cancellationToken)
-    {
-        using MemoryStream all = new();
-        byte[] buffer = new byte[16 * 1024];
-        while (all.Length <= bytesMax && await output.ReadAsync(buffer, cancellationToken) is > 0 and int count)
-        {
-            all.Write(buffer, 0, count);
-        }
-
-        return all.Length <= bytesMax ? all.ToArray() : null;
     }
 }

@@ -13,15 +13,16 @@ internal static class MessageLoop
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
         "Give up when no message arrives for this long. Default: never, or 10s if no witness has been reached yet.");
 
-    public static async Task<ExitCode> RunAsync(
-        Session session, Connection connection, Func<CancellationToken, IAsyncEnumerable<ReceivedMessage>> read, Func<ReceivedMessage, Task> handle,
-        Option<long?>? count = null, Option<TimeSpan?>? timeout = null)
+    public static async Task RunAsync(
+        Session session, Connection connection, Func<CancellationToken, IAsyncEnumerable<ReceivedMessage>> read, Func<ReceivedMessage, Task> handle)
     {
         long handled = 0;
         bool isBusy = false;
         await using Patience patience = new(
-            connection.Watch, session.Get(timeout ?? Timeout), null, () => !Volatile.Read(ref isBusy), "no message arrived", session.Interrupted);
-        try
+            connection.Watch, session.Get(Timeout), null, () => !Volatile.Read(ref isBusy), "no message arrived", session.Interrupted);
+        await patience.ExplainingAsync(LoopAsync(), () => $"Handled {Counted.Messages(handled)} so far.");
+
+        async Task LoopAsync()
         {
             await foreach (ReceivedMessage message in read(patience.Token))
             {
@@ -29,17 +30,11 @@ internal static class MessageLoop
                 await handle(message);
                 patience.OnProgress();
                 Volatile.Write(ref isBusy, false);
-                if (++handled == session.Get(count ?? Count))
+                if (++handled == session.Get(Count))
                 {
                     break;
                 }
             }
-
-            return ExitCode.Ok;
-        }
-        catch (OperationCanceledException) when (patience.Failure is { } failure)
-        {
-            throw new CommandException(failure.Code, $"{failure.Message} Handled {Counted.Messages(handled)} so far.");
         }
     }
 

@@ -55,21 +55,7 @@ internal sealed class MessagePrinter(MessageFormat format, bool isDurable) : IDi
     {
         using MemoryStream line = new();
         using JsonLines json = new(line);
-        json.Write(kind, fields =>
-        {
-            fields.WriteString("publisher", message.Sender.ToString());
-            fields.WriteString("name", message.SenderName);
-            fields.WriteString("stream", message.Position.Stream.ToString());
-            fields.WriteNumber("sequence", message.Position.Sequence.Value);
-            fields.WriteNumber("position", message.Position.Index);
-            fields.WriteBoolean("redelivery", message.IsRedelivery);
-            if (message is Job job)
-            {
-                fields.WriteNumber("deliveries", job.DeliveryCount);
-            }
-
-            MessageJson.Write(fields, message);
-        });
+        json.Write(kind, fields => MessageJson.WriteReceived(fields, message));
         return line.ToArray();
     }
 }

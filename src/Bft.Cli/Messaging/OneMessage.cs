@@ -32,11 +32,7 @@ internal static class OneMessage
     public static async Task<Message> ReadAsync(Session session, Connection connection)
     {
         (string? text, string? file) = (session.Get(Text), session.Get(File));
-        if (text is not null && file is not null)
-        {
-            throw new CommandException(ExitCode.Usage, "use only one of --message and --file.");
-        }
-
+        CommandException.ThrowIf(text is not null && file is not null, "use only one of --message and --file.");
         Message template = MessageOptions.TemplateOf(session);
         int bytesMax = PayloadBytesMax(connection);
         byte[]? payload = await new PublishSource(session).ReadOneAsync(text, file, bytesMax, session.Interrupted);

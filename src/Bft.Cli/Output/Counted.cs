@@ -14,5 +14,11 @@ internal static class Counted
     /// <summary>"1 byte", "1,092,008 bytes".</summary>
     public static string Bytes(long count) => Of(count, "byte", "bytes");
 
+    /// <summary>"1 job", "12 jobs".</summary>
+    public static string Jobs(long count) => Of(count, "job", "jobs");
+
+    /// <summary>"1 dead letter", "12 dead letters".</summary>
+    public static string DeadLetters(long count) => Of(count, "dead letter", "dead letters");
+
     private static string Of(long count, string one, string many) => string.Create(CultureInfo.InvariantCulture, $"{count:N0} {(count == 1 ? one : many)}");
 }

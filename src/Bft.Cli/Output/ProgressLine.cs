@@ -11,15 +11,13 @@ internal sealed class ProgressLine : IAsyncDisposable
     private static readonly Lock Gate = new();
     private static bool _isShown;
 
-    private readonly Func<string> _text;
-    private readonly CancellationTokenSource _ending = new();
+    private readonly PeriodicTimer _timer = new(Pace);
     private readonly Task _showing;
 
     public ProgressLine(Session session, Func<string> text, bool isHidden = false)
     {
-        _text = text;
         bool isWanted = !isHidden && !session.IsJson && !session.IsQuiet && !Console.IsErrorRedirected;
-        _showing = isWanted ? ShowAsync() : Task.CompletedTask;
+        _showing = isWanted ? ShowAsync(text) : Task.CompletedTask;
     }
 
     /// <summary>Writes a whole line to standard error; a progress line gives way to it.</summary>
@@ -36,9 +34,8 @@ internal sealed class ProgressLine : IAsyncDisposable
     /// <summary>Takes the line away.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _ending.CancelAsync();
+        _timer.Dispose();
         await _showing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _ending.Dispose();
         lock (Gate)
         {
             Console.Error.Write(_isShown ? ToLineStart : "");
@@ -46,12 +43,11 @@ internal sealed class ProgressLine : IAsyncDisposable
         }
     }
 
-    private async Task ShowAsync()
+    private async Task ShowAsync(Func<string> describe)
     {
-        using PeriodicTimer timer = new(Pace);
-        while (await timer.WaitForNextTickAsync(_ending.Token))
+        while (await _timer.WaitForNextTickAsync())
         {
-            string text = PlainText.Escape(_text());
+            string text = PlainText.Escape(describe());
             lock (Gate)
             {
                 int width = Math.Max(20, Console.WindowWidth - 1);

@@ -11,7 +11,7 @@ internal sealed class ClosedOutputException() : IOException("Standard output is 
 /// The console's own stream swallows EPIPE, so that `| head` would never end us; a FileStream writes to a file at positions
 /// of its own, so that what a shell appends to the same file would be overwritten.
 /// </remarks>
-internal sealed class StandardOutput : Stream
+internal sealed class StandardOutput : SequentialStream
 {
     private StandardOutput()
     {
@@ -19,17 +19,7 @@ internal sealed class StandardOutput : Stream
 
     public override bool CanRead => false;
 
-    public override bool CanSeek => false;
-
     public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <summary>Whoever read a pipe that this was is gone; a write would say so too.</summary>
     /// <remarks>The portable implementation cannot ask, and finds out at its next write.</remarks>
@@ -66,8 +56,4 @@ internal sealed class StandardOutput : Stream
     }
 
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 }

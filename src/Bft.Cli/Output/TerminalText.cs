@@ -15,6 +15,9 @@ internal readonly struct TerminalText(int literalLength, int formattedCount)
 {
     private readonly StringBuilder _text = new(literalLength + (16 * formattedCount));
 
+    /// <inheritdoc cref="Line"/>
+    public static implicit operator TerminalText(string text) => Line(text);
+
     /// <summary>Escapes all of a text, which makes it one line.</summary>
     public static TerminalText Line(string text) => $"{text}";
 

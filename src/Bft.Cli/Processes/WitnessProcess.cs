@@ -10,7 +10,6 @@ public sealed partial class WitnessProcess : IDisposable
     private readonly Process _process;
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly List<string> _lines = [];
 
     private WitnessProcess(int index, Process process)
     {
@@ -84,33 +83,15 @@ public sealed partial class WitnessProcess : IDisposable
     public void Dispose() => _process.Dispose();
 
     /// <summary>What it said last.</summary>
-    public string LastLine
-    {
-        get
-        {
-            lock (_lines)
-            {
-                return _lines.Count == 0 ? "it printed nothing." : _lines[^1];
-            }
-        }
-    }
+    public string LastLine { get; private set; } = "it printed nothing.";
 
     [LibraryImport("libc", EntryPoint = "kill")]
     private static partial int Signal(int process, int signal);
 
     private void OnLine(string? line)
     {
-        if (line is null)
-        {
-            return;
-        }
-
-        lock (_lines)
-        {
-            _lines.Add(line);
-        }
-
-        if (line.Contains(" ready ", StringComparison.Ordinal))
+        LastLine = line ?? LastLine;
+        if (line?.Contains(" ready ", StringComparison.Ordinal) == true)
         {
             _ready.TrySetResult();
         }

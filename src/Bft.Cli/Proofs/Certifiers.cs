@@ -1,3 +1,5 @@
+using System.Text.Json;
+using Bft.Cli.Output;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 
@@ -6,24 +8,40 @@ namespace Bft.Cli.Proofs;
 /// <summary>Sums up who signed the certificates of a file, which may span several committees.</summary>
 internal sealed class Certifiers
 {
+    private readonly SortedSet<uint> _epochs = []; // bound: the verified chain
+
     /// <summary>The fewest signatures in one certificate.</summary>
     public int WitnessesMin { get; private set; } = int.MaxValue;
 
     /// <summary>The size of the committee that made that certificate.</summary>
     public CommitteeSize Size { get; private set; }
 
-    public uint LastEpoch { get; private set; }
+    public uint LastEpoch => _epochs.Max;
 
-    /// <summary>A sentence about the epochs, or null if the first committee signed everything.</summary>
-    public string? Epochs => LastEpoch == 0 ? null
-        : $"The latest certificate is of epoch {LastEpoch}. The file proves the changes of committee that lead there.";
+    /// <summary>Returns sentences about the epochs, or null if the cluster has only ever had its first committee.</summary>
+    /// <param name="known">The newest committee that the verifier knew before it read the file.</param>
+    public string? DescribeEpochs(Committee known)
+    {
+        uint newest = Math.Max(LastEpoch, known.Epoch.Value);
+        uint[] ended = [.. _epochs.Where(epoch => epoch < newest)];
+        return newest == 0 || _epochs.Count == 0 ? null
+            : $"The certificates are of {NameOf(_epochs)}."
+                + (LastEpoch > known.Epoch.Value ? " The file proves the changes of committee that lead there." : "")
+                + (ended.Length == 0 ? "" : $" Those of {NameOf(ended)} prove nothing if a quorum of the retired keys was stolen.");
+    }
+
+    public void WriteEpochs(Utf8JsonWriter fields) => fields.WriteArray("epochs", _epochs, fields.WriteNumberValue);
+
+    public override string ToString() => NameOf(_epochs);
 
     public void Add(VerifiedCertificate certificate)
     {
-        LastEpoch = Math.Max(LastEpoch, certificate.Epoch.Value);
+        _epochs.Add(certificate.Epoch.Value);
         if (certificate.WitnessCount < WitnessesMin)
         {
             (WitnessesMin, Size) = (certificate.WitnessCount, certificate.Committee!.Size);
         }
     }
+
+    private static string NameOf(IReadOnlyCollection<uint> epochs) => $"{(epochs.Count == 1 ? "epoch" : "epochs")} {string.Join(", ", epochs)}";
 }

@@ -45,44 +45,33 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
     /// <param name="file">Where it was written to; null when it was not.</param>
     public void Show(Session session, string kind, IReadOnlyList<int> heldBy, string? file = null)
     {
-        if (session.IsJson)
+        session.Event(kind, fields =>
         {
-            session.Json.Write(kind, fields =>
+            fields.WriteString("kind", "evidence");
+            fields.WriteString("role", Witness is null ? "publisher" : "witness");
+            fields.WriteString("offender", Offender.ToString());
+            if (Witness is { } index)
             {
-                fields.WriteString("kind", "evidence");
-                fields.WriteString("role", Witness is null ? "publisher" : "witness");
-                fields.WriteString("offender", Offender.ToString());
-                if (Witness is { } index)
-                {
-                    fields.WriteNumber("witness", index);
-                    fields.WriteBoolean("keyRetired", IsKeyRetired);
-                }
+                fields.WriteNumber("witness", index);
+                fields.WriteBoolean("keyRetired", IsKeyRetired);
+            }
 
-                fields.WriteString("name", Name);
-                fields.WriteString("topic", Topic);
-                fields.WriteString("stream", Slot.Stream.ToString());
-                fields.WriteNumber("sequence", Slot.Sequence.Value);
-                fields.WriteString("first", First.ToString());
-                fields.WriteString("second", Second.ToString());
-                if (heldBy.Count > 0)
-                {
-                    fields.WriteStartArray("heldBy");
-                    foreach (int witness in heldBy)
-                    {
-                        fields.WriteNumberValue(witness);
-                    }
+            fields.WriteString("name", Name);
+            fields.WriteString("topic", Topic);
+            fields.WriteString("stream", Slot.Stream.ToString());
+            fields.WriteNumber("sequence", Slot.Sequence.Value);
+            fields.WriteString("first", First.ToString());
+            fields.WriteString("second", Second.ToString());
+            if (heldBy.Count > 0)
+            {
+                fields.WriteNumbers("heldBy", heldBy);
+            }
 
-                    fields.WriteEndArray();
-                }
-
-                if (file is not null)
-                {
-                    fields.WriteString("file", file);
-                }
-            });
-            return;
-        }
-
+            if (file is not null)
+            {
+                fields.WriteString("file", file);
+            }
+        });
         // A list is what was asked for; `bft verify` answers with its exit code, too.
         Action<TerminalText> tell = heldBy.Count > 0 ? session.Answer : session.Say;
         tell($"""

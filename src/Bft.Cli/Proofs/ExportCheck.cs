@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -14,6 +15,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
     private long _messages;
     private long _batches;
     private readonly Certifiers _certifiers = new();
+    private readonly Dictionary<StreamId, Certifiers> _certifiersOf = []; // bound: the certified streams
 
     /// <param name="file">The export.</param>
     /// <param name="length">Its length for the progress bar, or 0 if it is unknown.</param>
@@ -39,13 +41,34 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         }
 
         comparison?.Complete();
-        Report(reader.Topic!.Value, [.. reader.Spans], shown is null ? session.Say : session.Note);
+        Report(reader.Topic!.Value, [.. reader.Spans], [.. reader.OutsideLinks], shown is null ? session.Say : session.Note);
+    }
+
+    /// <summary>Says what the file itself proves to exist beside it.</summary>
+    private static void ReportMissing(ExportedSpan[] spans, ExportedLink[] outside, Action<TerminalText> say)
+    {
+        if (spans.Count(span => !span.First.IsFirst) is > 0 and int late)
+        {
+            say($"  The file is not the whole history: it lacks the first batches of {late:N0} of these streams.");
+        }
+
+        foreach (ExportedLink link in outside.Take(StreamsShown))
+        {
+            string target = $"batch {link.Sequence} of stream {link.Target.Id.ToString()[..8]}";
+            say($"  The file is not the whole history: stream {link.Stream.ToString()[..8]} links to {target}, which lies outside it.");
+        }
+
+        if (outside.Length > StreamsShown)
+        {
+            say($"  … and {outside.Length - StreamsShown:N0} more such links; --json lists them.");
+        }
     }
 
     private void Take(DeliveredBatch batch, MessageWriter? shown, PayloadComparison? comparison)
     {
         (_messages, _batches) = (_messages + batch.Count, _batches + 1);
         _certifiers.Add(batch.Certificate);
+        (CollectionsMarshal.GetValueRefOrAddDefault(_certifiersOf, batch.Header.Id, out _) ??= new Certifiers()).Add(batch.Certificate);
         for (int position = 0; position < batch.Count && (shown is not null || comparison is not null); position++)
         {
             shown?.Write(ShownMessage.Of(batch[position]));
@@ -78,19 +101,21 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         };
     }
 
-    private void Report(Topic topic, ExportedSpan[] spans, Action<TerminalText> say)
+    private void Report(Topic topic, ExportedSpan[] spans, ExportedLink[] outside, Action<TerminalText> say)
     {
         if (session.IsJson)
         {
-            WriteJson(topic, spans);
+            WriteJson(topic, spans, outside);
             return;
         }
 
         say($"✓ Valid export of topic {topic}: {Counted.Messages(_messages)} in {Counted.Batches(_batches)}.");
+        string? epochs = _certifiers.DescribeEpochs(cluster.Committee);
         foreach (ExportedSpan span in spans.Take(StreamsShown))
         {
             string publisher = cluster.ClientOf(span.Header.Publisher)?.Name ?? span.Header.Publisher.ToString();
-            say($"  Stream {span.Header.Id.ToString()[..8]} of {publisher}: batches {span.First} to {span.Last}, {Counted.Messages(span.Messages)}");
+            string signed = epochs is null ? "" : $", {_certifiersOf[span.Header.Id]}";
+            say($"  Stream {span.Header.Id.ToString()[..8]} of {publisher}: batches {span.First} to {span.Last}, {Counted.Messages(span.Messages)}{signed}");
         }
 
         if (spans.Length > StreamsShown)
@@ -103,34 +128,38 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             say($"  Each stream is complete and in order between these batches, and certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses.");
         }
 
-        if (_certifiers.Epochs is { } epochs)
+        if (epochs is not null)
         {
             say($"  {epochs}");
         }
 
-        say($"  An export cannot prove that the topic has no other streams, or no earlier or later batches.");
+        ReportMissing(spans, outside, say);
+        say($"  An export cannot prove that the topic has no other streams or later batches, or how unlinked streams were ordered.");
     }
 
-    private void WriteJson(Topic topic, ExportedSpan[] spans) => session.Event("verified", fields =>
+    private void WriteJson(Topic topic, ExportedSpan[] spans, ExportedLink[] outside) => session.Event("verified", fields =>
     {
         fields.WriteString("kind", "export");
         fields.WriteString("topic", topic.Name);
         fields.WriteNumber("messages", _messages);
         fields.WriteNumber("batches", _batches);
         fields.WriteNumber("epoch", _certifiers.LastEpoch);
-        fields.WriteStartArray("streams");
-        foreach (ExportedSpan span in spans)
+        _certifiers.WriteEpochs(fields);
+        fields.WriteObjects("streams", spans, span =>
         {
-            fields.WriteStartObject();
             fields.WriteString("stream", span.Header.Id.ToString());
             fields.WriteString("publisher", span.Header.Publisher.ToString());
             fields.WriteString("name", cluster.ClientOf(span.Header.Publisher)?.Name);
             fields.WriteNumber("first", span.First.Value);
             fields.WriteNumber("last", span.Last.Value);
             fields.WriteNumber("messages", span.Messages);
-            fields.WriteEndObject();
-        }
-
-        fields.WriteEndArray();
+            _certifiersOf[span.Header.Id].WriteEpochs(fields);
+        });
+        fields.WriteObjects("outsideLinks", outside, link =>
+        {
+            fields.WriteString("stream", link.Stream.ToString());
+            fields.WriteString("target", link.Target.Id.ToString());
+            fields.WriteNumber("sequence", link.Sequence.Value);
+        });
     });
 }

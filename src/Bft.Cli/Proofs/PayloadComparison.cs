@@ -1,5 +1,6 @@
 using Bft.Cli.Files;
 using Bft.Messaging;
+using Bft.Protocol.Bodies;
 
 namespace Bft.Cli.Proofs;
 
@@ -33,9 +34,9 @@ internal sealed class PayloadComparison(string path) : IDisposable
     }
 
     /// <exception cref="CommandException">The file does not go on with the large message.</exception>
-    public void Append(Manifest manifest) => _compared += manifest.Matches(_file)
-        ? manifest.Length
-        : throw new CommandException(ExitCode.Invalid, $"the receipt is valid, but {path} differs from the large message of {manifest.Length} bytes.");
+    public void AppendLarge(in Message manifest, long length) => _compared += LargeMessages.Matches(manifest, _file)
+        ? length
+        : throw new CommandException(ExitCode.Invalid, $"the receipt is valid, but {path} differs from the large message of {length} bytes.");
 
     /// <exception cref="CommandException">The file goes on.</exception>
     public void Complete()

@@ -13,8 +13,6 @@ namespace Bft.Cli.Publishing;
 /// <summary>`bft publish --chunked`: publishes one large message, and shows how much of it is certified.</summary>
 internal sealed class ChunkedPublish(Session session, PublishSource source) : IProgress<long>
 {
-    private const int BarWidth = 24;
-
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private Action? _onProgress;
     private long _certified;
@@ -24,7 +22,7 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
         string path = session.Get(PublishOptions.OneFile) ?? InputFile.StandardInput;
         await using InputFile input = await PublishSource.OpenAsync(path, session.Interrupted);
         long total = path != InputFile.StandardInput && File.Exists(path) ? new FileInfo(path).Length : 0;
-        await using MessageBus bus = connection.Client.CreateBus(new BusOptions { Publishing = new PublisherOptions { DisposeTimeout = TimeSpan.Zero } });
+        await using MessageBus bus = connection.CreateBus(new PublisherOptions { DisposeTimeout = TimeSpan.Zero });
         SendOptions options = PatternOptions.SendOptionsOf(session) with
         {
             Subject = source.Template.Subject,
@@ -65,7 +63,7 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
     private string Bar(long total)
     {
         long done = Volatile.Read(ref _certified);
-        string bar = total < Math.Max(done, 1) ? "" : $"[{new string('#', (int)(done * BarWidth / total)).PadRight(BarWidth, '-')}] {done * 100 / total} %, ";
+        string bar = Amounts.Bar(done, total < done ? 0 : total);
         return string.Create(CultureInfo.InvariantCulture, $"{bar}{done / 1e6:N0} MB certified, {done / 1e6 / _clock.Elapsed.TotalSeconds:N0} MB/s");
     }
 
@@ -73,17 +71,14 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
     {
         double seconds = Math.Round(_clock.Elapsed.TotalSeconds, 3);
         session.Say(string.Create(CultureInfo.InvariantCulture, $"✓ A large message of {Counted.Bytes(_certified)} was certified in {seconds} s."));
-        if (session.IsJson)
+        session.Event("published", fields =>
         {
-            session.Json.Write("published", fields =>
-            {
-                fields.WriteNumber("messages", 1);
-                fields.WriteNumber("bytes", _certified);
-                fields.WriteNumber("seconds", seconds);
-                fields.WriteString("topic", topic.Name);
-                fields.WriteString("stream", manifest.Batch.Header.Id.ToString());
-                fields.WriteNumber("lastSequence", manifest.Sequence.Value);
-            });
-        }
+            fields.WriteNumber("messages", 1);
+            fields.WriteNumber("bytes", _certified);
+            fields.WriteNumber("seconds", seconds);
+            fields.WriteString("topic", topic.Name);
+            fields.WriteString("stream", manifest.Batch.Header.Id.ToString());
+            fields.WriteNumber("lastSequence", manifest.Sequence.Value);
+        });
     }
 }

@@ -1,3 +1,5 @@
+using Bft.Cli.Output;
+
 namespace Bft.Cli.Publishing;
 
 /// <summary>Stops input for --lines that would be cut or published wrongly as bytes, before its first line is sent.</summary>
@@ -11,7 +13,7 @@ internal static class LineCheck
     /// <param name="note">Is told once if the input pauses after carriage returns, with no line feed so far.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="CommandException">The input needs --encoding.</exception>
-    public static async Task RunAsync(LineReader lines, int lineBytesMax, Action<string> note, CancellationToken cancellationToken)
+    public static async Task RunAsync(LineReader lines, int lineBytesMax, Action<TerminalText> note, CancellationToken cancellationToken)
     {
         bool isNoted = false;
         bool hasMore;
@@ -41,13 +43,10 @@ internal static class LineCheck
                 + "Pass --encoding utf-8 to remove it, or --encoding bytes to keep it without this warning.");
         }
 
-        if (HasOnlyCarriageReturns(lines.Unread))
-        {
-            throw new CommandException(
-                ExitCode.Usage,
-                "the input's lines end with a carriage return (CR) and no line feed, so they would all be one message. "
-                + $"Pass --encoding utf-8, or the text's own encoding, to end each line with a line feed, {KeepBytes}");
-        }
+        CommandException.ThrowIf(
+            HasOnlyCarriageReturns(lines.Unread),
+            "the input's lines end with a carriage return (CR) and no line feed, so they would all be one message. "
+            + $"Pass --encoding utf-8, or the text's own encoding, to end each line with a line feed, {KeepBytes}");
     }
 
     private static async Task<bool> IsSlowAsync(Task reading) =>

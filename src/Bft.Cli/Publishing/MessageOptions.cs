@@ -33,12 +33,7 @@ internal static class MessageOptions
         Description = "The id of a single message. Use the same id when you publish the message again.",
     };
 
-    public static void AddTo(Command command)
-    {
-        command.Add(Subject);
-        command.Add(Key);
-        command.Add(Header);
-    }
+    public static Option[] All { get; } = [Subject, Key, Header];
 
     /// <exception cref="CommandException">The id is invalid.</exception>
     public static string? IdOf(Session session) => session.Get(Id) is var id && (id is null || Encoding.UTF8.GetByteCount(id) is > 0 and <= Envelope.IdBytesMax)
@@ -68,11 +63,7 @@ internal static class MessageOptions
         string? problem = name.Length == 0 ? $"--header needs the form NAME=VALUE, but got '{text}'."
             : Envelope.IsReserved(name) ? $"the header {name} is reserved. To set the message's id, use --id."
             : null;
-        if (problem is not null)
-        {
-            throw new CommandException(ExitCode.Usage, problem);
-        }
-
+        CommandException.ThrowIfAny(problem);
         string value = text[(separator + 1)..];
         return new MessageHeader(name, Encoding.UTF8.GetBytes(text[separator] == ':' ? value.TrimStart(' ') : value));
     }

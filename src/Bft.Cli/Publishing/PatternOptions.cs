@@ -31,20 +31,24 @@ internal static class PatternOptions
         Description = "Wait while --group has not acknowledged this many of the messages.",
     };
 
-    public static void AddTo(Command command) => Array.ForEach<Option>([EncryptTo, Chunked, Delete, Group, Capacity], command.Add);
+    public static Option<TimeSpan?> Delay { get; } = Options.Time(
+        "--delay", "Let `bft consume` and other work queues wait this long before they run each job. Subscribers get it at once.");
+
+    public static Option[] All { get; } = [EncryptTo, Chunked, Delete, Group, Capacity, Delay];
 
     /// <summary>Returns why the options do not fit together, or null.</summary>
     public static string? ProblemIn(Session session) =>
         session.Has(Group) != session.Has(Capacity) ? "--group and --capacity need each other."
         : session.Get(Capacity) < 1 ? "--capacity must be at least 1."
         : session.Get(Delete) && string.IsNullOrEmpty(session.Get(MessageOptions.Key)) ? "--delete needs --key."
-        : Conflict(session, Delete, PublishOptions.Lines, PublishOptions.Message, PublishOptions.OneFile, Chunked, EncryptTo)
+        : Conflict(session, Delete, PublishOptions.Lines, PublishOptions.Message, PublishOptions.OneFile, Chunked, EncryptTo, Delay)
             ?? Conflict(session, Chunked, PublishOptions.Lines, PublishOptions.Message, PublishOptions.Compress, Group);
 
-    /// <summary>Returns the id and the recipients. They go into the envelope, which the bus writes.</summary>
+    /// <summary>Returns the id, the delay and the recipients. They go into the envelope, which the bus writes.</summary>
     public static SendOptions SendOptionsOf(Session session) => new()
     {
         MsgId = MessageOptions.IdOf(session),
+        DeliverAfter = session.Get(Delay),
         EncryptTo = session.Get(EncryptTo) is { Length: > 0 } recipients ? recipients : null,
     };
 

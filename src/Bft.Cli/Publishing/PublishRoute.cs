@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Cli.Clusters;
 using Bft.Cli.Messaging;
 using Bft.Client;
@@ -10,34 +9,36 @@ namespace Bft.Cli.Publishing;
 /// <summary>Turns payloads into messages and sends them: directly, or encrypted, or through a bounded channel.</summary>
 internal sealed class PublishRoute(Publisher publisher, Message template, SendOptions options) : IAsyncDisposable
 {
-    /// <summary>A recipient may rotate its key during a long run.</summary>
-    private static readonly TimeSpan EncoderLife = TimeSpan.FromMinutes(1);
-
     private MessageBus? _bus;
     private BoundedChannel? _channel;
     private Func<Message, Message>? _encode;
-    private long _encoderMadeAt;
+    private (long TimeMs, Message Message) _stamped;
+    private BodyBuilder? _judge;
+    private bool _hasWarned;
 
     /// <summary>Checks the group and finds the recipients' keys, before any input is read.</summary>
     public async Task OpenAsync(Session session, Connection connection)
     {
+        _judge = new BodyBuilder(connection.Cluster.Limits);
+        _bus = connection.CreateBus();
         if (session.Get(PatternOptions.Group) is { } group)
         {
             _ = connection.Topic($"group/{group}");
-            _channel = new BoundedChannel(
-                publisher, new GroupTopic(connection.Client, publisher.Topic, group, isMember: false), session.Get(PatternOptions.Capacity) ?? 1);
+            _channel = _bus.CreateChannel(publisher, group, session.Get(PatternOptions.Capacity) ?? 1);
         }
 
         if (options.EncryptTo is not null)
         {
-            _bus = connection.Client.CreateBus();
-            await BusConnection.CertifyAsync(session, connection, session.Get(PublishOptions.Timeout), EncoderAsync);
+            await BusConnection.CertifyAsync(session, connection, session.Get(PublishOptions.Timeout), async token =>
+                _encode = await _bus.CreateEncoderAsync(publisher.Topic.Name, options, token));
         }
     }
 
-    public ValueTask<PublishTicket> SendAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) => _bus is null
-        ? WriteAsync(template with { Payload = payload }, cancellationToken)
-        : SendEncryptedAsync(template with { Payload = payload }, cancellationToken);
+    public ValueTask<PublishTicket> SendAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) => WriteAsync(
+        _encode is not null ? _encode(template with { Payload = payload })
+        : template.Key.IsEmpty && options.DeliverAfter is null ? template with { Payload = payload }
+        : Stamped(payload),
+        cancellationToken);
 
     public async ValueTask DisposeAsync()
     {
@@ -48,16 +49,30 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
     private ValueTask<PublishTicket> WriteAsync(in Message message, CancellationToken cancellationToken) =>
         _channel?.WriteAsync(message, cancellationToken) ?? publisher.SendAsync(message, cancellationToken);
 
-    private async ValueTask<PublishTicket> SendEncryptedAsync(Message message, CancellationToken cancellationToken)
+    /// <summary>A message with a key gets the time, by which a table orders the values of streams that run side by side.</summary>
+    /// <remarks>A delayed job gets it too, with the time when it is due.</remarks>
+    private Message Stamped(ReadOnlyMemory<byte> payload)
     {
-        Func<Message, Message> encode = Stopwatch.GetElapsedTime(_encoderMadeAt) < EncoderLife ? _encode! : await EncoderAsync(cancellationToken);
-        return await WriteAsync(encode(message), cancellationToken);
-    }
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        if (_stamped.TimeMs != now.ToUnixTimeMilliseconds())
+        {
+            IReadOnlyList<MessageHeader> time = new Envelope { Time = now, Due = now + options.DeliverAfter }.Wrap(default).Headers!;
+            _stamped = (now.ToUnixTimeMilliseconds(), template with { Headers = [.. time, .. template.Headers ?? []] });
+        }
 
-    private async Task<Func<Message, Message>> EncoderAsync(CancellationToken cancellationToken)
-    {
-        _encode = await _bus!.CreateEncoderAsync(publisher.Topic.Name, options, cancellationToken);
-        _encoderMadeAt = Stopwatch.GetTimestamp();
-        return _encode;
+        // A message that fits only without the time was published by earlier versions, so it still is.
+        Message message = _stamped.Message with { Payload = payload };
+        if (options.DeliverAfter is not null || _judge!.WhyIllegal(message) is null || _judge.WhyIllegal(template with { Payload = payload }) is not null)
+        {
+            return message;
+        }
+
+        if (!_hasWarned)
+        {
+            _hasWarned = true;
+            Session.Warn("warning: a message has no room for its time, so a table counts it as old as its stream.");
+        }
+
+        return template with { Payload = payload };
     }
 }

@@ -32,11 +32,7 @@ internal sealed class PublishSource(Session session)
                 ? $"'{EncodingName}' is not a known encoding. Use bytes, auto, utf-8, utf-16, utf-32, or a name such as "
                     + "latin1 or windows-1252."
             : null;
-        if (problem is not null)
-        {
-            throw new CommandException(ExitCode.Usage, problem);
-        }
-
+        CommandException.ThrowIfAny(problem);
         // The bus writes the envelope of an encrypted or large message.
         bool isByBus = session.Has(PatternOptions.EncryptTo) || session.Get(PatternOptions.Chunked);
         Envelope envelope = new() { Id = MessageOptions.IdOf(session), IsDelete = session.Get(PatternOptions.Delete) };
@@ -155,23 +151,7 @@ internal sealed class PublishSource(Session session)
         }
 
         await using Stream input = await OpenAsync(path, cancellationToken);
-        using MemoryStream content = new();
-        byte[] buffer = new byte[64 * 1024];
-        while (true)
-        {
-            // Reading a terminal or a pipe cannot be cancelled, only left alone.
-            int read = await input.ReadAsync(buffer, cancellationToken).AsTask().WaitAsync(cancellationToken);
-            if (read == 0)
-            {
-                return content.ToArray();
-            }
-
-            content.Write(buffer, 0, read);
-            if (content.Length > bytesMax)
-            {
-                return null;
-            }
-        }
+        return await InputFile.ReadAllAsync(input, bytesMax, cancellationToken);
     }
 
     /// <summary>Opening a named pipe waits for its writer, and cannot be cancelled.</summary>

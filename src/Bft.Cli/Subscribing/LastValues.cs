@@ -16,21 +16,21 @@ internal static class LastValues
             ?? StartOptions.GivenIn(session)
         : null;
 
-    public static async Task<ExitCode> PrintAsync(Session session, Connection connection, Topic topic, IReadOnlyList<string>? subjects, MessageFormat format)
+    public static async Task PrintAsync(Session session, Connection connection, Topic topic, IReadOnlyList<string>? subjects, MessageFormat format)
     {
-        await using MessageBus bus = connection.Client.CreateBus();
+        await using MessageBus bus = connection.CreateBus();
         using MessagePrinter printer = new(format, isDurable: false) { ShowsKeys = true };
-        return await MessageLoop.RunAsync(session, connection, token => WatchAsync(bus, topic, subjects, token), message =>
+        await MessageLoop.RunAsync(session, connection, token => WatchAsync(bus, topic, subjects, token), message =>
         {
             printer.Print("message", message);
             return Task.CompletedTask;
-        }, SubscribeOptions.Count, SubscribeOptions.Timeout);
+        });
     }
 
     private static async IAsyncEnumerable<ReceivedMessage> WatchAsync(
         MessageBus bus, Topic topic, IReadOnlyList<string>? subjects, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await using LastValueTable table = await LastValueTable.OpenAsync(bus, topic, MessageBus.TableBytesPerPublisherMax, cancellationToken, subjects);
+        await using LastValueTable table = await bus.OpenFilteredTableAsync(topic.Name, subjects, cancellationToken);
         if (!table.IsComplete)
         {
             Session.Warn("Keys may be missing, because retention has deleted messages or a publisher's values exceed 64 MiB.");

@@ -63,6 +63,8 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     /// <summary>SHA-256 of all payloads, one after the other.</summary>
     public string Sha256 => Convert.ToHexStringLower(_digest.GetCurrentHash());
 
+    private JsonLines Json => _json ??= new JsonLines(_pending);
+
     /// <summary>What no witness keeps any more is an event, before the first message behind it. On any thread: it is written with the next message, or by the next flush.</summary>
     public void Skip(SlotsSkipped skipped)
     {
@@ -173,8 +175,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     {
         while (_skipped.TryDequeue(out SlotsSkipped? skipped))
         {
-            _json ??= new JsonLines(_pending);
-            _json.Write("skipped", fields =>
+            Json.Write("skipped", fields =>
             {
                 fields.WriteString("stream", skipped.Stream.ToString());
                 fields.WriteNumber("first", skipped.First.Value);
@@ -183,20 +184,12 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         }
     }
 
-    private void WriteJson(in ShownMessage delivery, ReceivedMessage? decoded)
-    {
-        ShownMessage one = delivery;
-        _json ??= new JsonLines(_pending);
-        _json.Write("message", fields => Describe(fields, one, decoded));
-    }
+    private void WriteJson(ShownMessage delivery, ReceivedMessage? decoded) => Json.Write("message", fields => Describe(fields, delivery, decoded));
 
     private void Describe(Utf8JsonWriter fields, in ShownMessage delivery, ReceivedMessage? decoded)
     {
-        fields.WriteString("publisher", delivery.Publisher.ToString());
-        fields.WriteString("name", _names.GetValueOrDefault(delivery.Publisher));
-        fields.WriteString("stream", delivery.Stream.ToString());
-        fields.WriteNumber("sequence", delivery.Sequence.Value);
-        fields.WriteNumber("position", delivery.Position);
+        MessageJson.WritePublisher(fields, delivery.Publisher, _names.GetValueOrDefault(delivery.Publisher));
+        MessageJson.WritePosition(fields, new MessagePosition(delivery.Stream, delivery.Sequence, delivery.Position));
         fields.WriteBoolean("redelivery", delivery.IsRedelivery);
         fields.WriteBoolean("possibleRepeat", delivery.IsPossibleRepeat);
         if (delivery.Error != DecodeError.None)

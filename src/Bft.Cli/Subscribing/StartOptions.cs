@@ -35,16 +35,16 @@ internal static class StartOptions
             + "such as 2026-12-24 or 2026-12-24T18:00Z. A date without a zone is local time.",
     };
 
-    /// <summary>The option that chose the start, or null.</summary>
-    public static Option? GivenIn(Session session) => Array.Find<Option>([From, Tail, Since], session.Has);
+    public static Option[] All { get; } = [From, Tail, Since];
 
-    public static void AddTo(Command command) => Array.ForEach<Option>([From, Tail, Since], command.Add);
+    /// <summary>The option that chose the start, or null.</summary>
+    public static Option? GivenIn(Session session) => Array.Find(All, session.Has);
 
     /// <summary>Checks the options, and applies all except a position, which needs <see cref="WithPositionsAsync"/>.</summary>
     /// <exception cref="CommandException">An option is invalid.</exception>
     public static SubscriptionOptions Of(Session session)
     {
-        string? problem = ((Option[])[From, Tail, Since]).Count(session.Has) > 1 ? "use only one of --from, --tail and --since."
+        string? problem = All.Count(session.Has) > 1 ? "use only one of --from, --tail and --since."
             : session.Get(Tail) is < 0 or > SubscriptionOptions.TailMax ? "--tail must be from 0 to 1,000,000."
             : null;
         _ = PositionsIn(session);
@@ -84,19 +84,19 @@ internal static class StartOptions
         return options with { StartAt = start };
     }
 
-    internal static DateTimeOffset TimeOf(string text, DateTimeOffset now)
+    internal static DateTimeOffset TimeOf(string text, DateTimeOffset now, string option = "--since", string latest = "--from latest")
     {
         if (DateTimeOffset.TryParseExact(text.Trim(), DateFormats, CultureInfo.InvariantCulture, DateTimeStyles.AssumeLocal, out DateTimeOffset date))
         {
             return date <= now.AddSeconds(5) ? date : throw new CommandException(
-                ExitCode.Usage, $"--since: '{text}' lies in the future. Use --from latest to read only new messages.");
+                ExitCode.Usage, $"{option}: '{text}' lies in the future. Use {latest} to read only new messages.");
         }
 
         // A bare number could be meant as seconds, a year or a Unix time.
         return text.Any(char.IsLetter) && Quantity.Duration(text) is { } age && age >= TimeSpan.Zero
             ? (age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch)
             : throw new CommandException(
-                ExitCode.Usage, $"--since: '{text}' is neither a duration, such as 90s, 1h or 7d, nor a date, such as 2026-12-24 or 2026-12-24T18:00Z.");
+                ExitCode.Usage, $"{option}: '{text}' is neither a duration, such as 90s, 1h or 7d, nor a date, such as 2026-12-24 or 2026-12-24T18:00Z.");
     }
 
     private static (string Stream, CursorPosition At)[] PositionsIn(Session session) =>

@@ -26,12 +26,6 @@ internal static class SubscribeOptions
             + "same name resumes there and ignores --from, --tail and --since.",
     };
 
-    public static Option<long?> Count { get; } = new("--count", "-n")
-    {
-        HelpName = "N",
-        Description = "Exit after this many messages. Default: keep reading.",
-    };
-
     public static Option<int?> Dedupe { get; } = new("--dedupe")
     {
         HelpName = "N",
@@ -55,7 +49,4 @@ internal static class SubscribeOptions
         Description = "Write to this file instead of standard output. The file is replaced when the first message "
             + "arrives, or appended to with --cursor.",
     };
-
-    public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
-        "Give up when no message arrives for this long. Default: never, or 10s if no witness has been reached yet.");
 }

@@ -9,20 +9,19 @@ namespace Bft.Cli.Subscribing;
 /// <summary>Passes a topic's messages to the writer, and moves the cursor past those that are written.</summary>
 internal sealed class SubscribeRun(Session session, MessageWriter writer, Patience patience)
 {
-    private Delivery? _uncommitted;
     private bool _hasNotedEscapes;
 
     /// <summary>Returns true when the count or the end is reached, and false after a timeout or a signal.</summary>
     /// <exception cref="ClosedOutputException">Nobody reads the output any more.</exception>
-    public async Task<bool> ReadAsync(BftClient client, Topic topic, SubscriptionOptions options, long count)
+    public async Task<bool> ReadAsync(Connection connection, Topic topic, SubscriptionOptions options, long count)
     {
         try
         {
-            await using Subscription subscription = await client.SubscribeAsync(topic, options, patience.Token);
-            NoteStart(subscription, options);
-            await using MessageBus bus = client.CreateBus();
-            using ReaderState state = new(bus, topic, options.CursorName, options.Subjects, session.Get(SubscribeOptions.Dedupe) ?? 0);
-            await ReadAsync(subscription, state, count);
+            await using MessageBus bus = connection.CreateBus();
+            await using MessageReader reader = await MessageReader.OpenAsync(
+                bus, topic, options, session.Get(SubscribeOptions.Dedupe) ?? 0, patience.Token);
+            NoteStart(reader.Subscription, options);
+            await ReadAsync(reader, count);
             return true;
         }
         catch (OperationCanceledException) when (patience.Token.IsCancellationRequested)
@@ -31,18 +30,21 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         }
     }
 
-    private async Task ReadAsync(Subscription subscription, ReaderState state, long count)
+    private async Task ReadAsync(MessageReader reader, long count)
     {
         try
         {
             // Reading message by message tells the cursor that the rest of the last batch was never seen.
-            await foreach (Delivery delivery in subscription.WithCancellation(patience.Token))
+            await foreach (Delivery delivery in reader.Subscription.WithCancellation(patience.Token))
             {
-                Write(delivery, state);
-                _uncommitted = delivery;
+                if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
+                {
+                    writer.Write(ShownMessage.Of(delivery), decoded);
+                }
+
                 if (writer.Count >= count || delivery.Position == delivery.Batch.LastPosition)
                 {
-                    await CommitAsync(subscription, state);
+                    await CommitAsync(reader);
                 }
 
                 if (writer.Count >= count)
@@ -51,40 +53,21 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
                 }
             }
 
-            await CommitAsync(subscription, state);
+            await CommitAsync(reader);
         }
         catch (OperationCanceledException) when (!patience.WasUnwanted)
         {
-            await CommitAsync(subscription, state);
+            await CommitAsync(reader);
             throw;
         }
     }
 
-    private void Write(in Delivery delivery, ReaderState state)
-    {
-        // A message with a malformed reserved header is shown as it is.
-        if (!state.Affects(delivery) || Envelope.Read(delivery.Message, out _) is not null)
-        {
-            writer.Write(ShownMessage.Of(delivery));
-        }
-        else if (state.Next(delivery) is { } message)
-        {
-            writer.Write(ShownMessage.Of(delivery), message);
-            state.OnDone(message);
-        }
-    }
-
     /// <summary>R3: messages are written first and committed afterwards, so a crash in between repeats them.</summary>
-    private async Task CommitAsync(Subscription subscription, ReaderState state)
+    private async Task CommitAsync(MessageReader reader)
     {
         patience.OnProgress();
         writer.Flush();
-        if (_uncommitted is { } last)
-        {
-            _uncommitted = null;
-            await state.CommitAsync(subscription, last.CommitPoint);
-        }
-
+        await reader.CommitAsync();
         if (writer.HasEscapedRaw && !_hasNotedEscapes)
         {
             _hasNotedEscapes = true;

@@ -41,21 +41,6 @@ public sealed class DemoTests : IDisposable
         Assert.Empty(Directory.EnumerateFileSystemEntries(_temporary.Root));
     }
 
-    [Fact]
-    public async Task Its_own_input_is_published_and_kept_on_request()
-    {
-        string input = _temporary.Write("input", "one\n\ntwo\r\nthree"u8);
-
-        using BftProcess process = BftProcess.Start(Demo("--input", input, "--keep", "--json"));
-        BftResult result = await process.EndAsync();
-
-        Assert.True(result.ExitCode == 0, result.ToString());
-        Assert.Equal(4, result.Events[^1].GetProperty("messages").GetInt64());
-        string folder = result.Events[^1].GetProperty("folder").GetString()!;
-        Assert.True(File.Exists(Path.Combine(folder, "cluster.yaml")));
-        Assert.True(File.Exists(Path.Combine(folder, "mallory.evidence")));
-    }
-
     private ProcessStartInfo Demo(params string[] arguments)
     {
         ProcessStartInfo start = BftProcess.StartInfo(["demo", .. arguments], ("TMPDIR", _temporary.Root));

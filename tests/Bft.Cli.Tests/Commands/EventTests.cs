@@ -119,9 +119,12 @@ public sealed class EventTests(RunningCluster running)
 
     private static long Number(JsonElement one, string name) => one.GetProperty(name).GetInt64();
 
-    private async Task<JsonElement[]> EventsAsync(params string[] arguments)
+    private Task<JsonElement[]> EventsAsync(params string[] arguments) => EventsAsync(_cluster, arguments);
+
+    /// <summary>Runs a command, whose events must have the fields that the page shows.</summary>
+    internal static async Task<JsonElement[]> EventsAsync(TestCluster cluster, string[] arguments)
     {
-        BftResult result = await _cluster.RunAsync([.. arguments, "--json"]);
+        BftResult result = await cluster.RunAsync([.. arguments, "--json"]);
         Assert.True(result.ExitCode == 0, result.ToString());
         Assert.All(result.Events, one => Assert.Contains(one.GetProperty("event").GetString() + ShapeOf(one), Page));
         return [.. result.Events];

@@ -77,7 +77,7 @@ public sealed class MonitoringTests
             ("OTEL_EXPORTER_OTLP_ENDPOINT", address),
         ];
         using TestCluster cluster = new();
-        await cluster.StartAsync(1, 2);
+        await cluster.StartAsync(1, 2, 3);
         using BftProcess witness = BftProcess.Start(BftProcess.StartInfo(["node", "--cluster", cluster.Yaml, "--index", "0"], settings));
         using BftProcess publisher = BftProcess.Start(BftProcess.StartInfo(["publish", "news", "-l", "-", "-c", cluster.Yaml, "-t", "100"], settings));
         await publisher.Input.WriteLineAsync("hello");

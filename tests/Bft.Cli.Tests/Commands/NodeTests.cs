@@ -48,7 +48,7 @@ public sealed class NodeTests : IDisposable
 
         NodeOptions usual = OptionsOf("--index", "1");
         Assert.Equal((_cluster.Yaml, _cluster.Folder.WitnessKey(1)), (usual.ClusterFile, usual.KeyFile));
-        Assert.Equal((_cluster.Folder.TlsCertificate(1), _cluster.Folder.TlsKey(1), Path.Combine(home, "data")), (usual.TlsCertificateFile, usual.TlsKeyFile, usual.DataDirectory));
+        Assert.Equal((Path.Combine(home, "tls.pem"), Path.Combine(home, "tls.key"), Path.Combine(home, "data")), (usual.TlsCertificateFile, usual.TlsKeyFile, usual.DataDirectory));
         Assert.Equal((null, 16 * 1024 * 1024), (usual.Listen, usual.ScrubBytesPerSecond));
 
         NodeOptions byFolder = OptionsOf("--key", home);
@@ -63,7 +63,7 @@ public sealed class NodeTests : IDisposable
         NodeOptions OptionsOf(params string[] arguments)
         {
             using Interruption interruption = new();
-            return NodeCommand.OptionsOf(new Session(BftCommand.Parse(["node", "--cluster", _cluster.Yaml, .. arguments], interruption), interruption));
+            return NodeCommand.OptionsOf(new Session(BftCommand.Parse(["node", "--cluster", _cluster.Yaml, .. arguments]), interruption));
         }
     }
 

@@ -16,10 +16,11 @@ public sealed class PatternCrashTests(ITestOutputHelper log)
     private static readonly string[] Members = ["m0", "m1", "m2"];
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Every_job_is_acknowledged_or_a_dead_letter_while_members_and_a_witness_are_killed()
     {
         const int PoisonEvery = 1000;
-        (int jobs, int rounds) = TestRun.Size((4000, 4), (100_000, 25));
+        (int jobs, int rounds) = (100_000, 25);
         using TestCluster cluster = new(["client", .. Members]);
         await File.AppendAllTextAsync(cluster.Yaml, "  group/mill: {publish: [m0, m1, m2], read: ['*'], retainBytes: 4000000}\n");
         await cluster.StartAsync(0, 1, 2, 3);
@@ -56,7 +57,7 @@ public sealed class PatternCrashTests(ITestOutputHelper log)
             await Task.WhenAll(live.Select(member => member.EndAsync()));
             all.Add(BftProcess.Start("consume", "jobs", "--group", "mill", "--json", "-i", "m0", "-c", cluster.Yaml, "--max-deliver", "50", "-t", "20"));
             JsonElement[] delivered = [.. (await Task.WhenAll(all.Select(member => member.EndAsync()))).SelectMany(JobsIn)];
-            BftResult dead = await cluster.RunAsync("subscribe", "dead/mill", "--json", "-t", "4", "-i", "client");
+            BftResult dead = await cluster.RunAsync("subscribe", "dead/mill", "--json", "--until-end", "-i", "client");
 
             IGrouping<int, JsonElement>[] done = [.. delivered.GroupBy(NumberOf)];
             int[] poison = [.. dead.Events.Where(one => one.TryGetProperty("payload", out _)).Select(NumberOf).Distinct().Order()];

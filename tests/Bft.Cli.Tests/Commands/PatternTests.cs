@@ -26,6 +26,44 @@ public sealed class PatternTests(RunningCluster running)
         Assert.Equal(20, (await _cluster.RunAsync("consume", "jobs", "-t", "3")).ExitCode);
     }
 
+    [Theory]
+    [InlineData("growing", "--retry-delay-max 3s", 1, 3)]
+    [InlineData("fixed", "--retry-delay 100ms", 0.1, 0.1)]
+    [InlineData("factor", "--retry-delay 100ms --retry-backoff 2.5", 0.1, 0.25)]
+    public async Task The_delay_after_a_failure_grows_unless_it_is_given_without_a_factor(string name, string options, double first, double second)
+    {
+        await _cluster.OkAsync("publish", name, "job");
+
+        BftResult worked = await _cluster.OkAsync(["consume", name, "--json", "-n", "2", "-t", "60", "--exec", "exit 127", .. options.Split(' ')]);
+
+        Assert.Equal([first, second], worked.Events.Select(one => one.GetProperty("retrySeconds").GetDouble()));
+    }
+
+    [Fact]
+    public async Task A_script_that_is_found_missing_at_the_first_job_stops_the_worker_and_costs_no_delivery()
+    {
+        await _cluster.OkAsync("publish", "deployed", "job");
+
+        BftResult stopped = await _cluster.RunAsync("consume", "deployed", "--max-deliver", "1", "-t", "60", "--exec", "read job; ./missing.sh");
+        BftResult mended = await _cluster.OkAsync("consume", "deployed", "--max-deliver", "1", "-t", "60", "-n", "1", "--json");
+
+        Assert.Equal(3, stopped.ExitCode);
+        Assert.Contains("./missing.sh does not exist", stopped.Error, StringComparison.Ordinal);
+        Assert.Equal(("job", 1), (mended.Events[0].GetProperty("payload").GetString(), mended.Events[0].GetProperty("deliveries").GetInt32()));
+    }
+
+    [Fact]
+    public async Task A_signal_that_also_ends_the_command_is_no_failure_of_its_job()
+    {
+        await _cluster.RunAsync("publish", "signalled", "job");
+
+        BftResult stopped = await _cluster.RunAsync(
+            "consume", "signalled", "--name", "signalled", "--json", "--max-deliver", "1",
+            "--exec", "(sleep 0.1; kill -TERM $PPID) >/dev/null 2>&1 & kill -TERM $$");
+
+        Assert.Equal((143, ""), (stopped.ExitCode, stopped.Output));
+    }
+
     [Fact]
     public async Task A_large_message_has_one_receipt_and_can_be_encrypted()
     {
@@ -55,11 +93,33 @@ public sealed class PatternTests(RunningCluster running)
             await _cluster.RunAsync(["publish", "table", .. message]);
         }
 
-        Assert.Equal("123", (await _cluster.RunAsync("subscribe", "table", "--dedupe", "5", "-n", "4", "--raw", "-t", "60")).Output);
+        BftResult deduplicated = await _cluster.RunAsync("subscribe", "table", "--dedupe", "5", "-n", "4", "--raw", "-t", "60");
+
+        Assert.Equal("123", deduplicated.Output);
+        Assert.Contains("skipped because an earlier one had the same payload and the id 'x'", deduplicated.Error, StringComparison.Ordinal);
         Assert.Equal("client  a  3\n", (await _cluster.RunAsync("subscribe", "table", "--last-per-key", "-n", "1", "-t", "60")).Output);
     }
 
+    [Fact]
+    public async Task Each_way_of_publishing_sends_the_delay()
+    {
+        await _cluster.OkAsync("encryption-key");
+        string[][] ways = [["--lines", "-"], ["--chunked"], ["--encrypt-to", "client", "--id", "7"]];
+        foreach (string[] way in ways)
+        {
+            await _cluster.RunAsync("job"u8.ToArray(), ["publish", "delayed", "--delay", "2h", .. way]);
+        }
+
+        IEnumerable<JsonElement> jobs = (await _cluster.OkAsync("subscribe", "delayed", "-n", "3", "--json", "-t", "60")).Events.Take(3);
+
+        Assert.All(jobs, job => Assert.Equal(TimeSpan.FromHours(2), job.GetProperty("due").GetDateTime() - job.GetProperty("time").GetDateTime()));
+    }
+
     [Theory]
+    [InlineData("consume jobs --exec ./missing.sh", 1, "./missing.sh does not exist")]
+    [InlineData("reply --exec ./missing.sh", 1, "./missing.sh does not exist")]
+    [InlineData("publish jobs -m x --delay -5s", 1, "not a valid duration")]
+    [InlineData("publish jobs --key k --delete --delay 5s", 1, "cannot be used with --delay")]
     [InlineData("consume jobs --group mill", 10, "\n  \"group/mill\": {publish:")]
     [InlineData("publish jobs -m x --group mill --capacity 2", 10, "\n  \"group/mill\": {publish:")]
     [InlineData("publish jobs -m x --encrypt-to nobody", 10, "no client named 'nobody'")]
@@ -67,6 +127,9 @@ public sealed class PatternTests(RunningCluster running)
     [InlineData("publish jobs --delete", 1, "--delete needs --key")]
     [InlineData("publish jobs --chunked -m x", 1, "cannot be used with --message")]
     [InlineData("consume jobs --exec true --concurrency 0", 1, "--concurrency must be")]
+    [InlineData("consume jobs --exec true --concurrency 4 --max-ack-pending 2", 1, "--max-ack-pending must be from 4")]
+    [InlineData("consume jobs --retry-backoff 0.5", 1, "--retry-backoff must be")]
+    [InlineData("consume jobs --retry-delay 5s --retry-delay-max 2s", 1, "must be at least --retry-delay")]
     [InlineData("subscribe jobs --last-per-key --cursor c", 1, "cannot be used with --cursor")]
     public async Task A_slip_gets_a_clear_error(string line, int code, string expected)
     {

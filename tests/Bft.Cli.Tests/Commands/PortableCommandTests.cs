@@ -43,16 +43,15 @@ public sealed class PortableCommandTests(RunningCluster running)
     [Fact]
     public void Only_the_commands_that_run_witnesses_need_Linux()
     {
-        using Interruption interruption = new();
         string[] commands =
-            [.. Cli.Commands.BftCommand.Parse([], interruption).RootCommandResult.Command.Subcommands.Select(one => one.Name)];
+            [.. Cli.Commands.BftCommand.Parse([]).RootCommandResult.Command.Subcommands.Select(one => one.Name)];
 
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
             [
-                "check", "committee", "completion", "consume", "context", "cursors", "dashboard", "encryption-key", "evidence", "export", "gateway",
-                "help", "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe", "topics", "verify",
-                "witness",
+                "check", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead", "encryption-key", "evidence", "export",
+                "gateway", "group", "help", "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe",
+                "topics", "verify", "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }

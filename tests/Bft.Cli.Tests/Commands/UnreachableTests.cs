@@ -22,18 +22,18 @@ public sealed class UnreachableTests
     public async Task What_was_signed_and_not_certified_is_finished_by_the_next_run_as_it_was_said()
     {
         using TestCluster cluster = new();
-        await cluster.StartAsync(0, 1, 2);
+        await cluster.StartAsync(0, 1, 2, 3);
         await cluster.RunAsync("publish", "other", "--message", "x"); // The start-up check must not use up the timeout below.
         using BftProcess publishing = BftProcess.Start("publish", "news", "--lines", "-", "--cluster", cluster.Yaml, "--timeout", "12s");
         await publishing.Input.WriteAsync("one\n");
         await publishing.Input.FlushAsync();
         BftResult one = await cluster.RunAsync("subscribe", "news", "--count", "1", "--raw", "--timeout", "30s");
-        await StopAsync(1, 2);
+        await StopAsync(1, 2, 3);
         await publishing.Input.WriteAsync("two\n");
         publishing.Input.Close();
         BftResult cut = await publishing.EndAsync();
 
-        await cluster.StartAsync(1, 2);
+        await cluster.StartAsync(1, 2, 3);
         BftResult next = await cluster.RunAsync("publish", "news", "--message", "three");
         BftResult all = await cluster.RunAsync("subscribe", "news", "--count", "3", "--raw", "--timeout", "30s");
 
@@ -53,16 +53,18 @@ public sealed class UnreachableTests
         }
     }
 
-    [Theory]
-    [InlineData("--json", true)]
-    [InlineData("--quiet", false)]
-    public async Task Notes_are_written_with_json_too_and_not_when_quiet(string option, bool isNoted)
+    [Fact]
+    public async Task Notes_are_written_with_json_too_and_not_when_quiet()
     {
         using TestCluster cluster = new();
 
-        BftResult result = await cluster.RunAsync("publish", "news", "--message", "x", "--timeout", "10s", option);
+        bool[] noted = await Task.WhenAll(IsNotedAsync("json"), IsNotedAsync("quiet"));
 
-        Assert.Equal(isNoted, result.Error.Contains("to report this publisher's earlier batches", StringComparison.Ordinal));
+        Assert.Equal([true, false], noted);
+
+        async Task<bool> IsNotedAsync(string option) =>
+            (await cluster.RunAsync("publish", option, "--message", "x", "--timeout", "10s", $"--{option}"))
+            .Error.Contains("to report this publisher's earlier batches", StringComparison.Ordinal);
     }
 
     [Fact]

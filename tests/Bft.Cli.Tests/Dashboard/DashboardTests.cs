@@ -96,6 +96,30 @@ public sealed class DashboardTests : IAsyncLifetime
     }
 
     [ProgramFact("chromium")]
+    public async Task A_group_shows_its_jobs_members_and_dead_letters_as_text()
+    {
+        await File.AppendAllTextAsync(_cluster.Yaml, "  group/mill: {publish: [client], read: ['*']}\n");
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("publish", "jobs<b>", Html);
+        await _cluster.OkAsync("publish", "jobs<b>", "later", "--delay", "1h");
+        using BftProcess member = BftProcess.Start("consume", "jobs<b>", "-g", "mill", "--max-deliver", "1", "--exec", "false", "-c", _cluster.Yaml);
+        await OpenAsync("dashboard", "--cluster", _cluster.Yaml);
+
+        await SeeAsync("#group-rows button", "1");
+        await SeeAsync("#group-rows", "client: idle");
+        await SeeAsync("#topic-rows", "group mill: 1 behind");
+        await _page.EvaluateExpressionAsync("document.querySelector('#group-rows button').click()");
+        await SeeAsync("#dead-rows", $"jobs<b>client1{Html[..32]}…The command exited with code 1.");
+
+        Assert.True(await _page.EvaluateExpressionAsync<bool>("!window.hacked && !document.querySelector('#groups img, #groups b')"));
+        await SaveAsync("groups");
+        await _page.SetViewportAsync(new ViewPortOptions { Width = 360, Height = 740 });
+        Assert.True(await _page.EvaluateExpressionAsync<bool>("document.documentElement.scrollWidth <= innerWidth"));
+        await SaveAsync("groups-narrow");
+        Assert.Empty(_problems);
+    }
+
+    [ProgramFact("chromium")]
     public async Task The_demo_has_load_readers_and_evidence_and_cleans_up()
     {
         await OpenAsync("demo", "--dashboard");

@@ -1,4 +1,5 @@
 using Bft.Cli.Tests.Support;
+using Bft.Gateway.Tests;
 using MQTTnet.Packets;
 
 namespace Bft.Cli.Tests.Gateway;
@@ -45,7 +46,7 @@ public sealed class GatewayFaultTests
         Assert.Contains("\"status\":504", await gateway.ShellAsync("curl -s -d x localhost:$HTTP/topics/t?timeout=2s"), StringComparison.Ordinal);
         await late.SendAsync(MqttPingReqPacket.Instance);
         await late.ReadAsync<MqttPingRespPacket>();
-        await cluster.StartAsync(2);
+        await cluster.StartAsync(2, 3);
         await late.ReadAsync<MqttPubAckPacket>();
 
         gateway.Process.Terminate();

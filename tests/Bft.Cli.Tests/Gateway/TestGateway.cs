@@ -1,11 +1,12 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Bft.Cli.Tests.Support;
+using Bft.Gateway.Tests;
 
 namespace Bft.Cli.Tests.Gateway;
 
 /// <summary>A `bft gateway` process on free ports of loopback.</summary>
-public sealed partial class TestGateway(TestCluster cluster, params string[] options) : IDisposable
+public sealed partial class TestGateway(TestCluster cluster, params string[] options) : IMqttServer, IDisposable
 {
     public BftProcess Process { get; private set; } = null!;
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using System.Text.Json;
 using Bft.Cli.Tests.Support;
 using Bft.Client;
 using Bft.Protocol.Membership;
@@ -33,6 +34,51 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
         async Task<BftResult> VerifyAsync(int code, byte[][] parts)
         {
             BftResult result = await _cluster.RunAsync("verify", "--show", _cluster.Write("edited", [.. header, .. parts.SelectMany(part => part), .. contents]));
+            Assert.True(result.ExitCode == code, result.ToString());
+            return result;
+        }
+    }
+
+    [Fact]
+    public async Task R2_links_expose_a_missing_or_moved_stream_and_say_what_lies_outside_the_file()
+    {
+        for (int i = 0; i < 3; i++)
+        {
+            // Without its journal, each run begins a stream that links to the one before.
+            await _cluster.OkAsync("publish", "linked", $"m{i}", "--data", Path.Combine(_cluster.Root, $"linked-{i}"));
+        }
+
+        byte[] export = (await _cluster.OkAsync("export", "linked", "--out", "-")).OutputBytes;
+        (byte[] header, byte[][] batches, _) = Split(export);
+
+        Assert.DoesNotContain("not the whole history", (await VerifyAsync(0, 0, 1, 2)).Output, StringComparison.Ordinal);
+        Assert.Matches("The stream [0-9a-f]{64} is missing", (await VerifyAsync(10, 0, 2)).Error);
+        Assert.Contains("which continues it", (await VerifyAsync(10, 2, 1, 0)).Error, StringComparison.Ordinal);
+        Assert.Contains("which continues it", (await VerifyAsync(10, 0, 2, 1)).Error, StringComparison.Ordinal);
+        string outside = $"links to batch 0 of stream {StreamOf(0)[..8]}, which lies outside it";
+        Assert.Contains(outside, (await VerifyAsync(0, 1, 2)).Output, StringComparison.Ordinal);
+
+        // An export may leave out the middle stream on purpose, and then declares that.
+        byte[] chosen = (await _cluster.OkAsync("export", "linked", "--from", $"{StreamOf(1)}:1", "--out", "-")).OutputBytes;
+        JsonElement verified = (await _cluster.OkAsync("verify", "--json", _cluster.Write("chosen", chosen))).Events.Single();
+        Assert.Equal(StreamOf(1), verified.GetProperty("outsideLinks").EnumerateArray().Single().GetProperty("target").GetString());
+        Assert.Equal("[0]", verified.GetProperty("epochs").GetRawText());
+
+        int BatchAt(int stream) => 5 + BinaryPrimitives.ReadInt32LittleEndian(batches[stream].AsSpan(1)) + 5;
+
+        string StreamOf(int stream) => Convert.ToHexStringLower(batches[stream], BatchAt(stream), 32);
+
+        // The editor renumbers the batches and writes a table of contents that fits.
+        async Task<BftResult> VerifyAsync(int code, params int[] streams)
+        {
+            byte[][] kept = [.. streams.Select(stream => batches[stream].ToArray())];
+            for (int i = 0; i < kept.Length; i++)
+            {
+                kept[i][BatchAt(streams[i]) + 40] = (byte)i;
+            }
+
+            IEnumerable<byte> contents = streams.SelectMany(stream => (byte[])[3, 48, 0, 0, 0, .. Convert.FromHexString(StreamOf(stream)), .. new byte[16]]);
+            BftResult result = await _cluster.RunAsync("verify", _cluster.Write("relinked", [.. header, .. kept.SelectMany(part => part), .. contents, 4, 0, 0, 0, 0]));
             Assert.True(result.ExitCode == code, result.ToString());
             return result;
         }

@@ -1,5 +1,6 @@
 // Starts the dashboard, and keeps its parts up to date while the page is visible.
 import { byId, call } from "./dom.js";
+import { refreshGroups } from "./groups.js";
 import { showMessages } from "./messages.js";
 import { showPlots } from "./plots.js";
 import { faultyWitnesses, refreshEvidence } from "./proofs.js";
@@ -43,4 +44,5 @@ window.addEventListener("hashchange", () => {
 void showMessages();
 void repeat(refreshStatus, 700, 0);
 void repeat(refreshTopics, 2000, 2);
+void repeat(refreshGroups, 2000, 2);
 void repeat(refreshEvidence, 5000, 2);

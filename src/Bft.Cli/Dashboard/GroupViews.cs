@@ -1,0 +1,125 @@
+using System.Diagnostics;
+using Bft.Cli.Groups;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Dashboard;
+
+/// <summary>A group's status, or why it is unknown.</summary>
+internal sealed record GroupReading(string Name, GroupStatus? Status, string? Problem);
+
+/// <summary>The dashboard's consumer groups, with their members and dead letters.</summary>
+internal sealed class GroupViews(BftClient client)
+{
+    private const string Prefix = "group/";
+
+    /// <summary>Each group costs calls to the witnesses, so the page shows at most this many.</summary>
+    private const int GroupsMax = 16;
+
+    private const int LettersMax = 100;
+
+    private static readonly GroupAdminOptions Brief = new() { ReadBytesMax = 4 << 20 };
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1), Limit = TimeSpan.FromSeconds(25);
+
+    private readonly Lock _gate = new();
+    private Task<(GroupReading[] Groups, bool HasMore)>? _last;
+    private long _staleAt;
+
+    /// <summary>All parts of the page, and all its tabs, share a reading. A slow one is kept for longer.</summary>
+    public Task<(GroupReading[] Groups, bool HasMore)> ReadAsync(CancellationToken cancellationToken)
+    {
+        lock (_gate)
+        {
+            if (_last is null || (_last.IsCompleted && Stopwatch.GetTimestamp() > Volatile.Read(ref _staleAt)))
+            {
+                _last = Task.Run(ReadAllAsync, CancellationToken.None);
+            }
+
+            return _last.WaitAsync(cancellationToken);
+        }
+    }
+
+    public async Task<object> PageAsync(CancellationToken cancellationToken)
+    {
+        (GroupReading[] groups, bool hasMore) = await ReadAsync(cancellationToken);
+        return new
+        {
+            HasMore = hasMore,
+            Groups = groups.Select(group => new
+            {
+                group.Name,
+                Shown = PlainText.Escape(group.Name),
+                group.Problem,
+                MayLackTopics = group.Status?.MayLackTopics == true,
+                Topics = (group.Status?.Topics ?? []).Select(ViewOf),
+            }),
+        };
+    }
+
+    public async Task<object> DeadLettersAsync(string group, CancellationToken cancellationToken)
+    {
+        await using MessageBus bus = client.CreateBus();
+        DeadLetterList list = await new GroupAdmin(bus, group).ListDeadLettersAsync(null, cancellationToken);
+        return new
+        {
+            list.Letters.Count,
+            Letters = list.Letters.Take(LettersMax).Select(letter => new
+            {
+                letter.Id,
+                Topic = PlainText.Escape(letter.Topic.Name),
+                Sender = PlainText.Escape(DeadLetterView.SenderOf(letter)),
+                letter.Deliveries,
+                Job = DeadLetterView.PreviewOf(letter),
+                Reason = PlainText.Escape(DeadLetterView.ReasonOf(letter)),
+            }),
+        };
+    }
+
+    private static object ViewOf(GroupTopicStatus topic) => new
+    {
+        Name = PlainText.Escape(topic.Topic.Name),
+        topic.IsProgressLost,
+        topic.IsExact,
+        topic.Open,
+        topic.Running,
+        topic.Delayed,
+        topic.DeadLetters,
+        OldestSeconds = (DateTimeOffset.UtcNow - topic.Oldest)?.TotalSeconds,
+        Members = topic.Members.Select(member => new
+        {
+            Name = PlainText.Escape(GroupShowCommand.NameOf(member)),
+            State = GroupShowCommand.StateOf(member),
+            member.Jobs,
+            member.Partitions,
+            AgeSeconds = (DateTimeOffset.UtcNow - member.LastHeard).TotalSeconds,
+        }),
+    };
+
+    private async Task<(GroupReading[], bool)> ReadAllAsync()
+    {
+        long begun = Stopwatch.GetTimestamp();
+        using CancellationTokenSource limit = new(Limit);
+        await using MessageBus bus = client.CreateBus();
+        TopicPage page = await client.GetTopicsAsync(Prefix, null, GroupsMax, limit.Token);
+        List<GroupReading> groups = [];
+
+        // A topic that only looks like a group's has no policy of its own.
+        foreach (TopicInfo progress in page.Topics.Where(one => client.Cluster.PolicyFor(one.Topic) is { Pattern: not "*" }))
+        {
+            string name = progress.Topic.Name[Prefix.Length..];
+            try
+            {
+                groups.Add(new GroupReading(name, await new GroupAdmin(bus, name, Brief).GetStatusAsync(null, limit.Token), null));
+            }
+            catch (Exception error) when (error is BftException or ArgumentException or OperationCanceledException)
+            {
+                groups.Add(new GroupReading(name, null, error is OperationCanceledException ? "The witnesses did not answer in time." : error.Message));
+            }
+        }
+
+        long now = Stopwatch.GetTimestamp();
+        Volatile.Write(ref _staleAt, now + (long)(Pause.TotalSeconds * Stopwatch.Frequency) + (2 * (now - begun)));
+        return ([.. groups], page.Next is not null);
+    }
+}

@@ -1,0 +1,115 @@
+using System.CommandLine;
+using Bft.Cli.Output;
+using Bft.Messaging;
+
+namespace Bft.Cli.Groups;
+
+/// <summary>`bft group show`: shows a group's members, jobs and dead letters in each of its topics.</summary>
+internal static class GroupShowCommand
+{
+    private static readonly Option<string?> Topic = new("--topic") { HelpName = "TOPIC", Description = "Show only this topic of jobs." };
+
+    public static Command Create() => new Subcommand(
+        "show", "Show a group's members, its open, running and delayed jobs, and its dead letters.", GroupConnection.Running(RunAsync))
+    {
+        Takes = [GroupConnection.Group, Topic, GroupConnection.DeadLetters, GroupConnection.Exact, .. GroupConnection.Client],
+        Examples = """
+            Examples:
+              bft group show mill
+              bft group show mill --topic jobs --json
+
+            The open jobs include the running and the delayed ones. A member is working if it holds jobs and was heard
+            within 10 s, and silent if it was not. An idle member writes nothing, so it may have crashed since it was last
+            heard. The other members find that out when a job waits for it.
+            """,
+    };
+
+    public static string NameOf(GroupMember member) => member.Name ?? member.Key.ToString()[..8];
+
+    public static string StateOf(GroupMember member) => member.State.ToString().ToLowerInvariant();
+
+    private static async Task RunAsync(Session session, GroupConnection group)
+    {
+        string? only = session.Get(Topic) is { } name ? group.Connection.ReadableTopic(name).Name : null;
+        GroupStatus status = await group.ReadAsync(stop => group.Admin.GetStatusAsync(only, stop));
+        TextTable topics = new("Topic", ">Open", ">Running", ">Delayed", ">Oldest job", ">Dead letters");
+        TextTable members = new("Member", "Stream", "Topic", "State", ">Last heard", ">Partitions", ">Jobs held");
+        foreach (GroupTopicStatus topic in status.Topics)
+        {
+            string dead = topic.DeadLetters is { } count ? Amounts.Number(count, !topic.IsExact) : "not readable";
+            topics.Add(topic.IsProgressLost ? [topic.Topic.Name, "progress lost", "", "", "", dead] :
+            [
+                topic.Topic.Name, Amounts.Number(topic.Open, !topic.IsExact), Amounts.Number(topic.Running),
+                Amounts.Number(topic.Delayed, !topic.IsExact), topic.Oldest is { } oldest ? $"{Amounts.Age(oldest)} ago" : "", dead,
+            ]);
+            foreach (GroupMember member in topic.Members)
+            {
+                members.Add(
+                    NameOf(member), member.Stream.ToString()[..8], topic.Topic.Name, StateOf(member) + (member.IsOldVersion ? " (0.2.0)" : ""),
+                    $"{Amounts.Age(member.LastHeard)} ago", Amounts.Number(member.Partitions), member.IsOldVersion ? "" : Amounts.Number(member.Jobs));
+            }
+
+            WriteJson(session, group.Admin.Group, topic);
+        }
+
+        topics.Show(session, $"The group '{group.Admin.Group}' has worked on no topic that has messages and that this identity may read.");
+        if (status.Topics.Count > 0)
+        {
+            session.Answer("");
+            members.Show(session, "No member is running.");
+        }
+
+        Explain(session, group.Admin.Group, status, isAll: only is null);
+    }
+
+    private static void Explain(Session session, string group, GroupStatus status, bool isAll)
+    {
+        if (status.Topics.Any(topic => topic.Members.Any(member => member.State == GroupMemberState.Idle)))
+        {
+            session.Say("An idle member writes nothing, so it may have crashed since it was last heard.");
+        }
+
+        if (status.Topics.Any(topic => !topic.IsExact))
+        {
+            session.Note("Only the first open jobs and dead letters were read, so more may be delayed or dead. --exact reads all.");
+        }
+
+        if (status.UnlistedTopics > 0)
+        {
+            session.Note($"Topics of the group that have no messages, or that this identity may not read, are left out ({status.UnlistedTopics:N0}).");
+        }
+
+        foreach (GroupTopicStatus lost in status.Topics.Where(topic => topic.IsProgressLost))
+        {
+            Session.Warn($"Retention has deleted progress of the group '{group}' in topic '{lost.Topic}'. `bft group reset` decides where it continues.");
+        }
+
+        if (status.MayLackTopics && isAll)
+        {
+            session.Note("Retention has deleted records of the group. Before it can work on a topic that is not listed, it needs `bft group reset`.");
+        }
+    }
+
+    private static void WriteJson(Session session, string group, GroupTopicStatus topic) => session.Event("group", fields =>
+    {
+        fields.WriteString("group", group);
+        fields.WriteString("topic", topic.Topic.Name);
+        fields.WriteBoolean("progressLost", topic.IsProgressLost);
+        fields.WriteNumberOrNull("open", topic.IsProgressLost ? null : topic.Open);
+        fields.WriteNumberOrNull("running", topic.IsProgressLost ? null : topic.Running);
+        fields.WriteNumberOrNull("delayed", topic.IsProgressLost ? null : topic.Delayed);
+        fields.WriteString("oldest", topic.Oldest?.UtcDateTime.ToString("O"));
+        fields.WriteNumberOrNull("deadLetters", topic.DeadLetters);
+        fields.WriteBoolean("estimated", !topic.IsExact);
+        fields.WriteObjects("members", topic.Members, member =>
+        {
+            MessageJson.WritePublisher(fields, member.Key, member.Name);
+            fields.WriteString("stream", member.Stream.ToString());
+            fields.WriteString("state", StateOf(member));
+            fields.WriteString("lastHeard", member.LastHeard.UtcDateTime);
+            fields.WriteNumber("partitions", member.Partitions);
+            fields.WriteNumber("jobs", member.Jobs);
+            fields.WriteBoolean("oldVersion", member.IsOldVersion);
+        });
+    });
+}

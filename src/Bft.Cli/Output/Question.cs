@@ -1,0 +1,13 @@
+namespace Bft.Cli.Output;
+
+/// <summary>Asks the person at the terminal before a step that cannot be undone.</summary>
+internal static class Question
+{
+    /// <summary>Returns whether the answer is yes.</summary>
+    public static async Task<bool> AskAsync(Session session, TerminalText question)
+    {
+        await Console.Error.WriteAsync($"{question} [y/N] ");
+        string? answer = await Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(session.Interrupted);
+        return answer?.Trim().ToLowerInvariant() is "y" or "yes";
+    }
+}
