@@ -60,7 +60,7 @@ internal abstract class HostileClient(SimulatedCluster cluster, int id, string n
     }
 
     /// <summary>Opens a call of its own for one request.</summary>
-    protected void Ask(int witness, ChannelKind kind, IFrame request) => Cluster.Network.Open(this, witness, kind, request);
+    public void Ask(int witness, ChannelKind kind, IFrame request) => Cluster.Network.Open(this, witness, kind, request);
 
     protected void Note(string what, in Lot lot, int witness = -1)
     {

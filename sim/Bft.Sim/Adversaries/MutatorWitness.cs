@@ -16,6 +16,7 @@ internal class MutatorWitness : WitnessParty
     private readonly FalseAnswers _answers;
     private readonly WitnessForgeries _forgeries;
     private readonly Stalls _stalls;
+    private readonly Mixtures _mixtures;
     private readonly SortedDictionary<(ChannelKind Kind, bool ToClient), List<byte[]>> _sent = [];
     private int _ppm;
     private int _answersPpm = -1;
@@ -28,6 +29,7 @@ internal class MutatorWitness : WitnessParty
         _answers = new FalseAnswers(cluster, cluster.SignerOf(index));
         _forgeries = new WitnessForgeries(cluster, this);
         _stalls = new Stalls(cluster, this);
+        _mixtures = new Mixtures(cluster, this);
     }
 
     protected AckForge Forge { get; }
@@ -83,7 +85,7 @@ internal class MutatorWitness : WitnessParty
 
     protected override void Send(Connection connection, IFrame frame)
     {
-        if (_stalls.Withholds(connection, frame) || _forgeries.TrySend(connection, frame))
+        if (_stalls.Withholds(connection, frame) || _forgeries.TrySend(connection, frame) || _mixtures.TrySend(connection, frame))
         {
             return;
         }

@@ -44,6 +44,7 @@ internal sealed class Authenticity : Checker
         string? why = record switch
         {
             BatchRecord { Batch: var batch } => Verify.Original(SignedStatement.From(batch.Statement)) ?? WhyForged(batch),
+            ReservedRecord reserved => Verify.Original(SignedStatement.From(reserved.Original)),
             SkippedRecord skipped => Verify.Original(SignedStatement.From(skipped.Statement)),
             PeerRootRecord root => Verify.Acks(root.Bundle.Encode()),
             JumpRecord jump => WhyForged(jump.Certificate),
@@ -67,7 +68,7 @@ internal sealed class Authenticity : Checker
         Judge(from, "sent", frame switch
         {
             BatchFrame { Batch: var batch } => Verify.Original(new SignedStatement(batch.Statement, batch.Signature))
-                ?? Verify.Body(batch.Statement.Span, batch.Body.Span),
+                ?? (batch.Body.IsEmpty && Facts.IsWitness(from) ? null : Verify.Body(batch.Statement.Span, batch.Body.Span)),
             CertifiedFrame certified => WhyForged(certified.Statements),
             RefusalFrame refusal => WhyForged(refusal.Original) ?? WhyForged(refusal.Live),
             StandingFrame standing => WhyForged(standing.Originals),

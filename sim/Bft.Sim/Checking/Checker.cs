@@ -319,9 +319,6 @@ internal abstract class RunFacts
     /// <summary>Tells whether a root of this run was signed with a stolen key.</summary>
     public bool IsStolen(ulong run) => Plan.TheftPpm > 0 && run == KeyThief.Run;
 
-    /// <summary>E6: tells whether a witness of the core acks no more in a stream, because an inventory called it retired.</summary>
-    public virtual bool IsBarred(StreamId stream) => false;
-
     /// <summary>It is correct, and is not left out when the core heals. It need not be in the last committee.</summary>
     public virtual bool IsReliable(int party) => IsInCore(party);
 
@@ -362,7 +359,7 @@ internal abstract class RunFacts
     /// <summary>The tip that a witness shows, or would show, for a stream; null when it stored nothing of it.</summary>
     public abstract BatchRef? StoredTip(int witness, StreamId stream);
 
-    /// <summary>A witness that is up remembers its ack of a batch; true as well where it need not: below its tip, in a stream that it retired.</summary>
+    /// <summary>A witness that is up remembers its ack of a batch; true as well below its tip.</summary>
     public virtual bool RemembersAck(int witness, BatchRef batch) => true;
 
     /// <summary>A witness that is up knows that it once lost its memory; true as well of one that is down.</summary>
@@ -379,6 +376,11 @@ internal abstract class RunFacts
 
     /// <summary>What a witness would replay if its power were cut now. The witness itself is not disturbed.</summary>
     public virtual WitnessContents? ContentsAfterPowerCut(int witness) => null;
+
+    /// <summary>Counts a point that some runs must reach.</summary>
+    public virtual void Probe(string name, int party)
+    {
+    }
 
     /// <summary>Lets a checker read what witnesses keep in their object stores.</summary>
     public virtual void ReadStores(Action read) => read();

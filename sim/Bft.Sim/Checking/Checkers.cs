@@ -30,6 +30,10 @@ internal static class Checkers
         new AccessControl(),
         new OneChain(),
         new TakeOvers(),
+        new Shares(),
+        new GoodParts(),
+        new FairVote(),
+        new Completeness(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

@@ -21,7 +21,6 @@ internal sealed class Durability : Checker
     private readonly HashSet<(int From, int Certificate)> _certificates = [];
     private readonly HashSet<BatchRef> _journaled = [];
     private readonly Dictionary<int, List<BatchRef>> _made = [];
-    private readonly HashSet<int> _crashed = [];
 
     private static readonly Comparer<BatchRef> BySlot = Comparer<BatchRef>.Create((left, right) => (left.Stream.ToString(), left.Sequence).CompareTo((right.Stream.ToString(), right.Sequence)));
 
@@ -81,8 +80,6 @@ internal sealed class Durability : Checker
         {
             LogOf(party).Crash();
         }
-
-        _crashed.Add(party);
 
         // What was not durable may have been kept: after the restart the journal is what it is.
         _journaled.UnionWith(_made.GetValueOrDefault(party) ?? []);
@@ -144,7 +141,9 @@ internal sealed class Durability : Checker
         }
 
         // Bodies below a floor that it adopted are never stored (S3).
-        if (!Facts.Plan.HasRetention && seen.Originals.Append(seen.Batch).FirstOrDefault(shown => shown is not null && !LogOf(from).HasBatch(shown.Batch)) is { } early)
+        if (!Facts.Plan.HasRetention
+            && seen.Originals.Append(seen.Batch).FirstOrDefault(shown => shown is not null && !LogOf(from).HasBatch(shown.Batch)) is { } early
+            && !IsBodiless(frame))
         {
             Fail($"{NameOf(from)} showed the original of {early.Batch} before its record was durable (W1).", from);
         }
@@ -168,10 +167,9 @@ internal sealed class Durability : Checker
             }
         }
 
-        if (Facts.IsWitness(party) && Facts.IsCorrect(party)
-            && LogOf(party).SureAcks.Where(batch => !Facts.RemembersAck(party, batch)).Order(BySlot).Cast<BatchRef?>().FirstOrDefault() is { } forgotten)
+        if (Facts.IsWitness(party) && Facts.IsCorrect(party))
         {
-            Fail($"{NameOf(party)} came back without its ack of {forgotten}, which was durable (W1, W9).", party);
+            CheckAcksRemembered(party, "came back");
         }
     }
 
@@ -191,7 +189,8 @@ internal sealed class Durability : Checker
         {
             for (int party = 0; party < Facts.Parties.Count; party++)
             {
-                if (Facts.IsWitness(party) && Facts.IsInCore(party) && _promised.Any(promised => Highest(promised.Key, promised.Value) is { } last && LacksTip(party, promised.Key, last.Slot)))
+                if (Facts.IsWitness(party) && Facts.IsInCore(party)
+                    && _promised.Any(promised => Highest(promised.Value) is { } last && LacksTip(party, promised.Key, last.Slot)))
                 {
                     return false;
                 }
@@ -214,6 +213,37 @@ internal sealed class Durability : Checker
             {
                 CheckKept(party, stream, promised);
             }
+
+            CheckAcksRemembered(party, "has ended");
+        }
+
+        foreach ((StreamId stream, SortedDictionary<ulong, Promised> promised) in _promised)
+        {
+            foreach ((ulong slot, Promised by) in promised)
+            {
+                CheckHeld(new BatchRef(stream, new Sequence(slot), by.Digest), by.By[0]);
+            }
+        }
+    }
+
+    /// <summary>A certified batch outlives its certificate, whoever had that.</summary>
+    private void CheckHeld(BatchRef batch, int by)
+    {
+        bool IsHeld(int witness) => !LacksTip(witness, batch.Stream, batch.Sequence.Value)
+            || (Facts.ContentsOf(witness) is { Store: var store } && store.TryFind(batch.Stream, out Storage.StreamLog? log)
+                && log.RecordedAboveTip().Any(held => held.Reference == batch));
+
+        if (!Enumerable.Range(0, Facts.Plan.AllWitnesses).Where(Facts.IsInCore).Any(IsHeld))
+        {
+            Fail($"No witness of the core has {batch}, which {NameOf(by)} held for certified.", by);
+        }
+    }
+
+    private void CheckAcksRemembered(int witness, string when)
+    {
+        if (LogOf(witness).SureAcks.Where(batch => !Facts.RemembersAck(witness, batch)).Order(BySlot).Cast<BatchRef?>().FirstOrDefault() is { } forgotten)
+        {
+            Fail($"{NameOf(witness)} {when} without its ack of {forgotten}, which was durable (W1, W9, W11).", witness);
         }
     }
 
@@ -248,7 +278,7 @@ internal sealed class Durability : Checker
 
     private void CheckKept(int witness, StreamId stream, SortedDictionary<ulong, Promised> promised)
     {
-        if (Highest(stream, promised) is not { } highest)
+        if (Highest(promised) is not { } highest)
         {
             return;
         }
@@ -268,6 +298,9 @@ internal sealed class Durability : Checker
             }
         }
     }
+
+    /// <summary>E6: a reserved original reveals no ack, so it may be shown at once.</summary>
+    private static bool IsBodiless(IFrame frame) => frame is BatchFrame { Batch.Body.IsEmpty: true };
 
     private bool LacksTip(int witness, StreamId stream, ulong highest) => Facts.StoredTip(witness, stream) is not { } tip || tip.Sequence.Value < highest;
 
@@ -291,11 +324,13 @@ internal sealed class Durability : Checker
         }
     }
 
-    /// <summary>The highest slot that somebody in the core holds for certified. What only a witness knows whom the core never hears again is not lost: that witness has it.</summary>
-    private (ulong Slot, int By)? Highest(StreamId stream, SortedDictionary<ulong, Promised> promised)
+    /// <summary>
+    /// Returns the highest slot that every witness of the core must store: one that a correct client or a witness of the core
+    /// held for certified. A witness outside the core is one of the f faults, and may have had the only certificate.
+    /// </summary>
+    private (ulong Slot, int By)? Highest(SortedDictionary<ulong, Promised> promised)
     {
-        // A limit of E6: a crash may have cost a publisher the only certificate of a batch that nobody acks again.
-        bool Counts(int party) => Facts.IsInCore(party) && !(Facts.IsPublisher(party) && _crashed.Contains(party) && Facts.IsBarred(stream));
+        bool Counts(int party) => Facts.IsWitness(party) ? Facts.IsReliable(party) : Facts.IsCorrect(party);
 
         foreach ((ulong slot, Promised by) in promised.Reverse())
         {

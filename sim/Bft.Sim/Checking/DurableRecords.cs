@@ -11,7 +11,6 @@ internal sealed class DurableRecords(RunFacts facts)
     private readonly List<WitnessRecord> _open = [];
     private readonly Queue<(ulong Mark, WitnessRecord Record)> _sealed = new();
     private readonly List<(ulong Mark, WitnessRecord Record)> _durable = [];
-    private readonly HashSet<StreamId> _forgotten = [];
     private readonly HashSet<StreamId> _skipped = [];
     private readonly SortedDictionary<StreamId, Sequence> _shownFloors = [];
     private readonly Dictionary<(int Peer, uint Epoch), (ulong Run, ulong Mark)> _lastRoots = [];
@@ -19,12 +18,10 @@ internal sealed class DurableRecords(RunFacts facts)
     public void Append(WitnessRecord record)
     {
         _open.Add(record);
-        _ = record switch
+        if (record is FloorRecord floor)
         {
-            ForgottenRecord forgotten => _forgotten.Add(forgotten.Stream),
-            FloorRecord floor => _skipped.Add(floor.Header.Id),
-            _ => false,
-        };
+            _skipped.Add(floor.Header.Id);
+        }
     }
 
     public void Seal(ulong mark)
@@ -119,13 +116,17 @@ internal sealed class DurableRecords(RunFacts facts)
         ChainRecord { Committee: { Epoch.Value: var epoch } } when contents.Epoch < epoch => $"the change to epoch {epoch} (E5)",
         TakenOverRecord { Epoch.Value: var epoch } when contents.Role.Memory.TakenOver.Value < epoch => $"its take-over for epoch {epoch} (E6)",
         KeptRecord { Batch: var batch } when !contents.Store.IsStored(batch.Slot) && contents.Role.Find(batch.Stream)?.IsKept(batch) != true => $"the kept batch {batch} (E6)",
-        BarredRecord { Header: var header } when !contents.Role.IsBarred(header) => $"the bar on {header.Id} (E6)",
+        SetAsideRecord { Tip: var tip } when !contents.Store.IsStored(tip.Slot) && !(contents.Role.Find(tip.Stream)?.SetAside?.Sequence >= tip.Sequence) =>
+            $"the tip {tip}, up to which it set a stream aside (E6)",
+        ReservedRecord { Original.Reference: var batch } when !contents.Store.IsStored(batch.Slot)
+            && (contents.Role.Find(batch.Stream) is not { } stream
+                || !(stream.IsKept(batch) || (stream.IsReserved(batch) && contents.Store.FindReserved(batch) is not null))) =>
+            $"the reserved batch {batch} (E6)",
         _ => null,
     };
 
-    private bool HasAck(WitnessContents contents, BatchRef batch, Sequence from) =>
-        _forgotten.Contains(batch.Stream)
-        || contents.Store.IsStored(batch.Slot)
+    private static bool HasAck(WitnessContents contents, BatchRef batch, Sequence from) =>
+        contents.Store.IsStored(batch.Slot)
         || (contents.Role.Find(batch.Stream)?.Claims.Contains(new AckStatement(batch, from)) == true
             && contents.Store.TryFind(batch.Stream, out StreamLog? log)
             && log.FindAboveTip(batch.Sequence, batch.Digest) is not null);

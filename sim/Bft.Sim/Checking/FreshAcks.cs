@@ -7,7 +7,8 @@ namespace Bft.Sim;
 
 /// <summary>
 /// A witness acks afresh only where it may: not before enough peers answered at a start, nor where it may have acked and lost its memory of it (W9); not behind a link whose target
-/// it does not store (W1), in a stream whose publisher it proved faulty (W10), or in an incarnation that it retired (W11).
+/// it does not store (W1), in a stream whose publisher it proved faulty (W10), or on its publisher's word alone in an incarnation that it retired (W11).
+/// It calls an incarnation retired only if it has retired that one or a higher one itself.
 /// </summary>
 /// <remarks>W9 is asked of every witness that follows the protocol, also of one whose disk was wiped, rolled back or damaged: those it is for.</remarks>
 internal sealed class FreshAcks : Checker
@@ -20,7 +21,10 @@ internal sealed class FreshAcks : Checker
 
     private readonly SortedDictionary<int, WitnessMemory> _memories = [];
     private readonly HashSet<(int Witness, BatchRef Batch)> _acked = [];
+    private readonly HashSet<(int Witness, BatchRef Batch)> _kept = [];
+    private readonly Dictionary<(object Stream, uint Epoch, BatchRef Batch), HashSet<int>> _counted = [];
     private (int Witness, BatchRef Batch) _overruled;
+    private (int Witness, VerifiedStatement? Batch) _offered;
 
     public override string Name => "fresh-acks";
 
@@ -33,6 +37,7 @@ internal sealed class FreshAcks : Checker
         bool isOverruled = Facts.Sightings.Find(batch.Digest)?.Previous is { } previous
             && Facts.ContentsOf(witness)?.Role.Find(previous.Stream) is { } stream
             && stream.AckedAt(previous.Sequence)?.Reference == previous && stream.Contradicts(previous);
+        _offered = (witness, batch.Statement);
         _overruled = isOverruled ? (witness, batch.Reference) : default;
     }
 
@@ -49,6 +54,9 @@ internal sealed class FreshAcks : Checker
                 break;
             case EvidenceRecord { Evidence: { Witness: null, Slot.Stream: var proven } }:
                 memory.Note(new Fact(FactKind.PublisherProven, proven));
+                break;
+            case KeptRecord kept:
+                _kept.Add((witness, kept.Batch));
                 break;
             case RetiredRecord { Header: var header }:
                 OnRetired(witness, memory, header);
@@ -70,6 +78,16 @@ internal sealed class FreshAcks : Checker
         }
     }
 
+    public override void OnAcksCounted(int witness, IReadOnlyList<CountedAck> acks)
+    {
+        // A faulty witness's ack does not count if it has shown another one for the slot.
+        foreach ((VerifiedAck ack, object stream) in acks.Where(counted => Facts.IsCorrect(counted.Ack.Witness.Value)))
+        {
+            _counted.TryAdd((stream, ack.Epoch.Value, ack.Batch), []);
+            _counted[(stream, ack.Epoch.Value, ack.Batch)].Add(ack.Witness.Value);
+        }
+    }
+
     public override void OnSealed(int witness, ulong mark)
     {
         WitnessMemory memory = MemoryOf(witness);
@@ -78,7 +96,7 @@ internal sealed class FreshAcks : Checker
         // Not when it was recorded: the target's tip may rise in the same step.
         foreach ((BatchRef batch, StreamId target, Ancestor link) in memory.Linked)
         {
-            if (Facts.IsCorrect(witness) && !(memory.StreamOf(target).Tip is { } tip
+            if (Facts.IsCorrect(witness) && !IsSetAside(witness, target) && !(memory.StreamOf(target).Tip is { } tip
                 && (tip.Sequence > link.Sequence || tip == new BatchRef(target, link.Sequence, link.Digest))))
             {
                 Fail($"{NameOf(witness)} acks {batch}, whose link leads to slot {link.Sequence} of {target}, which it does not store (W1).", witness);
@@ -110,6 +128,12 @@ internal sealed class FreshAcks : Checker
 
     public override void OnSent(int from, int to, IFrame frame, int bytes)
     {
+        if (frame is RefusalFrame { Reason: RefusalReason.Retired } refusal && Facts.IsCorrect(from)
+            && _offered is { Batch: { } offered } && (_offered.Witness, offered.Reference.Slot) == (from, refusal.Slot))
+        {
+            CheckRetired(from, offered);
+        }
+
         if (frame is not (AcksFrame or RefusalFrame) || !_memories.TryGetValue(from, out WitnessMemory? memory)
             || Facts.Sightings.Of(from, frame).Bundle is not { } bundle || bundle.Root.Witness != from)
         {
@@ -150,7 +174,7 @@ internal sealed class FreshAcks : Checker
                 Fail($"{NameOf(party)} came back and forgot that the publisher of {stream} is proven faulty (W10).", party);
             }
 
-            if (memory.Has(new Fact(FactKind.Retired, stream)) && !Facts.KnowsRetired(party, header))
+            if (memory.IsRetired(stream) && !Facts.KnowsRetired(party, header))
             {
                 Fail($"{NameOf(party)} came back and forgot that {stream} is retired (W11).", party);
             }
@@ -206,9 +230,13 @@ internal sealed class FreshAcks : Checker
             Fail($"{NameOf(witness)} acks {reference} of a publisher that it has proven faulty there (W10).", witness);
         }
 
-        if (Facts.IsCorrect(witness) && memory.Has(new Fact(FactKind.Retired, reference.Stream)))
+        if (memory.IsRetired(reference.Stream))
         {
-            Fail($"{NameOf(witness)} acks {reference} in an incarnation that it retired (W11).", witness);
+            memory.NoteAgain(FactKind.ListedAgain, reference.Stream);
+            if (Facts.IsCorrect(witness) && !HasSupport(witness, reference.Stream))
+            {
+                Fail($"{NameOf(witness)} acks {reference} in an incarnation that it retired (W11).", witness);
+            }
         }
 
         if (_overruled == (witness, reference))
@@ -219,7 +247,7 @@ internal sealed class FreshAcks : Checker
         memory.Note(new Fact(FactKind.Acked, reference.Stream));
         memory.Headers.TryAdd(reference.Stream, header);
         int live = memory.Headers.Count(known => known.Value.Publisher == header.Publisher && known.Value.Topic == header.Topic
-            && memory.Has(new Fact(FactKind.Acked, known.Key)) && !memory.Has(new Fact(FactKind.Retired, known.Key)));
+            && memory.Has(new Fact(FactKind.Acked, known.Key)) && !memory.IsRetired(known.Key));
         if (Facts.IsCorrect(witness) && live > Facts.Plan.LiveIncarnations)
         {
             Fail($"{NameOf(witness)} acks in {live} incarnations of one publisher and topic; {Facts.Plan.LiveIncarnations} are the most (W11).", witness);
@@ -233,10 +261,38 @@ internal sealed class FreshAcks : Checker
         }
     }
 
+    /// <summary>Tells whether the witness keeps a batch of a stream, or f + 1 others may have acked one that it had not.</summary>
+    private bool HasSupport(int witness, StreamId stream) => _kept.Any(kept => kept.Witness == witness && kept.Batch.Stream == stream)
+        || _acked.Any(acked => acked.Batch.Stream == stream && acked.Batch.Sequence.Value >= MemoryOf(witness).StreamOf(stream).End
+            && AckersBeside(witness, acked.Batch) > Facts.MembersFor(witness).FaultyMax);
+
+    private int AckersBeside(int witness, BatchRef batch) =>
+        Facts.MembersFor(witness).Members.Count(other => other != witness && (!Facts.IsCorrect(other) || _acked.Contains((other, batch))));
+
+    /// <summary>Tells whether a witness keeps a batch, or has counted the acks of f + 1 for it since its stream became known.</summary>
+    private bool MayBeCertified(int witness, BatchRef batch) => Facts.ContentsOf(witness)?.Role.Find(batch.Stream) is { } stream
+        && (stream.IsKept(batch) || (_counted.GetValueOrDefault((stream, Facts.EpochOf(witness), batch))?.Count ?? 0) > Facts.MembersFor(witness).FaultyMax);
+
+    /// <summary>E6: the checker of take-overs judges whether the witness had a reason for that.</summary>
+    private bool IsSetAside(int witness, StreamId stream) => Facts.ContentsOf(witness)?.Role.Find(stream)?.SetAside is not null;
+
+    private void CheckRetired(int witness, VerifiedStatement batch)
+    {
+        WitnessMemory memory = MemoryOf(witness);
+        StreamHeader header = batch.Statement.Header;
+        bool isLive = memory.Has(new Fact(FactKind.Acked, header.Id)) && !memory.IsRetired(header.Id);
+        bool isBelowMark = memory.Headers.Values.Any(other => (other.Publisher, other.Topic) == (header.Publisher, header.Topic)
+            && other.Incarnation >= header.Incarnation && memory.Has(new Fact(FactKind.Retired, other.Id)));
+        if (!IsSetAside(witness, header.Id) && (isLive || !isBelowMark || MayBeCertified(witness, batch.Reference)))
+        {
+            Fail($"{NameOf(witness)} refuses {batch.Reference} as retired without a reason of its own (W11).", witness);
+        }
+    }
+
     private void OnRetired(int witness, WitnessMemory memory, StreamHeader header)
     {
         StreamMemory stream = memory.StreamOf(header.Id);
-        memory.Note(new Fact(FactKind.Retired, header.Id));
+        memory.NoteAgain(FactKind.Retired, header.Id);
         memory.Headers.TryAdd(header.Id, header);
         if (Facts.IsCorrect(witness) && !Facts.Plan.HasClockJumps && stream.LastAck is var (sequence, at)
             && sequence >= stream.End && Facts.Now - at < (FreshMilliseconds - (Facts.Plan.PausePpm > 0 ? PauseMilliseconds : 0) - Facts.Plan.TickMilliseconds) * Millisecond)

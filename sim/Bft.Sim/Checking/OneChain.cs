@@ -110,8 +110,8 @@ internal sealed class OneChain : Checker
         }
 
         return earlier.Where(other => other.Kind == VoteKind.Confirmation).MaxBy(other => other.Attempt) is { } confirmed && confirmed.Change.Digest != change
-            && !_voters.Keys.Any(key => key.Epoch == epoch && key.Attempt > confirmed.Attempt && key.Attempt < vote.Attempt && HasQuorum(epoch, VoteKind.Approval, key.Attempt, change))
-            && !HasQuorum(epoch, VoteKind.Approval, vote.Attempt, change, without: witness)
+            && !_voters.Keys.Any(key => key.Epoch == epoch && key.Attempt > confirmed.Attempt && key.Change != confirmed.Change.Digest
+                && HasQuorum(epoch, VoteKind.Approval, key.Attempt, key.Change, without: key.Attempt == vote.Attempt ? witness : -1))
             ? "although it has confirmed another change (E3)"
             : null;
     }

@@ -55,7 +55,7 @@ internal static class OwnBody
             bool isWhole = true;
             foreach (int position in chunk.Positions)
             {
-                messages[position] = ReadRecord(records.Take(records.Packed()), chunk.Subject);
+                messages[position] = ReadRecord(records.Take(records.Packed()), FastHash.Of(chunk.Subject));
                 isWhole &= messages[position] is not null;
             }
 
@@ -66,6 +66,18 @@ internal static class OwnBody
         }
 
         return messages;
+    }
+
+    /// <summary>The subject of each message, by position, as the table names it.</summary>
+    public static string[] Subjects(SeenStatement statement, ReadOnlySpan<byte> body)
+    {
+        string[] subjects = new string[statement.MessageCount];
+        foreach (Chunk chunk in ReadTable(statement, body) ?? [])
+        {
+            chunk.Positions.ForEach(position => subjects[position] = Encoding.UTF8.GetString(chunk.Subject));
+        }
+
+        return subjects;
     }
 
     /// <summary>A hash over all parts of a message. <see cref="Messages"/> gives the same for its record.</summary>
@@ -143,7 +155,7 @@ internal static class OwnBody
                 return null;
             }
 
-            chunks.Add(new Chunk((int)offset, (int)length, positions, FastHash.Of(subject)));
+            chunks.Add(new Chunk((int)offset, (int)length, positions, subject.ToArray()));
             offset += length;
         }
 
@@ -151,5 +163,5 @@ internal static class OwnBody
         return isComplete && chunks.Count > 0 && chunks.Count + 1 == statement.ChunkCount ? chunks : null;
     }
 
-    private sealed record Chunk(int Offset, int Length, List<int> Positions, ulong Subject);
+    private sealed record Chunk(int Offset, int Length, List<int> Positions, byte[] Subject);
 }

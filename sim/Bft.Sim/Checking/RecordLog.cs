@@ -15,13 +15,12 @@ internal sealed class RecordLog
     private readonly HashSet<ulong> _runs = [];
     private readonly HashSet<(bool IsCertificate, BatchRef Batch)> _doubtful = [];
     private readonly HashSet<BatchRef> _doubtfulAcks = []; // of batches that were recorded before (E7)
-    private readonly HashSet<StreamId> _forgotten = [];
 
     /// <summary>The record of an ack is on the disk, or was kept by a crash.</summary>
     public bool HasAck(BatchRef batch) => _acked.Contains(batch);
 
     /// <summary>Acks whose record is on the disk for sure.</summary>
-    public IEnumerable<BatchRef> SureAcks => _acked.Where(batch => !_doubtful.Contains((false, batch)) && !_doubtfulAcks.Contains(batch) && !_forgotten.Contains(batch.Stream));
+    public IEnumerable<BatchRef> SureAcks => _acked.Where(batch => !_doubtful.Contains((false, batch)) && !_doubtfulAcks.Contains(batch));
 
     public bool HasBatch(BatchRef batch) => _stored.Contains(batch);
 
@@ -129,10 +128,6 @@ internal sealed class RecordLog
                     break;
                 case AckRecord ack:
                     _acked.Add(ack.Statement.Reference);
-                    break;
-                case ForgottenRecord forgotten:
-                    // W11: its acks are gone, also if an inventory makes the stream known again.
-                    _forgotten.Add(forgotten.Stream);
                     break;
                 case RunRecord run:
                     _runs.Add(run.Run.Value);

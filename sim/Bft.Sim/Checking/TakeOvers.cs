@@ -92,6 +92,12 @@ internal sealed class TakeOvers : Checker
             case KeptRecord kept:
                 _keptOrStored.Add(kept.Batch);
                 break;
+            case SetAsideRecord { Tip: var tip } when Facts.Plan.StoreRotPpm == 0 && Facts.IsCorrect(witness):
+                Fail($"{NameOf(witness)} sets {tip.Stream} aside, although only faulty witnesses can have called it damaged (E6).", witness);
+                break;
+            case ReservedRecord reserved:
+                _keptOrStored.Add(reserved.Original.Reference);
+                break;
             case CertificateRecord { Certificate: var certificate }:
                 CheckStolen(witness, certificate, "stores");
                 break;
@@ -211,19 +217,15 @@ internal sealed class TakeOvers : Checker
 
         foreach ((uint then, BatchRef batch) in acked.Where(each => each.Epoch < epoch))
         {
-            bool isHere = role.Find(batch.Stream) is { } stream && (stream.RecordedTip?.Sequence >= batch.Sequence || stream.IsKept(batch));
-            if (!isHere && MayBeCertified((then, batch)) && !IsClosed(role, batch))
+            bool isHere = role.Find(batch.Stream) is { } stream
+                && ((stream.SetAside ?? stream.RecordedTip)?.Sequence >= batch.Sequence || stream.IsKept(batch) || stream.IsReserved(batch));
+            if (!isHere && MayBeCertified((then, batch)))
             {
                 Fail($"{NameOf(witness)} {what} in epoch {epoch} without {batch}, which epoch {then} may have certified (E6).", witness);
                 return;
             }
         }
     }
-
-    /// <summary>W11 lets witnesses forget a retired stream, in which nobody acks again.</summary>
-    private bool IsClosed(Protocol.Roles.WitnessRole role, BatchRef batch) => Facts.Sightings.Find(batch.Digest) is { } seen
-        && new StreamHeader(Facts.Cluster, seen.Publisher, seen.Topic, new Incarnation((ulong)(seen.Incarnation >> 64), (ulong)(seen.Incarnation & ulong.MaxValue))) is var header
-        && (role.IsBarred(header) || role.IsRetired(header));
 
     private void CheckStolen(int party, VerifiedCertificate certificate, string verb)
     {

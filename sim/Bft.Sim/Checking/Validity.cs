@@ -44,7 +44,7 @@ internal sealed class Validity : Checker
     {
         foreach (Broadcast broadcast in _broadcasts.Where(broadcast => broadcast.Publisher == publisher))
         {
-            (broadcast.IsLost, broadcast.IsForgotten) = (broadcast.IsLost || !broadcast.IsCovered, true);
+            broadcast.IsLost |= !broadcast.IsCovered;
         }
     }
 
@@ -100,10 +100,6 @@ internal sealed class Validity : Checker
             {
                 Excuse("lost with the journal");
             }
-            else if (IsCertificateLost(broadcast))
-            {
-                Excuse("only certificate lost in a barred stream");
-            }
             else if (!IsDelivered(broadcast))
             {
                 return;
@@ -122,7 +118,8 @@ internal sealed class Validity : Checker
         return receiver < 0;
     }
 
-    private bool IsDue(Broadcast broadcast) => broadcast.IsCommitted && !broadcast.IsLost && !IsCertificateLost(broadcast) && Facts.IsCorrect(broadcast.Publisher) && (broadcast.IsCovered || Facts.IsInCore(broadcast.Publisher));
+    private bool IsDue(Broadcast broadcast) => broadcast.IsCommitted && !broadcast.IsLost
+        && Facts.IsCorrect(broadcast.Publisher) && (broadcast.IsCovered || Facts.IsInCore(broadcast.Publisher));
 
     /// <summary>A receiver that should have delivered it, has not, and did not skip it; −1 when there is none.</summary>
     private int FirstLacking(Broadcast broadcast)
@@ -139,10 +136,6 @@ internal sealed class Validity : Checker
 
         return -1;
     }
-
-    /// <summary>A limit of E6: a barred batch is stored only if its publisher still hands over its certificate.</summary>
-    private bool IsCertificateLost(Broadcast broadcast) => (broadcast.IsForgotten || !Facts.IsInCore(broadcast.Publisher)) && Facts.IsBarred(broadcast.Batch.Stream)
-        && !Enumerable.Range(0, Facts.Plan.AllWitnesses).Any(witness => Facts.IsInCore(witness) && Facts.StoredTip(witness, broadcast.Batch.Stream)?.Sequence >= broadcast.Batch.Sequence);
 
     /// <summary>Retention may have taken the batch itself, or its repeat in a later incarnation (P6).</summary>
     private bool IsSkipped(int receiver, Broadcast broadcast) =>
@@ -164,8 +157,5 @@ internal sealed class Validity : Checker
         public bool IsCovered { get; set; }
 
         public bool IsLost { get; set; }
-
-        /// <summary>Its publisher has lost its journal since.</summary>
-        public bool IsForgotten { get; set; }
     }
 }

@@ -53,6 +53,11 @@ internal sealed class WitnessMemory
 
     public bool Has(in Fact fact) => _known.Contains(fact);
 
+    /// <summary>W11: tells whether a stream was retired, and has not been listed again since.</summary>
+    public bool IsRetired(StreamId stream) => CountOf(FactKind.Retired, stream) > CountOf(FactKind.ListedAgain, stream);
+
+    public void NoteAgain(FactKind kind, StreamId stream) => Note(new Fact(kind, stream, CountOf(kind, stream)));
+
     public void Restore(ulong mark, bool isDiskLost)
     {
         // A commit that was under way at the crash may be whole on the disk: then the run goes on with it.
@@ -113,6 +118,17 @@ internal sealed class WitnessMemory
             stream.LastAck = null;
         }
     }
+
+    private int CountOf(FactKind kind, StreamId stream)
+    {
+        int count = 0;
+        while (Has(new Fact(kind, stream, count)))
+        {
+            count++;
+        }
+
+        return count;
+    }
 }
 
 /// <summary>What a witness must not forget once it is on its disk.</summary>
@@ -121,12 +137,14 @@ internal enum FactKind
     MemoryLost,
     PublisherProven,
     Retired,
+    ListedAgain,
     Acked,
 }
 
 /// <param name="Kind">What.</param>
 /// <param name="Stream">Where; default for what is so in all.</param>
-internal readonly record struct Fact(FactKind Kind, StreamId Stream);
+/// <param name="Time">Counts from 0, for what can happen to a stream more than once.</param>
+internal readonly record struct Fact(FactKind Kind, StreamId Stream, int Time = 0);
 
 /// <summary>How far one witness is in a stream.</summary>
 internal sealed class StreamMemory

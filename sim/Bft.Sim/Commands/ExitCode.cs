@@ -55,6 +55,10 @@ internal static class ExitCodes
         ["access-control"] = "a witness acked or served against its topic policy, or an excluded client was not told",
         ["one-chain"] = "two changes of committee were possible for one epoch, a member broke a rule of the vote, or no change came about",
         ["take-over"] = "a witness acked in a closed epoch, a new committee lacks what the old one may have certified, or a retired key had an effect",
+        ["shares"] = "a sender got more than its share of a limit, or lost some of its share to another",
+        ["good-parts"] = "a good item of a message did not count at once",
+        ["fair-vote"] = "a member confirmed a dropped proposal, or faulty members steered the vote or made a genuine vote count for nothing",
+        ["completeness"] = "a reader got other messages than its filter, start and end select, or a listing was false",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>

@@ -23,7 +23,7 @@ internal static class GroupsMode
 
         int code = totals.Violation is { } violation ? ExitCodes.Of(violation.Checker) : sim.Interruption.Code ?? (int)ExitCode.Ok;
         sim.Say(totals.Describe());
-        sim.Say(totals.Violation is null ? "No job was lost, and the jobs of each key ran in order." : $"Seed {totals.Seed} failed. {totals.Violation.Text}");
+        sim.Say(totals.Violation is { } failure ? $"Seed {totals.Seed} failed the check {failure.Property}. {failure.Text}" : "Every check held.");
         if (sim.IsJson)
         {
             await Console.Out.WriteLineAsync(JsonSerializer.Serialize(new { profile = Profiles.Groups, totals, exitCode = code }, JsonSerializerOptions.Web));
@@ -34,6 +34,9 @@ internal static class GroupsMode
 
     private static void Run(SimInvocation sim, SeedRange seeds, Totals totals)
     {
+#if PLANTED
+        Crypto.Planted.Active = PlantedBugs.Active.SingleOrDefault();
+#endif
         Stopwatch clock = Stopwatch.StartNew();
         for (totals.Seed = seeds.First; ; totals.Seed++)
         {

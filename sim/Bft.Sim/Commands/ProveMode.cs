@@ -78,7 +78,7 @@ internal static class ProveMode
     {
         ShrinkLimits limits = new() { Time = sim.Get(SimOptions.ShrinkTime) ?? new ShrinkLimits().Time, Stop = sim.Interruption.Token, Runs = sim.Get(SimOptions.NoShrink) ? 0 : new ShrinkLimits().Runs };
         BugProof[] found = [.. Enumerable.Range(0, searches).Select(i => new BugSearch(bug, limits).Run(first + ((ulong)i * SearchStride))).OrderBy(proof => proof.Found is null).ThenBy(proof => proof.Seeds)];
-        return found[searches / 2] with { IsRecordedRunFailing = RecordedRuns.Of(bug) is { } recorded ? new BugSearch(bug, limits).Find(recorded.Run)?.Checker == recorded.Checker : null };
+        return found[searches / 2] with { IsRecordedRunFailing = RecordedRuns.Of(bug) is { } recorded ? new BugSearch(bug, limits).Find(recorded.Run) == recorded.Checker : null };
     }
 
     /// <summary>A canary falsifies one report, which its own checker alone may notice.</summary>

@@ -45,7 +45,9 @@ internal static class SimCommand
         SimInvocation.Refuse(new Option[] { SimOptions.Profile, SimOptions.Scenario, SimOptions.Plan, SimOptions.Replay }.Count(sim.Has) > 1, "use only one of --profile, --scenario, --plan and --replay.");
         SimInvocation.Refuse(sim.Get(SimOptions.Failures) < 1, "--failures must be at least 1.");
         SimInvocation.Refuse(sim.Get(SimOptions.Threads) is < 1 or > 1024, "--threads must be from 1 to 1024.");
-        if (sim.Get(SimOptions.Plant) is { } name)
+
+        // --prove checks the name itself, because it also takes a canary.
+        if (sim.Get(SimOptions.Plant) is { } name && !sim.Get(SimOptions.Prove))
         {
             SimInvocation.Refuse(!PlantedBugs.TryPlant(name), PlantedBugs.All.Count == 0 ? "this build has no planted bugs. Run ./bft sim in a checkout." : $"unknown planted bug '{name}'. See --list-plants.");
         }

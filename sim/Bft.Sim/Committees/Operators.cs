@@ -2,7 +2,7 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Sim;
 
-/// <summary>The operators of all witnesses. They start followers, approve changes, and switch leavers off.</summary>
+/// <summary>The operators of all witnesses. They start followers, approve and drop proposals, and switch leavers off.</summary>
 internal sealed class Operators(SimulatedCluster cluster)
 {
     private const int Entity = 58;
@@ -10,17 +10,27 @@ internal sealed class Operators(SimulatedCluster cluster)
     private const long StepNanoseconds = 60 * Millisecond;
     private const long AttemptNanoseconds = 3_000 * Millisecond;
 
-    private readonly SortedDictionary<int, CommitteeReport> _reports = [];
+    private readonly SortedDictionary<WitnessIndex, CommitteeReport> _reports = [];
     private readonly List<Votes> _proposals = [];
     private long _dueAt = -1;
     private long _proposeAt = -1;
     private long _quarrelUntil;
+    private bool _mayDrop;
+    private bool _isUrgent;
+    private bool _checksFirst; // whether they check readiness before they approve, as `bft committee approve` does
+    private bool _hasDropped;
+    private ApprovalRequest? _approval; // null during a quarrel
+    private bool _isChecked;
+    private long _storedAtProposal;
 
     /// <summary>The newest committee that a witness which follows the protocol has reported.</summary>
     public Committee Newest { get; private set; } = cluster.Committee;
 
     /// <summary>The proposals for the next change so far.</summary>
     public IReadOnlyList<Votes> Proposals => _proposals;
+
+    /// <summary>The plan that was or will be dropped before the next change, if any.</summary>
+    public DroppedPlan? Dropped { get; private set; }
 
     /// <summary>Tells whether the next change may begin. A scenario replaces it.</summary>
     public Func<bool> MayChange { get; set; } = () => true;
@@ -29,6 +39,10 @@ internal sealed class Operators(SimulatedCluster cluster)
     public bool IsDone => Epoch == cluster.Plan.Changes && !Leavers.Any();
 
     private uint Epoch => Newest.Epoch.Value;
+
+    private CommitteeSurvey Survey => new(Newest, _reports, cluster.Scheme);
+
+    private bool IsDropping => Dropped is not null && !_hasDropped;
 
     private Membership Members => cluster.MembersOf(Epoch)!;
 
@@ -71,13 +85,41 @@ internal sealed class Operators(SimulatedCluster cluster)
 
             // An urgent change does not wait for the followers.
             _proposeAt = now + (lot.Below(2) * lot.Between(0, 1_000) * Millisecond);
-            _quarrelUntil = _proposeAt + (lot.Chance(cluster.Plan.SplitVotePpm) ? lot.Between(200, 3_000) * Millisecond : 0);
+            PlanQuarrel(ref lot);
+            (_mayDrop, _isUrgent, _checksFirst) = (lot.Chance(cluster.Plan.DroppedPlanPpm), lot.Below(3) == 0, lot.Below(2) == 0);
         }
 
-        if (_proposeAt >= 0 && now >= _proposeAt)
+        if (_proposeAt >= 0 && now >= _proposeAt && (!_mayDrop || DropPlan(ref lot)))
         {
             Propose(now < _quarrelUntil, ref lot);
         }
+
+        if (_approval is { } approval && !_isChecked)
+        {
+            _isChecked = Survey.ReadinessOf(approval.Proposal, _storedAtProposal).Allows(approval.Terms!.IsUrgent);
+        }
+    }
+
+    private void PlanQuarrel(ref Lot lot) =>
+        _quarrelUntil = _proposeAt + (lot.Chance(cluster.Plan.SplitVotePpm) ? lot.Between(200, 3_000) * Millisecond : 0);
+
+    /// <summary>Returns true when the dropped plan is over.</summary>
+    private bool DropPlan(ref Lot lot)
+    {
+        if (Dropped is null)
+        {
+            Dropped = new DroppedPlan(cluster, Survey, ref lot);
+            _proposals.Add(Dropped.Proposal);
+        }
+
+        if (!_hasDropped && Dropped.Step(Survey, ref lot))
+        {
+            Dropped.End();
+            (_hasDropped, _proposeAt) = (true, cluster.Simulation.Now);
+            PlanQuarrel(ref lot);
+        }
+
+        return _hasDropped;
     }
 
     private void Propose(bool isQuarrel, ref Lot lot)
@@ -89,9 +131,22 @@ internal sealed class Operators(SimulatedCluster cluster)
             return;
         }
 
-        Votes[] known = [.. _reports.Values.SelectMany(report => report.Votes)];
-        CommitteeChange change = Attempts.Binding(_reports.Values.Select(report => report.Votes), Newest.Size) ?? cluster.Schedule.ChangeAfter(Newest, 0);
-        _proposals.Add(Votes.Propose(change, Attempts.Next(known, Newest.Size)));
+        CommitteeSurvey survey = Survey;
+        if (survey.Binding is { } binding)
+        {
+            cluster.VoteCheck?.OnBinding(binding);
+        }
+
+        // A dropped change that no correct member has confirmed is never repeated, so another must be possible.
+        CommitteeChange change = survey.Repeatable is { } stalled && (stalled.Digest != Dropped?.Proposal.Change.Digest || Dropped.IsConfirmed(survey))
+            ? stalled
+            : cluster.Schedule.ChangeAfter(Newest, 0);
+        _proposals.Add(Votes.Propose(change, survey.NextAttempt));
+
+        // A change whose new keys are in reliable hands must come about without urgency, whatever the faulty members say.
+        _isUrgent |= _approval is not null && change.Members.Any(member => Newest.IndexOf(member.Key) is null && !cluster.IsReliable(member.Index.Value));
+        _approval = new ApprovalRequest(_proposals[^1]) { Terms = new ApprovalTerms(0, _isUrgent) };
+        (_isChecked, _storedAtProposal) = (!cluster.Plan.ChecksReadiness || !_checksFirst, survey.StoredBatches);
         _proposeAt = cluster.Simulation.Now + AttemptNanoseconds;
         if (_proposals[^1].Attempt > 1)
         {
@@ -103,38 +158,62 @@ internal sealed class Operators(SimulatedCluster cluster)
     {
         foreach (WitnessParty member in cluster.Witnesses.Where(witness => witness.IsUp && witness.PausedUntil <= cluster.Simulation.Now))
         {
-            if (lot.Below(2) == 0 && (Members.Contains(member.Identity) || member.Known.Epoch.Value > Epoch))
+            if (lot.Below(2) == 0 && (IsAsked(member) || member.Known.Epoch.Value > Epoch))
             {
                 Committee known = member.Known;
-                int age = cluster.Simulation.Now < _quarrelUntil ? lot.Below(3) : 0;
-                member.Ask(_proposals.ElementAtOrDefault(_proposals.Count - 1 - age), report => OnReport(member, known, report));
+                CommitteeMessage? command = Members.Contains(member.Identity) ? CommandFor(member, ref lot) : null;
+                cluster.VoteCheck?.OnCommand(command);
+                member.Ask(command, _approval?.Proposal, report =>
+                {
+                    if (!member.IsByzantine)
+                    {
+                        cluster.VoteCheck?.OnAnswered(member.Id, command, report);
+                    }
+
+                    OnReport(member, known, report);
+                });
             }
         }
     }
+
+    private bool IsAsked(WitnessParty witness) => Members.Contains(witness.Identity) || cluster.Schedule.JoinersAfter(Epoch).Contains(witness.Identity);
+
+    private CommitteeMessage? CommandFor(WitnessParty member, ref Lot lot) =>
+        IsDropping ? Dropped!.CommandFor(member)
+        : _approval is { } approval
+            ? (_isChecked ? approval with { Terms = new(member.ClockMs + ApprovalTerms.DefaultLifetimeMs, approval.Terms!.IsUrgent) } : null)
+        : _proposals.ElementAtOrDefault(_proposals.Count - 1 - lot.Below(3)) is { } rival ? new ApprovalRequest(rival)
+        : null;
 
     private void OnReport(WitnessParty witness, Committee known, CommitteeReport report)
     {
         if (known.Epoch.Value > Epoch && !witness.IsByzantine)
         {
-            (Newest, _dueAt, _proposeAt) = (known, -1, -1);
+            Dropped?.End();
+            (Newest, _dueAt, _proposeAt, Dropped, _hasDropped, _approval) = (known, -1, -1, null, false, null);
             _reports.Clear();
             _proposals.Clear();
         }
 
-        if (report.Epoch == Newest.Epoch && Members.Contains(witness.Identity))
+        if (report.Epoch == Newest.Epoch && IsAsked(witness) && (witness.Liar is { } liar ? liar.Votes.Bend(report) : report) is { } told)
         {
-            _reports[witness.Identity] = report;
+            _reports[witness.Index] = told;
         }
     }
 
-    /// <summary>E11: n − f members must have released a leaver. Byzantine members say so at once.</summary>
+    /// <summary>E11: Byzantine members release a leaver at once, and a leaver answers if it is reliable.</summary>
     private void SwitchLeaversOff()
     {
         foreach (WitnessParty leaver in Leavers)
         {
-            int agreeing = Members.Members.Count(member => cluster.All[member].IsByzantine || (_reports.TryGetValue(member, out CommitteeReport? report)
-                && (cluster.IsReliable(leaver.Id) ? report.Released.Contains(leaver.Index) : report.TakenOver == Newest.Epoch)));
-            if (agreeing >= Members.Responsive)
+            SortedDictionary<WitnessIndex, CommitteeReport> reports = new(_reports);
+            foreach (int witness in Members.Members.Where(member => cluster.All[member].IsByzantine)
+                .Concat(cluster.IsReliable(leaver.Id) ? [leaver.Identity] : []))
+            {
+                reports[new WitnessIndex(witness)] = new CommitteeReport(Newest.Epoch, Newest.Epoch, new WitnessSet(ulong.MaxValue), default, 0, []);
+            }
+
+            if (new CommitteeSurvey(Newest, reports, cluster.Scheme).MaySwitchOff(leaver.Index))
             {
                 cluster.Checks.ForEach(check => check.OnSwitchedOff(leaver.Id, Epoch));
                 cluster.Simulation.Probe("leaver switched off (E11)", leaver.Id);

@@ -72,6 +72,11 @@ internal sealed class StructuralHash
             return (hash, value) => hash.Add(FastHash.Of(MemoryMarshal.AsBytes(((string)value).AsSpan())));
         }
 
+        if (type.IsSubclassOf(typeof(Delegate)))
+        {
+            return (hash, value) => Array.ForEach(((Delegate)value).GetInvocationList(), hash.AddCall);
+        }
+
         if (LeafFor(type) is { } leaf)
         {
             return leaf;
@@ -155,6 +160,13 @@ internal sealed class StructuralHash
         }
 
         return Expression.Lambda<Action<StructuralHash, T>>(Expression.Block(steps), hash, value).Compile();
+    }
+
+    /// <summary>A delegate behaves as its method does on its target.</summary>
+    private void AddCall(Delegate call)
+    {
+        Add((ulong)call.Method.MetadataToken);
+        Walk(call.Target);
     }
 
     private void AddStatement(VerifiedStatement statement)

@@ -13,28 +13,40 @@ internal enum JobKind
 
     /// <summary>It crashes the process that runs it.</summary>
     Killer,
+
+    /// <summary>It needs no handler, like a part of a large message.</summary>
+    NoJob,
 }
 
-/// <summary>A job of a simulated topic, and what really happened to it.</summary>
-internal sealed class GroupJob(MessagePosition position, Offset after, byte[] key, JobKind kind, long publishedAtMs)
+/// <summary>A message of a simulated topic of jobs, or a retried dead letter.</summary>
+internal sealed class GroupJob(MessagePosition position, JobFacts facts, JobKind kind, long publishedAtMs)
 {
+    private readonly Dictionary<long, JobStory> _stories = [];
+
     public MessagePosition Position => position;
 
-    public Offset After => after;
+    public JobFacts Facts => facts;
 
-    public byte[] Key => key;
+    public JobRange Range => facts.Id.Range(facts.EndsBatch);
 
     public JobKind Kind => kind;
 
     public long PublishedAtMs => publishedAtMs;
 
-    public int Partition { get; } = Partitions.Of(key, position);
-
-    /// <summary>The job before it with the same stream and key.</summary>
+    /// <summary>The last job before it with the same stream and key that its sender did not delay.</summary>
     public GroupJob? Previous { get; init; }
 
-    public long? FirstDeliveredAtMs { get; set; }
+    /// <summary>For a retried dead letter, the generation of the progress in which it was retried.</summary>
+    public long? RetriedIn { get; init; }
 
-    /// <summary>Whether a handler has completed it, or its dead letter is stored.</summary>
-    public bool IsFinished { get; set; }
+    /// <summary>Whether retention has deleted it.</summary>
+    public bool IsDeleted { get; set; }
+
+    /// <summary>A reset begins a new generation of the progress, and with it a new story of each job.</summary>
+    public JobStory StoryIn(long generation) => _stories.TryGetValue(generation, out JobStory? known)
+        ? known
+        : _stories[generation] = new JobStory(this, generation) { IsFinished = kind == JobKind.NoJob || RetriedIn < generation };
+
+    public override string ToString() =>
+        FormattableString.Invariant($"{facts.Id.Stream.Low:x8}/{facts.Id.At.Sequence}/{facts.Id.At.Index}");
 }

@@ -1,147 +1,129 @@
 using Bft.Messaging;
-using Bft.Protocol.Model;
 
 namespace Bft.Sim.Groups;
 
-/// <summary>One simulated process of a group. It hosts a <see cref="WorkQueue"/> as <see cref="Consumer"/> does.</summary>
-internal sealed class GroupMember(GroupRun run, StreamId stream, ulong number)
+/// <summary>One simulated process of a group. It hosts a <see cref="QueueMember"/> as <see cref="Consumer"/> does.</summary>
+internal sealed class GroupMember
 {
-    private readonly WorkQueue _queue = new(number, run.Limits, isGroup: true);
-    private readonly long _startedAtMs = run.NowMs;
-    private readonly int _concurrency = run.Random.Next(1, 9);
-    private readonly Dictionary<StreamId, int> _history = run.Records.ToDictionary(records => records.Key, records => records.Value.Count);
-    private readonly Dictionary<StreamId, int> _heard = [];
-    private readonly Dictionary<StreamId, long> _deafUntilMs = [];
-    private readonly int[] _next = new int[run.Jobs.Count];
-    private readonly List<(QueuedJob Job, int Count, long EndMs)> _running = [];
-    private (byte[] Record, long AtMs)? _storing;
+    private readonly GroupRun _run;
+    private readonly RecordStream _stream;
+    private readonly QueueMember _member;
+    private readonly RecordFeed _records;
+    private readonly JobFeed _jobs;
+    private readonly Handlers _handlers;
+    private PendingRecord? _storing;
+    private long _skewMs;
     private long _cutOffUntilMs;
-    private int _reading;
+    private long _frozenUntilMs;
 
-    private long LocalMs => run.NowMs - _startedAtMs;
-
-    private bool IsCutOff => run.NowMs < _cutOffUntilMs;
-
-    private bool HasHistory => _history.All(records => _heard.GetValueOrDefault(records.Key) >= records.Value);
-
-    /// <summary>Holds back one stream of records, or cuts the member off from the cluster. Its handlers keep running.</summary>
-    public void Stall(StreamId? records, long untilMs) => _ = records is { } one ? _deafUntilMs[one] = untilMs : _cutOffUntilMs = untilMs;
-
-    /// <summary>Returns false if a job has crashed the process.</summary>
-    public bool TryStep()
+    public GroupMember(GroupRun run, RecordStream stream, JobTopic topic)
     {
-        _queue.OnTick(LocalMs);
+        (_run, _stream, Life) = (run, stream, new ProcessLife(topic, run.NowMs));
+        ulong number = (ulong)run.Random.NextInt64(1, long.MaxValue);
+        Life.Runs.Add(number);
+        _member = new QueueMember(number, topic.Subject, run.Plan.Settings, run.Plan.IsGroup);
+        (_records, _jobs) = (new RecordFeed(run, _member, topic), new JobFeed(run, _member.Intake, topic));
+        _handlers = new Handlers(run, _member, Life);
+        JumpClock();
+        run.Checkers.OnStarted(Life);
+    }
+
+    public ProcessLife Life { get; }
+
+    private bool IsCutOff => _run.NowMs < Math.Max(_cutOffUntilMs, _frozenUntilMs);
+
+    /// <summary>Cuts the member off from the cluster while its handlers run on, freezes it, or holds back one stream.</summary>
+    public void Stall(long untilMs)
+    {
+        List<RecordStream> streams = _run.Records.Streams;
+        switch (_run.Random.Next(streams.Count == 0 ? 2 : 3))
+        {
+            case 0:
+                _cutOffUntilMs = untilMs;
+                break;
+            case 1:
+                _frozenUntilMs = untilMs;
+                break;
+            default:
+                _records.Deafen(streams[_run.Random.Next(streams.Count)], untilMs);
+                break;
+        }
+    }
+
+    public void JumpClock() => _skewMs = _run.Random.NextInt64(-_run.Plan.SkewMaxMs, _run.Plan.SkewMaxMs + 1);
+
+    public void Step()
+    {
+        if (_run.NowMs < _frozenUntilMs)
+        {
+            return;
+        }
+
+        _member.SetTime(_run.NowMs - Life.StartedAtMs, GroupPlan.EpochMs + _run.NowMs + _skewMs);
+        Array.ForEach(_member.OnTick(), _handlers.OnOverrun);
         if (!IsCutOff)
         {
-            HearRecords();
-            ReadJobs();
-            StoreRecords();
-            while (run.Random.Next(2) == 0 && _queue.Jobs.DeadLetters.TryDequeue(out (QueuedJob Job, string Reason) dead))
+            StoreIf(_storing?.DueMs <= _run.NowMs);
+            _records.Step();
+            _jobs.Step();
+            if (_member.Dispatcher.DeadLetters.Count > 0 && _run.Random.Next(2) == 0)
             {
-                run.Checkers.OnDeadLetter((GroupJob)dead.Job.Content!, couldBeByCrashes: run.Crashes >= run.Limits.MaxDeliver);
-                _queue.Jobs.Finish(dead.Job);
+                _handlers.PublishDeadLetters();
             }
         }
 
-        return TryWork();
+        if (_member.HasLostProgress)
+        {
+            _run.Checkers.OnLostProgress(Life);
+            _run.Operator.OnLostProgress(Life.Topic);
+            End(isClean: false);
+        }
+        else if (!_handlers.TryStep())
+        {
+            End(isClean: false);
+        }
+        else
+        {
+            _storing ??= Send(_member.TryTakeRecord());
+        }
     }
 
-    /// <summary>A record that was on its way may or may not survive a crash.</summary>
+    /// <summary>A record that is on its way at a crash is stored, cut short, or left in the journal for the next process.</summary>
     public void End(bool isClean)
     {
-        isClean &= !IsCutOff && HasHistory;
-        if (_storing is { } storing && (isClean || run.Random.Next(2) == 0))
-        {
-            run.Store(stream, storing.Record);
-        }
-
+        isClean &= !IsCutOff;
         if (isClean)
         {
-            run.Store(stream, _queue.End());
+            _handlers.PublishDeadLetters();
+            StoreIf(_storing is not null);
+            _storing = Send(_member.End());
         }
+
+        StoreIf(_storing is not null && (isClean || (!IsCutOff && _run.Random.Next(2) == 0)));
+        if (_storing is not null && _run.Plan.IsGroup && _stream.Journaled is null)
+        {
+            _storing.StoreBeginning();
+            _stream.Journaled = _run.Random.Next(2) == 0 ? _storing : null;
+        }
+
+        _run.Checkers.OnEnded(Life, isClean);
     }
 
-    private void HearRecords()
+    private PendingRecord? Send(OutgoingRecord? record)
     {
-        foreach ((StreamId from, List<(long AtMs, GroupRecord Record)> records) in run.Records)
-        {
-            int next = _heard.GetValueOrDefault(from);
-            long upToMs = run.NowMs < _deafUntilMs.GetValueOrDefault(from) ? -1 : run.NowMs - run.Random.NextInt64(run.DelayMaxMs);
-            for (; next < records.Count && records[next].AtMs <= upToMs; next++)
-            {
-                _queue.OnRecord(from, records[next].Record, isLive: next >= _history.GetValueOrDefault(from));
-            }
-
-            _heard[from] = next;
-        }
+        Life.RecordsMade += record is null ? 0 : 1;
+        return record is null ? null : new PendingRecord(_run, _stream, Life.Topic.Subject, record.Parts, Life);
     }
 
-    private void ReadJobs()
+    private void StoreIf(bool isDue)
     {
-        bool isNewReading = _reading != (_reading = _queue.Reading);
-        for (int s = 0; s < _next.Length && _reading > 0; s++)
+        if (isDue)
         {
-            GroupJob[] jobs = run.Jobs[s];
-            _next[s] = isNewReading ? GroupRun.IndexOf(_queue.Start.GetValueOrDefault(jobs[0].Position.Stream)) : _next[s];
-            for (int left = run.Random.Next(12); left > 0 && _next[s] < jobs.Length && jobs[_next[s]].PublishedAtMs <= run.NowMs; left--, _next[s]++)
-            {
-                GroupJob job = jobs[_next[s]];
-                bool isWanted = _queue.Wants(job.Position, job.Partition);
-                if (isWanted && !_queue.Jobs.HasRoom)
-                {
-                    break;
-                }
-
-                ulong? key = job.Key.Length == 0 || run.Mistake == HostMistake.IgnoresKeys ? null : Partitions.HashOf(job.Key);
-                _queue.OnRead(job.Position.Stream, job.After, isWanted ? new QueuedJob(job.Position, job.After, job.Partition) { Key = key, Content = job } : null);
-            }
+            _stream.Journaled?.Store();
+            _storing!.Store();
+            (_stream.Journaled, _storing) = (null, null);
+            Life.RecordsStored++;
+            _member.OnStored();
         }
-    }
-
-    private void StoreRecords()
-    {
-        if (_storing is { } storing && storing.AtMs <= run.NowMs)
-        {
-            run.Store(stream, storing.Record);
-            _storing = null;
-            _queue.OnStored();
-        }
-
-        if (_storing is null && HasHistory && _queue.TryTakeRecord() is { } record)
-        {
-            _storing = (record, run.NowMs + run.Random.NextInt64(run.DelayMaxMs));
-        }
-    }
-
-    private bool TryWork()
-    {
-        foreach ((QueuedJob queued, int count, long _) in _running.Where(one => one.EndMs <= run.NowMs))
-        {
-            GroupJob job = (GroupJob)queued.Content!;
-            if (job.Kind == JobKind.Killer)
-            {
-                return false;
-            }
-
-            bool isDone = job.Kind == JobKind.Ordinary && (!run.HasFaults || run.Random.Next(10) > 0);
-            job.IsFinished |= isDone;
-            if (isDone || run.Mistake == HostMistake.AcksFailedJobs)
-            {
-                _queue.Jobs.OnAck(queued, count);
-            }
-            else
-            {
-                _queue.Jobs.OnFailed(queued, count, "failed", LocalMs + run.Random.Next(500));
-            }
-        }
-
-        _running.RemoveAll(one => one.EndMs <= run.NowMs);
-        while (_running.Count < _concurrency && _queue.TryTake() is { } next)
-        {
-            run.Checkers.OnDelivered((GroupJob)next.Content!, run.Mistake == HostMistake.HidesRepeats ? 1 : next.Count, run.NowMs);
-            _running.Add((next, next.Count, run.NowMs + run.Random.Next(run.HasFaults && run.Random.Next(30) == 0 ? 6000 : 300)));
-        }
-
-        return true;
     }
 }

@@ -16,4 +16,7 @@ internal enum ChannelKind
 
     /// <summary>A witness tells a peer (W7, W8).</summary>
     Exchange,
+
+    /// <summary>A query for topics or streams (R9).</summary>
+    Listing,
 }

@@ -13,7 +13,7 @@ internal sealed class Connection(Party client, Party server, ChannelKind kind, b
     public bool IsOpen { get; set; }
 
     /// <summary>A subscription and a fetch are read in order by what they are (R7); other calls only where the transport keeps order.</summary>
-    public bool IsOrdered { get; } = isOrdered || kind is ChannelKind.Bodies or ChannelKind.Tips or ChannelKind.Fetch;
+    public bool IsOrdered { get; } = isOrdered || kind is ChannelKind.Bodies or ChannelKind.Tips or ChannelKind.Fetch or ChannelKind.Listing;
 
     /// <summary>A frame was lost. Later ones may arrive before the call breaks, and make no sense without it.</summary>
     public bool HasGap { get; set; }

@@ -25,7 +25,7 @@ internal sealed class FrameText(ClusterId cluster)
         StandingFrame => "standing",
         StartFrame start => start.WithBodies ? "subscribe" : "subscribe tips",
         EndFrame end => $"end {end.Reason}",
-        CommitteeFrame committee => CommitteeMessage.TryParse(cluster, committee.Message.Span, out CommitteeMessage? message) ? Of(message) : "committee ?",
+        CommitteeFrame committee => committee.TryParse(cluster, out CommitteeMessage? message) ? Of(message) : "committee ?",
         HeartbeatFrame => "heartbeat",
         _ => frame.GetType().Name.Replace("Frame", "", StringComparison.Ordinal).ToLowerInvariant(),
     };
@@ -37,9 +37,14 @@ internal sealed class FrameText(ClusterId cluster)
 
     private static string Of(CommitteeMessage message) => message switch
     {
-        VotesMessage all => $"votes {string.Join(", ", all.Votes.Select(votes => $"{votes.Kind} {votes.Attempt}={votes.Change.Digest.ToString()[..4]} ×{votes.Signatures.Count}"))}",
+        VotesMessage all => "votes " + string.Join(", ", all.Votes.Select(
+                votes => $"{votes.Kind} {votes.Attempt}={votes.Change.Digest.ToString()[..4]} ×{votes.Signatures.Count}"))
+            + (all.Voter?.EndedAttempt > 0 ? $" ended {all.Voter.EndedAttempt}" : ""),
+        ReadinessQuestion asked => $"ready for attempt {asked.Proposal.Attempt}?",
+        ReadinessAnswer ready => $"ready with {ready.StoredBatches} batches",
         InventoryPage page => $"inventory (taken over {page.TakenOver.Value}, {page.Retired.Count} retired) {string.Join(' ', page.Tips.Select(Of))} open {string.Join(' ', page.Open.Select(Of))}",
         BatchQuestion question => $"question {string.Join(' ', question.Batches.Select(Of))}",
+        StatementsAnswer shown => $"statements {string.Join(' ', shown.Statements.Select(statement => Of(statement.Reference)))}",
         BatchAnswer answer => $"answer {string.Join(' ', answer.Batches.Select(Of))}",
         _ => "inventory wanted",
     };

@@ -124,7 +124,9 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         long delay = DelayOf(ref lot);
         bool isLost = lot.Chance(LossPpm) && !simulation.Choices.IsRemoved(lot.Id);
         bool isDoubled = lot.Chance(plan.DuplicatePpm) && mayFail && !connection.IsOrdered;
-        bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail;
+
+        // An old answer on a new call would be a witness's lie. TLS rules that out, and only the auditor relies on it.
+        bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail && connection.Client is not AuditorParty;
         if (IsCut(from.Id, to.Id) || isLost)
         {
             connection.HasGap = true;

@@ -33,6 +33,7 @@ public enum ChoiceStream
     Flood,
 
     ObjectStore,
+    Mixture,
 }
 
 /// <summary>One choice of a run. An entity is a party, a link, or whatever the stream counts by.</summary>

@@ -20,6 +20,8 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
     /// <summary>Whose key it holds: its own index, but for twins.</summary>
     public int Identity { get; init; } = id;
 
+    public Crypto.PublicKey Key => Cluster.KeyOf(this);
+
     /// <summary>It does what it likes, from the start.</summary>
     public bool IsByzantine { get; set; }
 
@@ -50,6 +52,9 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
 
     /// <summary>The newest committee that it knows. It is null for a hostile client, which calls in any epoch.</summary>
     public virtual Committee? Known => null;
+
+    /// <summary>The few checkers that see every input of this party.</summary>
+    public InputChecker[] InputChecks => IsByzantine ? [] : field ??= [.. Cluster.Checks.OfType<InputChecker>()];
 
     protected virtual bool MayStart => true;
 
@@ -161,6 +166,23 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
         foreach (Checker check in Cluster.ChecksOf(this))
         {
             check.OnTaken(Id, call.Server.Identity, call.Kind, reply);
+        }
+    }
+
+    /// <summary>Tells the checkers of a frame that this party is about to handle, or (without one) of a tick.</summary>
+    public void ReportInput(Connection? call = null, IFrame? frame = null, object? verified = null)
+    {
+        foreach (InputChecker check in InputChecks)
+        {
+            check.OnInput(new Input(this, call, frame, verified));
+        }
+    }
+
+    public void ReportHandled()
+    {
+        foreach (InputChecker check in InputChecks)
+        {
+            check.OnInputHandled();
         }
     }
 

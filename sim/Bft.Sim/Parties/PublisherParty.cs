@@ -36,6 +36,8 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
 
     public bool IsEnded { get; private set; }
 
+    public PublisherDriver Driver => _driver;
+
     /// <summary>P6: after one "retired" or "full" it waits so long for something to be covered, at least. Unit: nanoseconds.</summary>
     public static long PatienceNanoseconds(RunPlan plan) => (plan.RetiredTicks - 1L) * plan.TickMilliseconds * 1_000_000;
 
@@ -90,7 +92,9 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
 
     protected override void OnTick()
     {
+        ReportInput();
         _driver.OnTick(ClockMs);
+        ReportHandled();
         for (int witness = 0; witness < _calls.Length; witness++)
         {
             if (_known.TryMember(witness, out _) && _calls[witness] is null && Cluster.Simulation.Now >= _redialAt[witness])
@@ -161,12 +165,15 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
         }
 
         ReportTaken(connection, reply);
-        if (_driver.RepliesOf(witness).Verify(reply) is { } verified)
+        VerifiedReply? verified = _driver.RepliesOf(witness).Verify(reply);
+        ReportInput(connection, reply, verified);
+        if (verified is not null)
         {
             ReportValidated(connection, verified);
             _driver.OnReply(witness, verified);
         }
 
+        ReportHandled();
         SealSoon();
     }
 

@@ -15,6 +15,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 {
     private const long HandOverNanoseconds = 5_000_000_000;
     private const long SilenceMs = 2_000; // R4
+    private const int BatchOverheadBytes = 1_200;
     private const int NapEntity = 64; // and its own
 
     private readonly Dictionary<(int Witness, SubscriptionChannel Channel), Connection> _calls = [];
@@ -30,6 +31,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private bool _wasSlow;
 
     public Topic Topic { get; } = topic;
+
+    public ReceiverDriver Driver => _driver;
+
+    /// <summary>Tells whether answers to a witness's requests (R5) go out on this call.</summary>
+    public bool HandsOverOn(Connection call) => call.IsOpen && _handOvers.ContainsValue(call);
 
     public override Committee Known => _known;
 
@@ -62,7 +68,9 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
     protected override void OnTick()
     {
+        ReportInput();
         _driver.OnTick(SteadyMs);
+        ReportHandled();
         Read();
         (int watched, long silence) = (0, 0);
         foreach (Connection call in _calls.Values.Where(call => call.Kind == ChannelKind.Tips))
@@ -72,8 +80,10 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
         foreach (Checker check in Cluster.ChecksOf(this))
         {
+            // R3: the last frame that is read, and the body that a stream needs next, may each exceed a limit.
+            long batchBytes = ((long)Cluster.Plan.PayloadBytes * Cluster.Plan.MessagesPerBatch) + BatchOverheadBytes;
             check.OnAmount(Id, "bytes before the application", _driver.Credit.Bytes,
-                (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax);
+                (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax + (2 * batchBytes));
             check.OnWatching(Id, watched);
             check.OnAmount(Id, "milliseconds of waiting for a silent witness", silence, SilenceMs);
             check.OnAmount(Id, "statements of a stream", _driver.BufferedSlotsMax, (2 * Cluster.Plan.WindowSlots) - 1);
@@ -132,7 +142,9 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         {
             IPublishReply reply = FrameCodec.Decode<IPublishReply>(new ReadOnlySequence<byte>(bytes));
             ReportTaken(connection, reply);
+            ReportInput(connection, reply);
             _driver.OnHandOverReply(new WitnessIndex(SimulatedCluster.IndexOf(connection.Server)), reply);
+            ReportHandled();
             return;
         }
 
@@ -349,9 +361,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             }
 
             ReportTaken(connection, frame);
+            ReportInput(connection, frame);
             ReceivedFrame received = _validator.Read(call.Witness, call.Channel, frame);
             ReportValidated(connection, (object?)received.Range ?? received.Proof, received.Fault);
             _driver.OnReceived(received);
+            ReportHandled();
         }
     }
 

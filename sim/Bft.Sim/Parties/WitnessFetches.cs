@@ -58,6 +58,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
 
         // The end of a fetch is about the stream that was asked for, whichever it names.
         witness.ReportTaken(call, reply is FetchedFrame end ? end with { Stream = fetch.Request.Stream } : reply);
+        witness.ReportInput(call, reply);
         ValidatedFrame validated = fetch.Take(reply);
         witness.ReportValidated(call, validated.Input, validated.Fault);
         if (validated.Input is { } input)
@@ -65,6 +66,7 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
             apply(input);
         }
 
+        witness.ReportHandled();
         if (validated.Fault is not null || fetch.IsComplete)
         {
             End(call);
@@ -93,6 +95,10 @@ internal sealed class WitnessFetches(SimulatedCluster cluster, WitnessParty witn
     }
 
     public void Clear() => _calls.Clear();
+
+    /// <summary>The fetches of W8 that are under way.</summary>
+    public IEnumerable<FetchOrder> Running => _calls.Select(call => (FetchTask)call.ClientState!)
+        .Where(fetch => !fetch.IsAbandoned).Select(fetch => fetch.Order).OfType<FetchOrder>().Where(order => !order.IsToKeep);
 
     private void Measure()
     {

@@ -40,14 +40,20 @@ internal partial class WitnessParty
         Start();
     }
 
-    /// <summary>Its operator asks for a report, and first approves a proposal if there is one.</summary>
-    public void Ask(Votes? approved, Action<CommitteeReport> reply) => Act(Life, () => Apply(new ReportInput(approved, reply)));
+    /// <summary>Its operator asks for a report, after a command if there is one. The report proves a proposal's key, as the node's does.</summary>
+    public void Ask(CommitteeMessage? command, Votes? proposal, Action<CommitteeReport> reply) => Act(Life, () => Apply(new ReportInput(command, report =>
+        reply(report with
+        {
+            StoredBatches = _store.Streams.Sum(log => (long)log.End.Value),
+            Votes = proposal is null ? report.Votes : [.. report.Votes, _role.PossessionFor(proposal)],
+        }))));
 
     public override void Adopt(Committee newest) => Apply(new ChainInput(newest));
 
     public WitnessRole NewRole() => new(Cluster.Committee, Index, Signer, Cluster.NodeLimits)
     {
         OtherKeys = key => Cluster.Schedule.SignerOf(Index.Value, key),
+        FollowerKeys = Cluster.Plan.ChecksReadiness ? index => PeerRules.FollowerKeyOf(File, index) : null,
         MayPublish = stream => File.MayPublish(stream.Topic, stream.Publisher),
     };
 

@@ -22,6 +22,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     private readonly WitnessTestimony _testimony;
     private readonly List<Connection> _publishers = [];
     private readonly WitnessReaders _readers;
+    private readonly WitnessListings? _listings;
     private readonly WitnessFetches _fetches;
     private readonly Connection?[] _peers;
     private readonly long[] _redialAt;
@@ -39,7 +40,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     {
         Index = index;
         _testimony = new WitnessTestimony(cluster, this);
-        _readers = new WitnessReaders(cluster, this, Send);
+        _listings = cluster.Plan.AuditEveryMilliseconds > 0 ? new WitnessListings(cluster, this, Send) : null;
+        _readers = new WitnessReaders(cluster, this, _listings is null ? Send : _listings.Serve);
         _fetches = new WitnessFetches(cluster, this, Apply);
         _peers = new Connection?[cluster.Plan.AllWitnesses];
         _redialAt = new long[cluster.Plan.AllWitnesses];
@@ -50,6 +52,10 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     public BatchStore Store => _store;
 
     public WitnessRole Role => _role;
+
+    public PendingWriteBacks WriteBacks => _driver.WriteBacks;
+
+    public IEnumerable<FetchOrder> Fetches => _fetches.Running;
 
     public SimulatedObjectStore Bucket => field ??= new SimulatedObjectStore(Cluster, this);
 
@@ -129,6 +135,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 _testimony.OnPerformed(commit);
             },
         };
+        _listings?.OnStart(journal, _driver);
         Protocol.Model.Run run = NextRun(_role.Memory);
         _driver.Start(run, newest: _exported);
         _testimony.OnClock();
@@ -158,7 +165,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     protected override void OnTick()
     {
         _testimony.OnClock();
+        ReportInput();
         _driver.Tick(ClockMs);
+        ReportHandled();
         _scrub?.OnTick(found => Apply(new ScrubbedInput(found)));
         Tiering?.OnTick(found => Apply(new ScrubbedInput(found)));
         _testimony.OnTick();
@@ -175,6 +184,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         }
 
         _readers.OnTick();
+        _listings?.OnTick();
         _fetches.OnTick();
         Liar?.OnTick(OpenCalls);
         SealSoon();
@@ -248,7 +258,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     Cluster.Network.Send(connection, this, lie);
                 }
 
+                ReportInput(connection, request);
                 Take(connection, ((PublishValidator)connection.ServerState!).Take(request));
+                ReportHandled();
                 break;
             case ChannelKind.Exchange:
                 IExchangeRequest told = FrameCodec.Decode<IExchangeRequest>(message);
@@ -266,9 +278,17 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     Cluster.Network.Send(back, this, claim);
                 }
 
+                ReportInput(connection, told);
                 Take(connection, ((ExchangeValidator)connection.ServerState!).Take(told));
+                ReportHandled();
                 _testimony.Probes.IsTold = false;
                 _testimony.OnTold(told);
+                if (told is CommitteeFrame votes && !IsByzantine
+                    && connection.Client is WitnessParty { IsByzantine: true } sender && Known.Set.Contains(sender.Index))
+                {
+                    Cluster.VoteCheck?.OnHandled(Id, votes);
+                }
+
                 break;
             case ChannelKind.Fetch when connection.Client == this:
                 _fetches.OnReply(connection, FrameCodec.Decode<IFetchReply>(message), bytes.Length);
@@ -278,6 +298,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 break;
             case ChannelKind.Bodies or ChannelKind.Tips:
                 _readers.Begin(connection, FrameCodec.Decode<ISubscribeRequest>(message));
+                break;
+            case ChannelKind.Listing:
+                _listings!.Answer(connection, FrameCodec.Decode<IListRequest>(message));
                 break;
             default:
                 break;
@@ -383,7 +406,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             Cluster.ChecksOf(this).ForEach(check => check.OnServed(Id, connection.Client.Identity, connection.Kind, frame));
         }
 
-        if ((frame is CommitteeFrame message && Liar is { } liar ? liar.Bend(message) : frame) is { } leaving)
+        if ((frame is CommitteeFrame message && Liar is { } liar ? liar.Votes.Bend(message) ?? liar.Bend(message) : frame) is { } leaving)
         {
             Cluster.Network.Send(connection, this, leaving);
         }
@@ -397,6 +420,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     {
         CountedAck[] counted = _testimony.CountedOf(input);
         _testimony.OnOffered(input as BatchInput);
+        _listings?.OnAwake();
         _driver.Apply(input);
         _testimony.OnHandled(input as BatchInput);
         _testimony.OnCounted(counted);
@@ -441,6 +465,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         After(delay, () =>
         {
             commit.Perform();
+            _listings?.OnAwake();
             _isFlushing = false;
             _testimony.OnPerformed(commit);
             _sendsLeft = sendsLeft;
@@ -454,14 +479,19 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
     private void Answer(Connection connection, IFetchRequest request)
     {
-        if (request is FetchFrame fetch
+        if (request is FetchFrame padded && Liar?.PaddingFor(padded) is { } padding)
+        {
+            SendFetched(connection, padded, padding);
+            Send(connection, new FetchedFrame(padded.Stream, padded.From));
+        }
+        else if (request is FetchFrame fetch
             && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index).TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
         {
             try
             {
                 foreach (Served<IFetchReply> served in frames)
                 {
-                    Send(connection, served.Frame);
+                    SendFetched(connection, fetch, served.Frame);
                 }
             }
             catch (StoreDamageException)
@@ -472,6 +502,19 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         else
         {
             Cluster.Network.Close(connection);
+        }
+    }
+
+    private void SendFetched(Connection connection, FetchFrame fetch, IFetchReply frame)
+    {
+        bool isLost = Cluster.TakeOverFaults.IsBodyLost(fetch);
+        if (frame is not BatchFrame { Batch: var batch } || !(isLost || Liar?.HidesBody() == true))
+        {
+            Send(connection, frame);
+        }
+        else if (!isLost || !fetch.WithBodies)
+        {
+            Send(connection, StoredFrames.Original(new SignedStatement(batch.Statement, batch.Signature)));
         }
     }
 

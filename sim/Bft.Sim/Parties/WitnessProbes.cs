@@ -50,8 +50,8 @@ internal sealed class WitnessProbes(SimulatedCluster cluster, int party)
                 case KeptRecord:
                     Reach("open batch kept (E6)");
                     break;
-                case BarredRecord:
-                    Reach("retired incarnation taken over (E6)");
+                case ReservedRecord:
+                    Reach("slot reserved without a body (E6)");
                     break;
                 case AckRecord:
                     Reach("open batch acked in a new epoch (E7)");

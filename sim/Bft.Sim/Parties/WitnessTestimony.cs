@@ -11,6 +11,7 @@ namespace Bft.Sim;
 internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty witness)
 {
     private const int AckWindows = 2;
+    private const int PageEntriesMax = 2 * 2048;
     private const int SlotWindows = 6; // C3: two of what may come, four of what was left behind
 
     public WitnessProbes Probes { get; } = new(cluster, witness.Id);
@@ -20,6 +21,11 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
     public void OnDecided(WitnessEffects effects)
     {
         Probes.OnDecided(effects);
+        foreach (InputChecker check in witness.InputChecks)
+        {
+            check.OnDecided(effects);
+        }
+
         if (effects.Records.Count + effects.StoredTips.Count + effects.Evidence.Count == 0)
         {
             return; // as most inputs end
@@ -164,6 +170,7 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
             check.OnAmount(witness.Id, "slots with acks of a stream", ackedSlots, AckWindows * cluster.Plan.WindowSlots);
             check.OnAmount(
                 witness.Id, "acks of unknown streams", unknownAcks, RunPlan.UnknownAcksMax * witness.Known.Size.Count);
+            check.OnAmount(witness.Id, "entries of one inventory", role.PendingEntriesMax, cluster.Plan.InventoryPendingMax + PageEntriesMax);
             check.OnAmount(witness.Id, "slots of a stream", slots, SlotWindows * cluster.Plan.WindowSlots);
         }
     }

@@ -25,7 +25,8 @@ internal static class Workload
 
         return new Message(payload)
         {
-            Subject = batch % 2 == 0 ? lot.Of(["", "orders", "größe"]) : "one subject, so that chunks fill up",
+            Subject = plan.AuditEveryMilliseconds > 0 ? lot.Of(["", "orders", "größe", "fx", "fx/", "fx/eur", "fx/eur/usd", "fxx/eur"])
+                : batch % 2 == 0 ? lot.Of(["", "orders", "größe"]) : "one subject, so that chunks fill up",
             Key = payload.AsMemory(0, lot.Below(named)),
             ContentType = lot.Of(["", "text/plain"]),
             Headers =

@@ -12,11 +12,12 @@ internal static class Extras
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.
         bool hasLiar = plan.Byzantine.Any(kind => kind is AdversaryKind.Mutator or AdversaryKind.Colluder);
-        return plan with
+        return Audits(lot, plan) with
         {
             ForgeryPpm =
                 lot.Sometimes(Knob.ForgeryIsOn, hasLiar ? 9 : 1, 12) ? lot.Of(Knob.Forgery, 50_000, 150_000, 400_000) : 0,
             TrespassPpm = lot.Sometimes(Knob.TrespassIsOn, 1, 8) ? lot.Of(Knob.Trespass, 50_000, 200_000) : 0,
+            MixturePpm = hasLiar && lot.Sometimes(Knob.MixtureIsOn, 3, 4) ? lot.Of(Knob.Mixture, 100_000, 400_000) : 0,
         };
     }
 
@@ -64,13 +65,16 @@ internal static class Extras
         Witnesses = Math.Min(plan.Witnesses, 7),
     };
 
-    public static RunPlan Changes(PlanLot lot, RunPlan plan) => plan with
+    public static RunPlan Changes(PlanLot lot, RunPlan plan) => SoleHolder(lot, plan with
     {
+        TakeOverFaultPpm = lot.Of(Knob.TakeOverFault, 0, 300_000, 700_000),
         Changes = lot.Of(Knob.Changes, 1, 1, 2, 2, 3),
         Joiners = lot.Of(Knob.Joiners, 1, 3, 4, 8),
         SplitVotePpm = lot.Of(Knob.SplitVote, 0, 500_000, 1_000_000),
+        DroppedPlanPpm = lot.Of(Knob.DroppedPlan, 0, 500_000, 1_000_000),
+        ChecksReadiness = lot.Sometimes(Knob.ChecksReadiness, 1, 2),
         TheftPpm = plan.Byzantine.Count > 0 ? lot.Of(Knob.Theft, 0, 100_000, 500_000) : 0,
-    };
+    });
 
     /// <summary>Faults that go on after the core has healed.</summary>
     public static RunPlan Lasting(PlanLot lot, RunPlan plan)
@@ -85,6 +89,55 @@ internal static class Extras
                 ? lot.Of(Knob.Flood, 100_000, 400_000) / (plan.HasRealTimeouts ? 5 : 1) : 0,
             StallPpm = mayStall && lot.Sometimes(Knob.StallIsOn, 1, 3) ? lot.Of(Knob.Stall, 300_000, 1_000_000) : 0,
         };
+    }
+
+    /// <summary>In some seeds one witness keeps the history that the others soon delete, and in half of those no liar helps a late reader.</summary>
+    private static RunPlan SoleHolder(PlanLot lot, RunPlan plan)
+    {
+        if (plan.StoreRotPpm > 0 || !lot.Sometimes(Knob.SoleHolder, 1, 8))
+        {
+            return plan;
+        }
+
+        plan = plan with { WitnessesKeepingAll = 1, RetainMilliseconds = 500, RetainHistoryMilliseconds = 500 };
+        return plan.HasRealTimeouts || !lot.Sometimes(Knob.SilentBesideHolder, 1, 2) ? plan : plan with
+        {
+            Byzantine = [.. plan.Byzantine.Select(_ => AdversaryKind.Silent)],
+            Joiners = 0,
+            TakeOverFaultPpm = 1_000_000,
+
+            // W9: beside a silent witness nobody acks for the first 10 s, and the history must be older than the change.
+            ChaosMilliseconds = 30_000,
+            TickMilliseconds = 200,
+            Broadcasts = 20 * plan.Publishers,
+            BroadcastEveryMicroseconds = 1_000_000,
+        };
+    }
+
+    /// <summary>An auditor, mostly with messages of several subjects for its filters.</summary>
+    private static RunPlan Audits(PlanLot lot, RunPlan plan)
+    {
+        if (!lot.Sometimes(Knob.AuditIsOn, 1, 4))
+        {
+            return plan;
+        }
+
+        plan = plan with { AuditEveryMilliseconds = lot.Of(Knob.AuditEvery, 100, 400, 1_000) };
+        if (lot.Sometimes(Knob.AuditTopics, 1, 2))
+        {
+            // A liar needs the certificates of a second topic.
+            plan = plan with { Topics = 2, Publishers = Math.Max(plan.Publishers, 2) };
+        }
+
+        if (lot.Sometimes(Knob.AuditReboots, 1, 3))
+        {
+            // Wrong clocks matter only when more than f witnesses boot with one.
+            plan = plan with { CrashAllPpm = Math.Max(plan.CrashAllPpm, 200 * plan.TickMilliseconds), DownMilliseconds = Math.Min(plan.DownMilliseconds, 500) };
+        }
+
+        return lot.Sometimes(Knob.AuditSubjects, 3, 4)
+            ? plan with { HasRichMessages = true, MessagesPerBatch = Math.Max(plan.MessagesPerBatch, 3), PayloadBytes = Math.Max(plan.PayloadBytes, 200) }
+            : plan;
     }
 
     private static RunPlan Settings(PlanLot lot, RunPlan plan)

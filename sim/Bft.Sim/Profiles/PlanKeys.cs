@@ -109,10 +109,12 @@ internal static class PlanKeys
         new("LastingLossPpm", 0, Million, 0, "ppm of messages lost after the core has healed"),
         new("FloodPpm", 0, Million, 0, "ppm per tick, also after healing: Byzantine parties flood with what is never certified"),
         new("StallPpm", 0, Million, 0, "ppm of fetches and subscriptions that a Byzantine witness keeps alive without progress"),
+        new("MixturePpm", 0, Million, 0, "ppm of a Byzantine witness's frames that mix good items with worthless ones, or come amid a flood"),
         new("RetainMilliseconds", 0, Hour, 0, "ms for which bodies are kept; 0 keeps them for ever"),
         new("RetainHistoryMilliseconds", 0, Hour, 0, "ms for which statements and certificates are kept; 0 keeps them for ever"),
         new("WitnessesKeepingAll", 0, 13, 0, "witnesses that delete nothing, whatever the others do"),
         new("IsCompressed", 0, 1, 0, "true: publishers compress their batches"),
+        new("AuditEveryMilliseconds", 0, 60_000, 0, "pause of a client that lists topics and reads them to their end; 0: none"),
         new("HasRichMessages", 0, 1, 0, "true: messages have subjects, keys, content types and headers"),
         new("HasSmallLimits", 0, 1, 0, "true: batches of 64 KiB and 16 messages; 48 streams and 64 uncertified slots a publisher"),
         new("HasRealTimeouts", 0, 1, 0, "true: the product's default timeouts, which assume a tick of 20 ms; false: shorter ones"),
@@ -122,7 +124,10 @@ internal static class PlanKeys
         new("Joiners", 0, 12, 0, "further witnesses, which the changes may add"),
         new("ReplacedPerChange", 0, 7, 0, "members that each change replaces; with 0 the seed decides what a change does"),
         new("SplitVotePpm", 0, Million, 0, "ppm of changes in which the operators first approve rival proposals"),
+        new("DroppedPlanPpm", 0, Million, 0, "ppm of changes before which the operators approve another proposal, and drop it"),
+        new("ChecksReadiness", 0, 1, 0, "true: members confirm only a change whose proposed members are ready"),
         new("TheftPpm", 0, Million, 0, "ppm per tick of a Byzantine witness: it forges with retired keys"),
+        new("TakeOverFaultPpm", 0, Million, 0, "ppm of changes with a slow member, and of runs with a late reader or a lost body"),
     ];
 
     /// <summary>What is wrong with a plan; null when it is legal.</summary>

@@ -114,6 +114,18 @@ internal enum Knob
     Joiners,
     SplitVote,
     Theft,
+    MixtureIsOn,
+    Mixture,
+    DroppedPlan = 500,
+    ChecksReadiness,
+    AuditIsOn,
+    AuditEvery,
+    AuditSubjects,
+    AuditTopics,
+    AuditReboots,
+    TakeOverFault = 400,
+    SoleHolder,
+    SilentBesideHolder,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

@@ -25,7 +25,7 @@ internal static class Profiles
         ("committee", "a swarm in which the committee changes, with f Byzantine members in each committee"),
         ("committee-storage", "the committee changes while witnesses crash, lose their disks or never come back"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
-        (Groups, "consumer groups with crashes, delays and failing jobs; no witnesses are simulated"),
+        (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
     ];
 

@@ -1,44 +1,57 @@
 #if PLANTED
 using System.Diagnostics;
 using Bft.Crypto;
+using Bft.Sim.Groups;
 
 namespace Bft.Sim;
 
+/// <summary>A run of a profile or of a scenario.</summary>
+internal sealed record SeededRun(string Profile, ulong Seed);
+
 /// <summary>How one planted bug was found, or that it was not.</summary>
 /// <param name="Name">The bug.</param>
-/// <param name="Seeds">Seeds until it was found, each in the whole rotation; the median where there were several searches.</param>
+/// <param name="Seeds">Seeds until it was found; the median where there were several searches.</param>
 /// <param name="Found">The failing run; null when the budget was spent.</param>
 /// <param name="Checker">Who found it.</param>
 /// <param name="Events">Of the shrunk run; null when it was not shrunk.</param>
 /// <param name="Real">How long it all took.</param>
-internal sealed record BugProof(string Name, int Seeds, RunRequest? Found, string Checker, long? Events, TimeSpan Real)
+internal sealed record BugProof(string Name, int Seeds, SeededRun? Found, string Checker, long? Events, TimeSpan Real)
 {
     /// <summary>The recorded run still finds it, with the checker that is recorded; null when none is recorded.</summary>
     public bool? IsRecordedRunFailing { get; init; }
 }
 
-/// <summary>Plants a bug and looks for it: each seed in all profiles that stay within the model and in two scenarios, until a checker finds something.</summary>
+/// <summary>Plants a bug and looks for it: seed by seed in profiles and scenarios that stay within the model, until a checker finds something.</summary>
 internal sealed class BugSearch(string bug, ShrinkLimits limits)
 {
-    /// <summary>Seeds until a search gives up; each is tried in all profiles of the rotation.</summary>
-    public const int Budget = 200;
+    /// <summary>The number of seeds that a search tries in each profile before it gives up.</summary>
+    public const int Budget = 1000;
 
     private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
         "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys"];
+
+    private bool IsOfGroups => bug.StartsWith("group-", StringComparison.Ordinal);
 
     /// <summary>One search from a first seed on; a bug is found when a run fails that passes without it.</summary>
     public BugProof Run(ulong first)
     {
         long began = Stopwatch.GetTimestamp();
-        for (int i = 0; i < Budget && !limits.Stop.IsCancellationRequested; i++)
+
+        // Some bugs take hundreds of seeds in one profile, so the profile that found a bug last time is searched first.
+        string[][] rounds = IsOfGroups ? [[Profiles.Groups]]
+            : RecordedRuns.Of(bug)?.Run.Profile is { } last ? [[last], Rotation]
+            : [Rotation];
+        foreach (string[] plots in rounds)
         {
-            foreach (string profile in Rotation)
+            for (int i = 0; i < Budget && !limits.Stop.IsCancellationRequested; i++)
             {
-                RunRequest request = RequestOf(profile, first + (ulong)i);
-                if (Find(request) is { } found)
+                foreach (SeededRun run in plots.Select(plot => new SeededRun(plot, first + (ulong)i)))
                 {
-                    long? events = limits.Runs > 0 ? new Shrinker(Perform, limits).Shrink(request)?.Events : null;
-                    return new BugProof(bug, i + 1, request, found.Checker, events, Stopwatch.GetElapsedTime(began));
+                    if (Find(run) is { } checker)
+                    {
+                        long? events = limits.Runs > 0 && !IsOfGroups ? new Shrinker(Perform, limits).Shrink(RequestOf(run))?.Events : null;
+                        return new BugProof(bug, i + 1, run, checker, events, Stopwatch.GetElapsedTime(began));
+                    }
                 }
             }
         }
@@ -46,24 +59,29 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
         return new BugProof(bug, Budget, null, "", null, Stopwatch.GetElapsedTime(began));
     }
 
-    /// <summary>What a run finds of the bug; what it finds without the bug as well says nothing.</summary>
-    public Violation? Find(RunRequest request) => Perform(request, false).Violation is { } found && Sim.Run.Perform(request).Violation is null ? found : null;
+    /// <summary>Returns the checker that finds the bug in a run. What it finds without the bug as well says nothing.</summary>
+    public string? Find(SeededRun run) => WithBug(() => CheckerOf(run)) is { } checker && CheckerOf(run) is null ? checker : null;
 
-    private RunResult Perform(RunRequest request, bool withTrace)
+    private static string? CheckerOf(SeededRun run) => run.Profile == Profiles.Groups
+        ? new GroupRun(run.Seed).Run().Checkers.Violation?.Property
+        : Sim.Run.Perform(RequestOf(run)).Violation?.Checker;
+
+    private static RunRequest RequestOf(SeededRun run) =>
+        Scenarios.Find(run.Profile)?.RequestOf(run.Seed) ?? new RunRequest(run.Seed, Profiles.Draw(run.Profile, run.Seed)) { Profile = run.Profile };
+
+    private RunResult Perform(RunRequest request, bool withTrace) => WithBug(() => Sim.Run.Perform(request, withTrace));
+
+    private T WithBug<T>(Func<T> perform)
     {
         Planted.Active = bug;
         try
         {
-            return Sim.Run.Perform(request, withTrace);
+            return perform();
         }
         finally
         {
             Planted.Active = null;
         }
     }
-
-    /// <param name="plot">A profile, or a scenario.</param>
-    /// <param name="seed">All chance.</param>
-    public static RunRequest RequestOf(string plot, ulong seed) => Scenarios.Find(plot)?.RequestOf(seed) ?? new RunRequest(seed, Profiles.Draw(plot, seed)) { Profile = plot };
 }
 #endif

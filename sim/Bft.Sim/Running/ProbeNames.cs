@@ -3,6 +3,20 @@ namespace Bft.Sim;
 /// <summary>The points that some runs must reach, or the simulator does not test what it claims to.</summary>
 internal static class ProbeNames
 {
+    /// <summary>The limits that floods must reach.</summary>
+    public static IReadOnlyList<string> OfShares { get; } =
+    [
+        "acks of unknown streams overflow (C3)",
+        "held batch displaced (W4)",
+        "publisher's uncertified acks at their limit (C3)",
+        "publisher's streams at their limit (C3)",
+        "all streams at their limit (C3)",
+        "fetches from one peer at their limit (W8)",
+        "all fetches in use (W8)",
+        "client's hand-overs at their limit (R5)",
+        "witness's waiting tips at their limit (R4)",
+    ];
+
     public static IReadOnlyList<string> All { get; } =
     [
         "certified under partition",
@@ -27,13 +41,17 @@ internal static class ProbeNames
         "undecodable batch delivered (R1)",
         "history given up by a laggard (S3)",
         "stalled fetch abandoned (W8)",
+        .. OfShares,
         "segment evicted (S4)",
         "segment brought back (S4)",
+        "proposal dropped (E2)",
         "vote repeated in a higher attempt (E3)",
         "open batch kept (E6)",
-        "retired incarnation taken over (E6)",
+        "slot reserved without a body (E6)",
         "open batch acked in a new epoch (E7)",
         "certificate forged with retired keys (E8)",
         "leaver switched off (E11)",
+        "selection delivered (R8)",
+        "end reported as unconfirmed (R9)",
     ];
 }

@@ -203,6 +203,9 @@ public sealed record RunPlan
     /// <summary>Fetches and subscriptions that a Byzantine witness keeps alive without progress.</summary>
     public int StallPpm { get; init; }
 
+    /// <summary>Frames in which a Byzantine witness mixes good items with worthless ones, or that it sends amid a flood.</summary>
+    public int MixturePpm { get; init; }
+
     /// <summary>How long bodies are kept. Unit: milliseconds; 0 keeps them for ever.</summary>
     public int RetainMilliseconds { get; init; }
 
@@ -242,8 +245,20 @@ public sealed record RunPlan
     /// <summary>Changes in which the operators first approve rival proposals.</summary>
     public int SplitVotePpm { get; init; }
 
+    /// <summary>Changes before which the operators approve another proposal, and drop it.</summary>
+    public int DroppedPlanPpm { get; init; }
+
+    /// <summary>Members confirm only what is ready (E4). The runs without it show that safety does not depend on that.</summary>
+    public bool ChecksReadiness { get; init; }
+
     /// <summary>Per tick of a Byzantine witness: it forges with retired keys.</summary>
     public int TheftPpm { get; init; }
+
+    /// <summary>Per change, a member is slow. Per run, a reader is away, or the body of an open batch is lost.</summary>
+    public int TakeOverFaultPpm { get; init; }
+
+    /// <summary>The mean pause of a client that lists topics and reads them to their end (R8, R9). With 0 there is none.</summary>
+    public int AuditEveryMilliseconds { get; init; }
 
     public int AllWitnesses => Witnesses + Joiners;
 
@@ -269,6 +284,20 @@ public sealed record RunPlan
     public int StreamsPerPublisherMax => HasSmallLimits ? 48 : 65_536;
 
     public int UncertifiedSlotsMax => HasSmallLimits ? 64 : 16_384;
+
+    /// <summary>E6: the entries of one inventory that a member holds before it stops reading.</summary>
+    public int InventoryPendingMax => HasSmallLimits ? 8 : 65_536;
+
+    /// <summary>The limits that only a flood can reach are small too.</summary>
+    public bool HasSmallShares => HasSmallLimits && FloodPpm > 0;
+
+    public int UncertifiedBytesMax => HasSmallShares ? 512 * 1024 : 512 * 1024 * 1024;
+
+    public int StreamsMax => HasSmallShares ? 72 : 262_144;
+
+    public int StreamsGuaranteed => HasSmallShares ? 32 : 256;
+
+    public int ProvenStreamsMax => HasSmallShares ? 4 : 64;
 
     /// <summary>W8: the timeout of a fetch. The real one is a second.</summary>
     public int FetchTimeoutTicks => HasRealTimeouts ? 50 : 6;

@@ -7,6 +7,7 @@ namespace Bft.Sim;
 internal static class CommitteeChanges
 {
     private const string SwitchedOff = "leaver switched off (E11)";
+    private const string SpreadProbe = "batch of a retired stream stored by the new committee";
     private const string Kept = "open batch kept (E6)";
 
     private static readonly RunPlan Load = new()
@@ -24,6 +25,16 @@ internal static class CommitteeChanges
 
     private static readonly RunPlan Plotting = Colluding with { ByzantinePublishers = 1, Broadcasts = 6, ChaosMilliseconds = 8_000 };
 
+    private static readonly RunPlan Retiring = Plotting with
+    {
+        Changes = 1,
+        ReplacedPerChange = 1,
+        LiveIncarnations = 2,
+        HasSmallLimits = true,
+        TickMilliseconds = 200,
+        ChaosMilliseconds = 55_000,
+    };
+
     public static IReadOnlyList<Scenario> All { get; } =
     [
         new("committee-replaced-twice", "all witnesses are replaced under load, twice", Colluding with { ReplacedPerChange = 4 }, SwitchedOff),
@@ -31,9 +42,14 @@ internal static class CommitteeChanges
             Colluding with { SplitVotePpm = 1_000_000, PartitionPpm = 10_000 }, "vote repeated in a higher attempt (E3)"),
         new("committee-hidden-certificate", "a publisher signs two batches, and shows the certificate of one after two changes",
             Plotting, "hidden certificate stored") { Direct = HiddenCertificate },
-        new("committee-forgotten-stream", "a stream with a hidden certificate is retired and forgotten, and then all witnesses are replaced",
-            Plotting with { Changes = 1, ReplacedPerChange = 4, LiveIncarnations = 2, HasSmallLimits = true, TickMilliseconds = 200, ChaosMilliseconds = 45_000 },
-            "retired incarnation taken over (E6)") { Direct = ForgottenStream },
+        new("committee-forgotten-stream", "a stream with a hidden certificate is retired, and then all witnesses are replaced",
+            Retiring with { ReplacedPerChange = 4 }, Kept) { Direct = RetiredStream },
+        new("committee-late-certificate", "one witness stores a batch of a retired stream, and is cut off while the others change the committee",
+            Retiring, SpreadProbe) { Direct = OneWitnessStores },
+        new("committee-only-copy", "the same while retention would delete the body at that witness",
+            Retiring with { RetainMilliseconds = 500 }, SpreadProbe) { Direct = OneWitnessStores },
+        new("committee-slow-member", "a liar invents retirements and pads its inventory while a correct member is away, and a body is lost",
+            Plotting with { Byzantine = [AdversaryKind.Mutator], HasSmallLimits = true, TakeOverFaultPpm = 1_000_000 }, "slot reserved without a body (E6)"),
         new("committee-late-hand-over", "a publisher is cut off with a fresh certificate while all witnesses are replaced",
             Load with { ReplacedPerChange = 4 }, SwitchedOff) { Direct = LateHandOver },
         new("committee-false-inventories", "faulty members withhold, pad and fork their inventories",
@@ -59,18 +75,42 @@ internal static class CommitteeChanges
         });
     }
 
-    private static void ForgottenStream(Stage stage)
+    private static void RetiredStream(Stage stage) => HideAndRetire(stage, hidden =>
+    {
+        ConspiringPublisher puppet = stage.Puppet;
+        VerifiedBatch rival = puppet.Extend(puppet.Fork(hidden, 0, Sides.Both));
+        stage.When(() => stage.Cluster.Operators.IsDone, () => puppet.Send(rival, puppet.CorrectWitnesses));
+    });
+
+    private static void OneWitnessStores(Stage stage) => HideAndRetire(stage, hidden => stage.At(37_000, () =>
+    {
+        WitnessParty holder = (WitnessParty)stage.Cluster.All[FirstCorrect(stage).First()];
+        foreach (WitnessParty peer in stage.Correct.Where(peer => peer != holder))
+        {
+            stage.Cut(holder, peer, 15_000);
+            stage.Cut(peer, holder, 15_000);
+        }
+
+        Lot lot = stage.Lot;
+        BatchRef batch = hidden[Sequence.Zero].Reference;
+        if (stage.Conspiracy.Certify(batch, ref lot) is { } certificate)
+        {
+            stage.Puppet.Send(hidden.Covered(certificate).Frame, [holder.Id]);
+        }
+
+        stage.When(() => stage.Cluster.Operators.IsDone && stage.StoredCount(batch) >= stage.Enough + 1, () => stage.Reached(SpreadProbe));
+    }));
+
+    /// <summary>Further incarnations retire a stream with a hidden certificate, before the committee changes at 40 s.</summary>
+    private static void HideAndRetire(Stage stage, Action<Branch> then)
     {
         ConspiringPublisher puppet = stage.Puppet;
         stage.Cluster.Operators.MayChange = () => stage.Cluster.Now > 40_000_000_000;
         stage.At(1_000, () =>
         {
-            // A witness remembers one retired stream without a certificate, so there are two.
-            _ = Hide(stage);
             Branch hidden = Hide(stage);
             stage.Every(31_000, 1_000, () => puppet.Send(puppet.Extend(puppet.Begin(hidden.Header.Topic, Sides.Both)), puppet.CorrectWitnesses));
-            VerifiedBatch rival = puppet.Extend(puppet.Fork(hidden, 0, Sides.Both));
-            stage.When(() => stage.Cluster.Operators.IsDone, () => puppet.Send(rival, puppet.CorrectWitnesses));
+            then(hidden);
         });
     }
 

@@ -1,6 +1,5 @@
 using Bft.Crypto;
 using Bft.Protocol.Membership;
-using Bft.Protocol.Model;
 
 namespace Bft.Sim;
 
@@ -11,6 +10,13 @@ internal sealed partial class SimulatedCluster
 
     public Operators Operators { get; }
 
+    public TakeOverFaults TakeOverFaults => field ??= new TakeOverFaults(this);
+
+    /// <summary>A key that no cluster.yaml lists.</summary>
+    public ISigner Stranger => field ??= NewSigner(OutsiderNumber - 1);
+
+    public FairVote? VoteCheck => field ??= Checks.OfType<FairVote>().FirstOrDefault();
+
     public override bool AreChangesDone => Operators.IsDone;
 
     public override Membership? MembersOf(uint epoch) => epoch < Schedule.Committees.Count ? Schedule.Committees[(int)epoch] : null;
@@ -18,9 +24,6 @@ internal sealed partial class SimulatedCluster
     public override PublicKey KeyOf(int witness, uint epoch) => Schedule.SignerOf(witness, epoch).PublicKey;
 
     public override uint EpochOf(int party) => _parties[party].Known?.Epoch.Value ?? 0;
-
-    public override bool IsBarred(StreamId stream) => Plan.Changes > 0 && Witnesses.Any(witness =>
-        witness.IsUp && IsInCore(witness.Id) && witness.Role.Find(stream)?.Header is { } header && witness.Role.IsBarred(header));
 
     /// <summary>It is correct, and is not left out when the core heals.</summary>
     public override bool IsReliable(int party) => !_faulty.Contains(party) && !_outside.Contains(party);
@@ -33,6 +36,7 @@ internal sealed partial class SimulatedCluster
     {
         Simulation.Note(TraceKind.Note, party.Id, $"epoch {committee.Epoch.Value}: {string.Join(' ', committee.Members.Select(member => $"W{member}"))}");
         ChecksOf(party).ForEach(check => check.OnAdopted(party.Id, committee));
+        TakeOverFaults.OnAdopted(committee.Epoch.Value);
     }
 
     /// <summary>A leaver repairs nothing any more, so its damaged records are a fault of its committee.</summary>

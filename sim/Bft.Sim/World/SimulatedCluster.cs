@@ -41,7 +41,8 @@ internal sealed partial class SimulatedCluster : RunFacts
         ClientScheme = plan.ForgeryPpm > 0 ? new RememberedSignatures(Scheme, capacity: 64) : Scheme;
         int conspirator = plan.AllWitnesses + plan.Publishers + plan.Receivers;
         int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
-        int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 1 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0);
+        int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 2 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0)
+            + (plan.AuditEveryMilliseconds > 0 ? 1 : 0);
         for (int i = 0; i < usual + extras; i++)
         {
             ISigner signer = NewSigner(i);
@@ -71,6 +72,17 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (plan.StoreRotPpm > 0 && plan.WitnessesKeepingAll == 0)
         {
             Checks.Add(new Readable(this));
+        }
+
+        // Damaged records are deleted without waiting for the peers.
+        if (plan.HasRetention && plan.StoreRotPpm == 0)
+        {
+            Checks.Add(new OnlyCopies());
+        }
+
+        if (plan.Changes > 0)
+        {
+            Checks.Add(new InventoryShares());
         }
 
         if (plan.LocalBytes > 0)
@@ -223,9 +235,7 @@ internal sealed partial class SimulatedCluster : RunFacts
 
     public override bool RemembersAck(int witness, BatchRef batch) =>
         _parties[witness] is not WitnessParty { IsUp: true } party
-        || party.Role.Find(batch.Stream) is not { } stream
-        || stream.StoredEnd > batch.Sequence
-        || stream.AckedAt(batch.Sequence)?.Reference == batch;
+        || (party.Role.Find(batch.Stream) is { } stream && (stream.StoredEnd > batch.Sequence || stream.AckedAt(batch.Sequence)?.Reference == batch));
 
     public override bool KnowsMemoryLost(int witness) => _parties[witness] is not WitnessParty { IsUp: true } party || party.Role.LostMemory is not null;
 
@@ -247,6 +257,8 @@ internal sealed partial class SimulatedCluster : RunFacts
         party.Replay(disk, contents);
         return contents;
     }
+
+    public override void Probe(string name, int party) => Simulation.Probe(name, party);
 
     public override void ReadStores(Action read)
     {
@@ -305,6 +317,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         {
             Network.Admits = new Handshakes(this).Admits;
             Operators.Begin();
+            TakeOverFaults.Begin();
         }
 
         Simulation.RunUntil(Plan.ChaosMilliseconds * Millisecond, () => Violation is not null);
@@ -493,11 +506,17 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (Plan.FloodPpm > 0)
         {
             Add(new FloodingClient(this, _parties.Count, "F0"), isByzantine: true);
+            Add(new BurstingClient(this, _parties.Count, "F1"), isByzantine: true);
         }
 
         if (Plan.ForgeryPpm > 0)
         {
             Add(new ForgingClient(this, _parties.Count, "Z0"), isByzantine: true);
+        }
+
+        if (Plan.AuditEveryMilliseconds > 0)
+        {
+            Add(new AuditorParty(this, _parties.Count, "A0"), isByzantine: false);
         }
     }
 

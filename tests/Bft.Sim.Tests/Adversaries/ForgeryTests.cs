@@ -11,8 +11,8 @@ public sealed class ForgeryTests
     /// <summary>A statement counts with the signature beside it, as one original.</summary>
     private static readonly string[] PartsOfOtherFields = ["BatchFrame.Batch.Statement"];
 
-    /// <summary>These hold votes, which <see cref="CommitteeLiar"/> forges in runs that change the committee.</summary>
-    private static readonly string[] Votes = ["ChallengeFrame.Chain", "CommitteeFrame.Message", "HelloFrame.NextChange"];
+    /// <summary>These hold votes, which <see cref="VoteLiar"/> forges in runs that change the committee.</summary>
+    private static readonly string[] Votes = ["ChallengeFrame.Chain", "CommitteeFrame.Extension", "CommitteeFrame.Message", "HelloFrame.NextChange"];
 
     private static IEnumerable<(SignedField Field, Flaw Flaw)> AllForgeries =>
         SignedFields.All.SelectMany(one => SignedFields.FlawsOf(one.Credential).Select(flaw => (one, flaw)));

@@ -20,7 +20,7 @@ public sealed class OwnBoundsTests
             @"\b(Committee(Size)?|\w+Limits|AheadMax|PublisherPatience|\w+Options|(Ack|Batch|Evidence|Receipt)Verifier|Merkle(Tree)?|DecodedBody)[.(]",
             RegexOptions.ExplicitCapture,
             TimeSpan.FromMinutes(1));
-        string[] files = Directory.GetFiles(Path.Combine(Repository.Root, "sim/Bft.Sim/Checking"), "*.cs");
+        string[] files = Directory.GetFiles(Path.Combine(Repository.Root, "sim/Bft.Sim/Checking"), "*.cs", SearchOption.AllDirectories);
 
         Assert.NotEmpty(files);
         Assert.All(files, file => Assert.DoesNotMatch(product, File.ReadAllText(file)));

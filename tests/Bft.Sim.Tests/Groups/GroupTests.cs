@@ -5,12 +5,19 @@ namespace Bft.Sim.Tests;
 public sealed class GroupTests
 {
     [Fact]
-    public void No_job_is_lost_and_the_jobs_of_a_key_run_in_order()
+    public void Every_promise_of_a_group_holds()
     {
-        GroupRun[] runs = [.. Enumerable.Range(1, TestRun.Size(100, 5000)).Select(seed => new GroupRun((ulong)seed).Run())];
+        (bool hasTrouble, bool hasLostProgress, bool hasOutlivedRetention) = (false, false, false);
+        for (int seed = 1; seed <= TestRun.Size(200, 10_000); seed++)
+        {
+            GroupRun run = new GroupRun((ulong)seed).Run();
+            Assert.True(run.Checkers.Violation is null, $"Seed {seed}: {run.Checkers.Violation}");
+            hasTrouble |= run is { Crashes: > 0, Checkers: { Repeats: > 0, DeadLetters: > 0 } };
+            hasLostProgress |= run.Checkers.LostProgress > 0;
+            hasOutlivedRetention |= run.Checkers is { RetentionFits: true, IsConnected: true } && run.Records.Streams.Exists(stream => stream.Floor > 0);
+        }
 
-        Assert.All(runs, run => Assert.Null(run.Checkers.Violation));
-        Assert.Contains(runs, run => run is { Crashes: > 0, Checkers: { Repeats: > 0, DeadLetters: > 0 } });
+        Assert.Equal((true, true, true), (hasTrouble, hasLostProgress, hasOutlivedRetention));
     }
 
     [Fact]

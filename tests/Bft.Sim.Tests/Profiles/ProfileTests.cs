@@ -47,7 +47,8 @@ public sealed class ProfileTests
         Assert.All(PlanKeys.All.Where(key => key.IsWeight && key.Property != nameof(RunPlan.ObjectFaultPpm)), key =>
         {
             // Object stores and changes of committee have profiles of their own.
-            IEnumerable<RunPlan> drawn = key.Property is nameof(RunPlan.SplitVotePpm) or nameof(RunPlan.TheftPpm) ? Plans("committee") : plans;
+            IEnumerable<RunPlan> drawn = key.Property is nameof(RunPlan.SplitVotePpm) or nameof(RunPlan.TheftPpm) or nameof(RunPlan.TakeOverFaultPpm)
+                or nameof(RunPlan.DroppedPlanPpm) ? Plans("committee") : plans;
             int on = drawn.Count(plan => key.Get(plan) > 0);
             Assert.True(on > Seeds / 10 && on < Seeds * 19 / 20, $"{key.Name} is on in {on} of {Seeds} seeds.");
         });

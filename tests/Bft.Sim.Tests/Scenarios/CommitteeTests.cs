@@ -7,10 +7,19 @@ public sealed class CommitteeTests
     private const string SwitchedOff = "leaver switched off (E11)";
 
     [Fact]
-    public void E6_a_stream_that_the_old_committee_forgot_is_barred() => Passes("committee-forgotten-stream", 2, "retired incarnation taken over (E6)");
+    public void E6_the_open_batch_of_a_retired_stream_is_kept() => Passes("committee-forgotten-stream", 2, "open batch kept (E6)");
 
     [Fact]
-    public void E7_open_batches_are_certified_by_the_new_committee() => Passes("committee-replaced-twice", 2, "open batch acked in a new epoch (E7)");
+    public void E6_a_lost_body_and_a_padded_inventory_stop_no_take_over() => Passes("committee-slow-member", 2, "slot reserved without a body (E6)");
+
+    [Theory]
+    [InlineData("committee-late-certificate")]
+    [InlineData("committee-only-copy")]
+    public void E8_a_batch_that_one_witness_stored_before_a_change_reaches_the_new_committee(string scenario) =>
+        Passes(scenario, 2, "batch of a retired stream stored by the new committee");
+
+    [Fact]
+    public void E7_open_batches_are_certified_by_the_new_committee() => Passes("committee-replaced-twice", 1, "open batch acked in a new epoch (E7)");
 
     [Fact]
     public void E8_a_hidden_certificate_counts_two_changes_later() => Passes("committee-hidden-certificate", 2, "hidden certificate stored");
@@ -40,7 +49,7 @@ public sealed class CommitteeTests
     [InlineData("committee-storage")]
     public void Seeds_with_changes_of_committee_pass(string profile)
     {
-        for (ulong seed = 1; seed <= (TestRun.IsLong ? 600UL : 60); seed++)
+        for (ulong seed = 1; seed <= TestRun.Size(20UL, 600UL); seed++)
         {
             Violation? violation = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(profile, seed))).Violation;
             Assert.True(violation is null, $"seed {seed}: {violation}");

@@ -66,6 +66,12 @@ public sealed class SliceTests(ITestOutputHelper output)
         Assert.NotNull(result.Expected);
     }
 
+    [Theory]
+    [InlineData(3099)]
+    [InlineData(3618)]
+    public void R9_clock_jumps_before_a_reboot_make_no_reader_skip_a_batch(ulong seed) =>
+        Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw("swarm", seed))).Violation);
+
     [Fact]
     public void One_changed_bit_of_a_plan_changes_the_run()
     {

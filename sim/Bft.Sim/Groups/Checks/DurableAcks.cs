@@ -1,0 +1,33 @@
+namespace Bft.Sim.Groups;
+
+/// <summary>Promise 1: an acknowledged job comes again only if a crash came before the acknowledgement was saved.</summary>
+internal sealed class DurableAcks(GroupRun run) : GroupChecker(run, "no-duplication", "durable-acks")
+{
+    public override void OnDelivered(HandlerCall call)
+    {
+        if (!IsConnected(call))
+        {
+            return;
+        }
+
+        if (NowMs - call.Story.SavedAtMs > Plan.HeardWithinMs)
+        {
+            Fail($"Job {call.Story.Job} came again although every member had heard that it is finished.");
+        }
+
+        // A job whose time had ended may be on its way to another handler when the late acknowledgement comes.
+        if (call.Story.Calls.Exists(ack => ack is { Outcome: Outcome.Acked, IsForgotten: false } && (Plan.Settings.AwaitsHandlers || !ack.IsCancelled)))
+        {
+            Fail($"Job {call.Story.Job} came again although it was acknowledged, and no crash had lost that.");
+        }
+    }
+
+    public override void OnEnded(ProcessLife process)
+    {
+        if (!process.HasCrashed && process.Calls.Find(call => call is { Outcome: Outcome.Acked, Story.SavedAtMs: null }
+            && call.Story.Generation == process.Topic.Generation) is { } unsaved)
+        {
+            Fail($"A member stopped cleanly without saving that job {unsaved.Story.Job} was acknowledged.");
+        }
+    }
+}

@@ -1,0 +1,58 @@
+using Bft.Messaging;
+
+namespace Bft.Sim.Groups;
+
+/// <summary>Promise 2: in a connected group, no job waits while a worker is idle, unless a job with its key is before it.</summary>
+/// <remarks>
+/// Handing a job over takes some trips of a record, and finding a crashed member takes a roll call. Nothing is expected
+/// while a member of version 0.2.0 may live, while a job must run alone, or if the limits of open jobs are tiny.
+/// </remarks>
+internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity", "no-idle-worker")
+{
+    private long TripsMs => 1000 + (16 * (Plan.DelayMaxMs + GroupPlan.TickMs));
+
+    public override void OnTick()
+    {
+        foreach (JobTopic topic in !Run.Checkers.IsConnected || Plan.HasSmallBounds || Run.Checkers.LostProgress > 0 ? [] : Run.Topics)
+        {
+            Check(topic);
+        }
+    }
+
+    private void Check(JobTopic topic)
+    {
+        JobStory[] unsaved = [.. topic.Stories.Where(story => story is { SavedAtMs: null, Job.Kind: not JobKind.NoJob }
+            && !(story.Job.RetriedIn < topic.Generation) && story.Job.PublishedAtMs <= NowMs)];
+        ProcessLife[] processes = [.. Run.Checkers.Processes.Where(process => process.Topic == topic)];
+        bool isExcused = Array.Exists(unsaved, MustRunAlone) || Array.Exists(processes, process => process is { IsVersion1: true, EndedAtMs: null });
+        long sinceMs = Math.Max(topic.Generation - GroupPlan.EpochMs, processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max());
+        sinceMs = Math.Max(sinceMs, processes.Min(process => process.IdleSinceMs) ?? NowMs);
+        long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + TripsMs : 0);
+        foreach (JobStory story in unsaved)
+        {
+            story.WaitingSinceMs = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsKey(story, unsaved, processes) ? story.WaitingSinceMs ?? NowMs : null;
+            if (NowMs - Math.Max(sinceMs, story.WaitingSinceMs ?? NowMs) > limitMs)
+            {
+                Fail($"Job {story.Job} has waited for more than {limitMs} ms beside an idle worker.");
+            }
+        }
+    }
+
+    /// <summary>A newcomer may know a member that is gone only from old records, and then it needs a roll call too.</summary>
+    private bool MayBeMissed(ProcessLife process) =>
+        process.HasCrashed || (process.EndedAtMs is not null && Run.Records.Streams.Exists(stream => stream.Floor > 0));
+
+    private bool MustRunAlone(JobStory story) =>
+        story.Calls.Exists(call => call.Process.IsVersion1 && Plan.Settings.MaxDeliver == 1)
+        || (story.Mark.Suspicion.HasFlag(Suspicion.Crashed) && story.Mark.Count >= Math.Min(2, Plan.Settings.MaxDeliver));
+
+    private bool IsDue(JobStory story) => GroupPlan.EpochMs + NowMs - Plan.SkewMaxMs >= story.Job.Facts.DueMs
+        && story.Calls.TrueForAll(call => call.Outcome != Outcome.Running
+            && (call.Outcome != Outcome.Failed || NowMs >= call.EndMs + call.DelayMs + (2 * Plan.SkewMaxMs)));
+
+    /// <summary>Members may order the jobs of different streams differently, so any job that has begun counts as earlier.</summary>
+    private bool IsBehindItsKey(JobStory story, JobStory[] unsaved, ProcessLife[] processes) => story.Job.Facts.Key is not 0 and ulong key
+        && (Array.Exists(unsaved, other => other != story && other.Job.Facts.Key == key && (other.Calls.Count > 0 || other.Mark.Holder != 0))
+            || Array.Exists(processes, process => process.Calls.Exists(call => call.Story.Job.Facts.Key == key
+                && (call.Outcome == Outcome.Running || NowMs - call.EndMs <= 500))));
+}

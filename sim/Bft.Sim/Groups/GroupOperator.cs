@@ -1,0 +1,112 @@
+using Bft.Messaging;
+
+namespace Bft.Sim.Groups;
+
+/// <summary>Writes what no member does: resets, retries of dead letters, and malformed records.</summary>
+internal sealed class GroupOperator(GroupRun run)
+{
+    private readonly Queue<(JobTopic Topic, GroupJob Job)> _deadLetters = new();
+    private readonly List<JobTopic> _lost = [];
+    private RecordStream? _stream;
+
+    private RecordStream Stream => _stream ??= run.NewRecordStream();
+
+    public void OnDeadLetter(JobTopic topic, GroupJob job) => _deadLetters.Enqueue((topic, job));
+
+    public void OnLostProgress(JobTopic topic) => _lost.Add(topic);
+
+    public void Step()
+    {
+        if (_lost.Count > 0 && run.Random.Next(10) == 0)
+        {
+            Reset(_lost[0]);
+        }
+
+        if (!run.HasFaults)
+        {
+            return;
+        }
+
+        // A member of version 0.2.0 ignores a reset, so it must be stopped before one.
+        if (run.Plan.HasResets && !run.HasVersion1Member && run.Random.Next(200) == 0)
+        {
+            Reset(run.Topics[run.Random.Next(run.Topics.Count)]);
+        }
+
+        if (run.Plan.HasRetries && run.Random.Next(20) == 0 && _deadLetters.TryDequeue(out (JobTopic Topic, GroupJob Job) dead))
+        {
+            Retry(dead.Topic, dead.Job);
+        }
+
+        if (run.Plan.HasMalformedRecords && run.Random.Next(30) == 0)
+        {
+            WriteMalformed();
+        }
+    }
+
+    /// <summary>Resets to the earliest or the latest job. After the faults it takes the latest, so that the run can end.</summary>
+    private void Reset(JobTopic topic)
+    {
+        GroupLog log = Read();
+        TopicProgress progress = log.ProgressOf(topic.Subject);
+        progress.Reset(topic.Generation = GroupPlan.EpochMs + run.NowMs + (topic.Generation == GroupPlan.EpochMs + run.NowMs ? 1 : 0));
+        long beforeMs = !run.HasFaults || run.Random.Next(2) == 0 ? run.NowMs : 0;
+        foreach (GroupJob job in topic.Streams.SelectMany(jobs => jobs).Where(job => job.PublishedAtMs < beforeMs))
+        {
+            job.StoryIn(topic.Generation).IsFinished = true;
+            progress.Finish(job.Range);
+        }
+
+        log.Vouch(topic.Subject);
+        _lost.RemoveAll(lost => lost == topic);
+        Write(topic, log.Snapshot(new MemberState { TimeMs = GroupPlan.EpochMs + run.NowMs }));
+    }
+
+    private void Retry(JobTopic topic, GroupJob dead)
+    {
+        GroupJob job = topic.Retry(dead, run.Random.Next(2) == 0 ? dead.Kind : JobKind.Ordinary, run.NowMs);
+        Mark mark = new(Count: 0, Version: 0, Holder: 0, DueMs: 0, job.Facts.Partition, Origin: new Origin(dead.Position));
+        Write(topic, new ProgressRecord(
+            new MemberState { TimeMs = GroupPlan.EpochMs + run.NowMs },
+            [new ProgressSection(topic.Subject, topic.Generation, [], [(job.Facts.Id, mark)])]));
+    }
+
+    /// <summary>Writes random bytes, or a record that would finish every job if its end were not missing.</summary>
+    private void WriteMalformed()
+    {
+        JobTopic topic = run.Topics[0];
+        ProgressSection all = new(topic.Subject, topic.Generation, topic.Streams[0].Select(job => job.Range), []);
+        byte[] bytes = RecordCodec.Encode(new ProgressRecord(new MemberState(), [all]), int.MaxValue)[0];
+        bytes = bytes[..run.Random.Next(bytes.Length)];
+        if (bytes.Length > 1 && run.Random.Next(2) == 0)
+        {
+            run.Random.NextBytes(bytes.AsSpan(run.Random.Next(2)));
+        }
+
+        run.Records.Append(Stream, topic.Subject, bytes, joinsBatch: false, run.NowMs);
+        run.Checkers.OnOtherWrite(bytes.Length + RecordTopic.OverheadBytes);
+    }
+
+    private GroupLog Read()
+    {
+        GroupLog log = new();
+        foreach (RecordStream stream in run.Records.Streams)
+        {
+            if (stream.Floor > 0)
+            {
+                log.OnGap(stream.Key, stream.Messages[stream.Floor - 1].Message.Sequence + 1);
+            }
+
+            foreach ((long _, GroupMessage message) in stream.Messages.Skip(stream.Floor))
+            {
+                log.OnMessage(message);
+            }
+        }
+
+        log.OnHistoryRead();
+        return log;
+    }
+
+    private void Write(JobTopic topic, ProgressRecord record) =>
+        new PendingRecord(run, Stream, topic.Subject, RecordCodec.Encode(record, run.Plan.Settings.PayloadBytesMax), writer: null).Store();
+}

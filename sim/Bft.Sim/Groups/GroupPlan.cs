@@ -1,0 +1,89 @@
+using Bft.Messaging;
+
+namespace Bft.Sim.Groups;
+
+/// <summary>What one run of a group is like. Each trouble is in only some runs, so that one does not hide another.</summary>
+internal sealed record GroupPlan
+{
+    public const long TickMs = 100;
+    public const long FaultsEndMs = 30_000;
+
+    /// <summary>The time after which the manual says that a silent member counts as dead.</summary>
+    public const long SilenceMs = 10_000;
+
+    /// <summary>The wall clock at the start of a run.</summary>
+    public const long EpochMs = 1_800_000_000_000;
+
+    public GroupPlan(Random random)
+    {
+        IsGroup = !OneIn(10);
+        Topics = IsGroup && OneIn(5) ? 2 : 1;
+        Members = IsGroup ? random.Next(Topics, 5) : 1;
+        (HasStalls, FaultsPerMinute) = (IsGroup && OneIn(3), OneIn(4) ? 0 : random.Next(40));
+        (DelayMaxMs, SkewMaxMs) = (random.Next(1, 5) * TickMs, OneIn(4) ? random.Next(OneIn(3) ? 20_000 : 2000) : 0);
+        (HasKillers, HasDelayedJobs, HasLargeJobs, HasManyStreams) = (OneIn(4), OneIn(3), OneIn(4), OneIn(20));
+        (DeletesJobs, HasResets, HasRetries) = (OneIn(8), IsGroup && OneIn(8), IsGroup && OneIn(4));
+        (HasMalformedRecords, HasVersion1, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
+        bool awaitsHandlers = !OneIn(3);
+        QueueSettings settings = new(1 << random.Next(7), random.Next(1, 6), awaitsHandlers && OneIn(4) ? null : 3000, awaitsHandlers)
+        {
+            PayloadBytesMax = OneIn(3) ? random.Next(60, 400) : int.MaxValue,
+            CacheBytesMax = OneIn(3) ? random.Next(100, 3000) : 1 << 20,
+            ReadyMax = OneIn(4) ? random.Next(1, 20) : 1000,
+            Retention = new GroupRetention(
+                IsGroup && OneIn(2) ? 500 << random.Next(7) : null,
+                IsGroup && OneIn(4) ? random.Next(OneIn(4) ? 2000 : 30_000, 60_000) : null),
+        };
+        Settings = HasSmallBounds ? settings with { OpenMax = random.Next(2, 30), DelayedMax = random.Next(1, 10) } : settings;
+
+        bool OneIn(int runs) => random.Next(runs) == 0;
+    }
+
+    public QueueSettings Settings { get; }
+
+    /// <summary>False for one consumer that keeps its records in a file.</summary>
+    public bool IsGroup { get; }
+
+    /// <summary>The number of topics with jobs.</summary>
+    public int Topics { get; }
+
+    public int Members { get; }
+
+    public int FaultsPerMinute { get; }
+
+    /// <summary>Whether members are cut off, frozen, or deaf to a stream. Otherwise the group is connected.</summary>
+    public bool HasStalls { get; }
+
+    /// <summary>The longest time that storing or reading a message takes without a stall.</summary>
+    public long DelayMaxMs { get; }
+
+    /// <summary>How far a member's wall clock may be from the true time. It also jumps within this range.</summary>
+    public long SkewMaxMs { get; }
+
+    public bool HasKillers { get; }
+
+    public bool HasDelayedJobs { get; }
+
+    public bool HasLargeJobs { get; }
+
+    public bool HasManyStreams { get; }
+
+    /// <summary>Whether retention deletes jobs, finished or not.</summary>
+    public bool DeletesJobs { get; }
+
+    public bool HasResets { get; }
+
+    /// <summary>Whether an operator retries dead letters.</summary>
+    public bool HasRetries { get; }
+
+    public bool HasMalformedRecords { get; }
+
+    /// <summary>Whether a member of version 0.2.0 works on the first topic when the run begins.</summary>
+    public bool HasVersion1 { get; }
+
+    /// <summary>Whether members reach their limits of open and delayed jobs.</summary>
+    public bool HasSmallBounds { get; }
+
+    /// <summary>How soon every member of a connected group has heard a stored record.</summary>
+    public long HeardWithinMs => DelayMaxMs + (2 * TickMs);
+}

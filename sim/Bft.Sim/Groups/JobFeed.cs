@@ -1,0 +1,111 @@
+using Bft.Messaging;
+
+namespace Bft.Sim.Groups;
+
+/// <summary>Reads the topic of the jobs for one member, and fetches what the member asks for.</summary>
+internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
+{
+    private readonly int[] _next = new int[topic.Streams.Count];
+    private (IReadOnlyList<WantedJob> Jobs, long DueMs) _fetch = ([], 0);
+    private int _reading;
+
+    public void Step()
+    {
+        if (_reading != intake.Reading)
+        {
+            (_reading, _fetch) = (intake.Reading, ([], 0));
+            for (int s = 0; s < _next.Length; s++)
+            {
+                _next[s] = JobTopic.IndexOf(topic.Streams[s], intake.PositionIn(topic.Streams[s][0].Facts.Id.Stream));
+            }
+        }
+
+        if (_reading == 0)
+        {
+            return;
+        }
+
+        long upToMs = run.NowMs - run.Random.NextInt64(run.Plan.DelayMaxMs);
+        for (int i = 0, first = run.Random.Next(_next.Length); i < _next.Length; i++)
+        {
+            Read((first + i) % _next.Length, upToMs);
+        }
+
+        Fetch();
+        foreach (OpenJob large in run.Plan.HasLargeJobs && run.Random.Next(3) == 0 ? intake.WantedLarge().ToArray() : [])
+        {
+            if (Kept(large.Id) is { } job)
+            {
+                intake.OnCollected(large, job);
+            }
+        }
+    }
+
+    private static GroupJob? ContentOf(GroupJob job) => job.Facts.IsLarge ? null : job;
+
+    private JobFacts FactsOf(GroupJob job) => run.Mistake == HostMistake.IgnoresKeys ? job.Facts with { Key = 0 } : job.Facts;
+
+    private void Read(int s, long upToMs)
+    {
+        for (List<GroupJob> jobs = topic.Streams[s]; _next[s] < jobs.Count && jobs[_next[s]].PublishedAtMs <= upToMs; _next[s]++)
+        {
+            GroupJob job = jobs[_next[s]];
+            if (job.IsDeleted)
+            {
+                intake.OnDeleted(topic.DeletedFrom(job));
+            }
+            else if (!intake.TryPass(job.Range, job.Facts.Partition))
+            {
+                if (!intake.HasRoom)
+                {
+                    return;
+                }
+
+                Feed(job);
+            }
+        }
+    }
+
+    private void Feed(GroupJob job)
+    {
+        if (job.Kind == JobKind.NoJob)
+        {
+            intake.OnNoJob(job.Range, job.Facts.Partition);
+        }
+        else
+        {
+            intake.OnRead(FactsOf(job), ContentOf(job));
+        }
+    }
+
+    private void Fetch()
+    {
+        if (_fetch.DueMs > run.NowMs)
+        {
+            return;
+        }
+
+        foreach (WantedJob wanted in _fetch.Jobs.OrderBy(job => job.Id, JobId.Order))
+        {
+            if (Kept(wanted.Id) is { } job)
+            {
+                intake.OnFetched(FactsOf(job), ContentOf(job));
+            }
+        }
+
+        IReadOnlyList<WantedJob> next = intake.Wanted();
+        _fetch = (next, next.Count == 0 ? 0 : run.NowMs + run.Random.NextInt64(run.Plan.DelayMaxMs));
+    }
+
+    /// <summary>Returns a job, or tells the member that retention has deleted it.</summary>
+    private GroupJob? Kept(JobId id)
+    {
+        GroupJob job = topic.Find(id);
+        if (job.IsDeleted)
+        {
+            intake.OnDeleted(id.Range(endsBatch: false));
+        }
+
+        return job.IsDeleted ? null : job;
+    }
+}

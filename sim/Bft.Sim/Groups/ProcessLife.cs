@@ -1,0 +1,27 @@
+namespace Bft.Sim.Groups;
+
+/// <summary>What the checkers know about one process of a group.</summary>
+internal sealed class ProcessLife(JobTopic topic, long startedAtMs)
+{
+    public JobTopic Topic => topic;
+
+    public long StartedAtMs => startedAtMs;
+
+    public bool IsVersion1 { get; init; }
+
+    /// <summary>The runs under which it has written. A member that is dropped begins a new one.</summary>
+    public HashSet<ulong> Runs { get; } = [];
+
+    public List<HandlerCall> Calls { get; } = [];
+
+    public long RecordsMade { get; set; }
+
+    public long RecordsStored { get; set; }
+
+    public long? EndedAtMs { get; set; }
+
+    public bool HasCrashed { get; set; }
+
+    /// <summary>Since when it has had a free handler and has begun no job.</summary>
+    public long? IdleSinceMs { get; set; }
+}
