@@ -124,7 +124,7 @@ internal static class World
 
     private static AckStatement Of(VerifiedBatch batch, ulong from) => new(batch.Reference, new Sequence(from));
 
-    private static CertifiedRange Range(VerifiedCertificate certificate, params VerifiedBatch[] batches) =>
+    public static CertifiedRange Range(VerifiedCertificate certificate, params VerifiedBatch[] batches) =>
         CertifiedRange.TryVerify(Cluster.Batches, certificate, [.. batches.Select(batch => SignedStatement.From(batch.Statement))], out CertifiedRange? range, out RejectReason reason)
             ? range
             : throw new InvalidOperationException($"Refused: {reason}.");

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Bft.Cli.Proofs;
+using Bft.Client;
 using Bft.Crypto;
 using Bft.Fuzz.Samples;
 using Bft.Protocol.Receipts;
@@ -90,7 +90,7 @@ internal sealed class ReceiptFileTarget() : Target<(int Count, string? Refusal)>
             {
             }
         }
-        catch (Cli.CommandException refusal)
+        catch (InvalidDataException refusal)
         {
             return (reader.Count, refusal.Message);
         }
