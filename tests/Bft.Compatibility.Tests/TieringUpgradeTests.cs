@@ -5,21 +5,20 @@ using static Bft.Compatibility.Tests.FixtureMessages;
 
 namespace Bft.Compatibility.Tests;
 
-/// <summary>A released witness's data folder starts with tiering, and its history is then served from the store.</summary>
+/// <summary>A data folder from before tiering existed starts with tiering, and its history is then served from the store.</summary>
 public sealed class TieringUpgradeTests
 {
-    [ProgramTheory("minio")]
-    [MemberData(nameof(Fixture.Releases), MemberType = typeof(Fixture))]
-    public async Task Released_segments_move_to_the_store_and_are_read_from_there(string release)
+    [ProgramFact("minio")]
+    public async Task Released_segments_move_to_the_store_and_are_read_from_there()
     {
-        Fixture fixture = new(release);
+        Fixture fixture = new("94b9a2b");
         await using ObjectStoreServer server = await ObjectStoreServer.StartedAsync();
         await using ProcessCluster cluster = fixture.Restore();
         string[] released = [.. ClusterFolder.Witnesses.SelectMany(SegmentsOf)];
         ChildProcess[] witnesses =
         [
-            .. ClusterFolder.Witnesses.Select(index => cluster.Start(
-                Programs.Bft, ["node", "--index", $"{index}", "--stop-with-input", "--tiering", server.SettingsFor($"w{index}")])),
+            .. ClusterFolder.Witnesses.Select(index => cluster.StartWitness(
+                Programs.Bft, index, "--tiering", server.SettingsFor($"w{index}"))),
         ];
         await cluster.WhenServingAsync(witnesses);
         await using BftClient client = cluster.Folder.Connect();

@@ -79,9 +79,8 @@ public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLife
     /// <summary>The release writes the first data. Today's program refuses a change until every witness is upgraded.</summary>
     private async Task BeginAsync()
     {
-        _released = await ReleasedBuild.ProgramAsync();
-        await _cluster.RunAsync(_released, ["init", "--out", ".", "--client", "client", "--client", "feed", "--client", "other"]);
-        _cluster.Folder.UseFreePorts();
+        _released = await ReleasedBuild.First.ProgramAsync();
+        await _cluster.InitAsync(_released, "client", "feed", "other");
         File.Copy(_cluster.Folder.Yaml, _cluster.Folder.PathOf(Directory.CreateDirectory(_cluster.Folder.PathOf("first")).Name + "/cluster.yaml"));
         ClusterFolder.Witnesses.ToList().ForEach(index => Operators.Start(index, _released));
         await _cluster.WhenServingAsync(Operators.Witnesses.Values);

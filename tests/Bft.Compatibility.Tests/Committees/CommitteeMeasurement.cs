@@ -17,8 +17,7 @@ public sealed class CommitteeMeasurement
         int gibibytes = int.Parse(Environment.GetEnvironmentVariable("BFT_MEASURE_GIB") ?? "1", CultureInfo.InvariantCulture);
         await using ProcessCluster cluster = new(TimeSpan.FromHours(1));
         Operators operators = new(cluster);
-        await operators.BftAsync("init", "--out", ".");
-        cluster.Folder.UseFreePorts();
+        await cluster.InitAsync(Programs.Bft);
         ClusterFolder.Witnesses.ToList().ForEach(index => operators.Start(index));
         await using BftClient client = cluster.Folder.Connect();
         await using Publisher publisher = await client.OpenPublisherAsync("history");

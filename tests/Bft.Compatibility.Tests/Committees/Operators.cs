@@ -1,7 +1,5 @@
-using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
 using System.Text.Json;
+using Bft.Cli.Processes;
 
 namespace Bft.Compatibility.Tests;
 
@@ -13,7 +11,13 @@ internal sealed class Operators(ProcessCluster cluster)
     /// <summary>Is called between the steps of a change, with the witness that the step concerns.</summary>
     public Func<string, int, Task> AtStep { get; set; } = (_, _) => Task.CompletedTask;
 
-    public void Start(int index, string? program = null) => Witnesses[index] = cluster.StartWitness(program ?? Programs.Bft, index);
+    /// <summary>The program with which a witness starts, and with which its operator approves.</summary>
+    public Func<int, string> ProgramOf { get; set; } = _ => Programs.Bft;
+
+    /// <summary>The program that runs all other commands.</summary>
+    public string Program { get; set; } = Programs.Bft;
+
+    public void Start(int index, string? program = null) => Witnesses[index] = cluster.StartWitness(program ?? ProgramOf(index), index);
 
     public async Task KillAsync(int index)
     {
@@ -31,7 +35,7 @@ internal sealed class Operators(ProcessCluster cluster)
     public Task WhenReadyAsync() => cluster.UntilAsync(
         "all witnesses are ready", () => Witnesses.Values.All(witness => witness.Output.Any(line => line.Contains(" ready ", StringComparison.Ordinal))), Witnesses.Values);
 
-    public Task<string[]> BftAsync(params string[] arguments) => cluster.RunAsync(Programs.Bft, arguments);
+    public Task<string[]> BftAsync(params string[] arguments) => cluster.RunAsync(Program, arguments);
 
     /// <summary>Runs a command that must fail, and returns its message.</summary>
     public async Task<string> RefusedAsync(int exitCode, params string[] arguments) =>
@@ -73,7 +77,8 @@ internal sealed class Operators(ProcessCluster cluster)
         }
     }
 
-    public Task<string[]> ApproveAsync(string file, int index) => BftAsync("committee", "approve", file, "--index", $"{index}", "--yes", "--json");
+    public Task<string[]> ApproveAsync(string file, int index) =>
+        cluster.RunAsync(ProgramOf(index), ["committee", "approve", file, "--index", $"{index}", "--yes", "--json"]);
 
     /// <summary>Makes a whole change. The leavers are switched off, and their data is deleted.</summary>
     public async Task ChangeAsync(int[] voters, params string[] options)
@@ -106,30 +111,16 @@ internal sealed class Operators(ProcessCluster cluster)
 
     public Task<string[]> WhenSettledAsync() => BftAsync("committee", "status", "--wait", "5m", "--identity", "client", "--json");
 
-    private static int FreePort()
-    {
-        while (true)
-        {
-            using TcpListener listener = new(IPAddress.Loopback, Random.Shared.Next(10_000, 32_000));
-            try
-            {
-                listener.Start();
-                return ((IPEndPoint)listener.LocalEndpoint).Port;
-            }
-            catch (SocketException)
-            {
-                // The port is taken.
-            }
-        }
-    }
+    public static int FreePort() => FreePorts.Take(1)[0];
 
-    private async Task ReloadAsync()
+    public async Task ReloadAsync(int? only = null)
     {
         await WhenReadyAsync();
-        (ChildProcess Witness, int Before)[] counts = [.. Witnesses.Values.Select(witness => (witness, Reloads(witness)))];
-        using Process kill = Process.Start("sh", ["-c", $"kill -HUP {string.Join(' ', Witnesses.Values.Select(witness => witness.Id))}"]);
+        (ChildProcess Witness, int Before)[] counts =
+            [.. Witnesses.Where(each => (only ?? each.Key) == each.Key).Select(each => (each.Value, Reloads(each.Value)))];
+        await Task.WhenAll(counts.Select(each => each.Witness.SignalAsync("HUP")));
         await cluster.UntilAsync("all witnesses have reloaded", () => counts.All(each => Reloads(each.Witness) > each.Before), Witnesses.Values);
 
-        static int Reloads(ChildProcess witness) => witness.Output.Count(line => line.Contains("Reloaded", StringComparison.Ordinal));
+        static int Reloads(ChildProcess witness) => witness.CountOf("Reloaded") + witness.CountOf("Reload failed");
     }
 }

@@ -2,30 +2,48 @@ using System.Text.RegularExpressions;
 using Bft.Compatibility.Tests;
 using Bft.Configuration;
 
-if (args is not [string sourceArgument, string programArgument, string outputArgument] || Path.Exists(outputArgument))
+if (args is not [string sourceArgument, string programArgument, string outputArgument, .. string[] chosen]
+    || (chosen is [] && Path.Exists(outputArgument)))
 {
-    Console.Error.WriteLine("Usage: Generator RELEASED_SOURCE RELEASED_BFT_PROGRAM NEW_FIXTURE_FOLDER");
+    Console.Error.WriteLine("Usage: Generator RELEASED_SOURCE RELEASED_BFT_PROGRAM NEW_FIXTURE_FOLDER [PART...]");
     return 1;
 }
 
 string source = Path.GetFullPath(sourceArgument);
 string program = Path.GetFullPath(programArgument);
 string output = Directory.CreateDirectory(outputArgument).FullName;
-using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(5));
+using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(15));
 
-await new StoredData(program, output, timeout.Token).WriteAsync();
-
-using (ClusterFolder initialized = new())
+Dictionary<string, Func<Task>> parts = new()
 {
+    ["base"] = WriteBaseAsync,
+#if CLUSTERS
+    ["messaging"] = () => MessagingData.WriteAsync(new(program, output, timeout.Token)),
+    ["tiered"] = () => TieredData.WriteAsync(new(program, output, timeout.Token)),
+    ["changed"] = () => CommitteeData.WriteChangedAsync(new(program, output, timeout.Token)),
+    ["votes"] = () => CommitteeData.WriteVotesAsync(new(program, output, timeout.Token)),
+    ["taking-over"] = () => CommitteeData.WriteTakeOverAsync(new(program, output, timeout.Token)),
+#endif
+};
+foreach (string part in chosen is [] ? [.. parts.Keys] : chosen)
+{
+    await parts[part]();
+}
+
+return 0;
+
+async Task WriteBaseAsync()
+{
+    await new StoredData(program, output, timeout.Token).WriteAsync();
+
+    using ClusterFolder initialized = new();
     string[] init = ["init", "--out", ".", "--client", "alice", "--client", "bob", "--unix", "/run/bft"];
     await ChildProcess.RunAsync(program, initialized.Root, init, timeout.Token);
     SaveConfiguration("init", initialized.Yaml);
+    SaveConfiguration("annotated", Path.Combine(source, "cluster.yaml"));
+    SaveCode("README.md", "readme");
+    SaveCode("docs/client.md", "client");
 }
-
-SaveConfiguration("annotated", Path.Combine(source, "cluster.yaml"));
-SaveCode("README.md", "readme");
-SaveCode("docs/client.md", "client");
-return 0;
 
 void SaveConfiguration(string name, string yaml)
 {

@@ -1,9 +1,5 @@
-using System.Security.Cryptography;
 using Bft.Client;
-using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Protocol;
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Wire.Frames;
@@ -30,7 +26,7 @@ internal sealed class StoredData(string program, string output, CancellationToke
     {
         // The saved cluster.yaml has no retention, so a floor that a test sees can only come from the journal.
         string saved = Directory.CreateDirectory(Path.Combine(output, "cluster")).FullName;
-        string yaml = NewClusterFile().ToYaml();
+        string yaml = FixtureClusterFile.Create(ClusterLimits.Default).ToYaml();
         File.WriteAllText(Path.Combine(saved, "cluster.yaml"), yaml);
         File.WriteAllText(_folder.Yaml, yaml + Retention);
         _folder.UseFreePorts();
@@ -47,27 +43,6 @@ internal sealed class StoredData(string program, string output, CancellationToke
         string[] kept = [.. witnesses, "clients/client/journal", "clients/client/cursors"];
         Array.ForEach(kept, part => Folders.Copy(_folder.PathOf(part), Path.Combine(saved, part)));
         _folder.Dispose();
-    }
-
-    private static ClusterFile NewClusterFile()
-    {
-        WitnessEntry[] witnesses = [.. ClusterFolder.Witnesses.Select(Witness)];
-        ClientEntry[] clients = [.. FixtureKeys.Clients.Select(name => new ClientEntry(name, KeyOf(name)))];
-        return NewCluster.Create("fixture", FixtureKeys.Seed("nonce"), witnesses, clients, ClusterLimits.Default);
-
-        static WitnessEntry Witness(int index)
-        {
-            using ECDsa tls = FixtureKeys.TlsKey(index);
-            Uri address = new($"https://127.0.0.1:{ClusterFolder.DefaultPort + index}");
-            Digest pin = Sha256.Hash(tls.ExportSubjectPublicKeyInfo());
-            return new WitnessEntry(new WitnessIndex(index), address, KeyOf($"witness-{index}"), pin);
-        }
-
-        static PublicKey KeyOf(string name)
-        {
-            using Ed25519Signer signer = FixtureKeys.Signer(name);
-            return signer.PublicKey;
-        }
     }
 
     /// <summary>Small segments make the witnesses write checkpoints, move records and delete segments.</summary>

@@ -14,17 +14,22 @@ internal sealed class Witnesses : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _running;
 
-    public Witnesses(ClusterFolder folder, long segmentBytes) =>
-        _running = Task.WhenAll(ClusterFolder.Witnesses.Select(index => Task.Run(() => NodeHost.RunAsync(
-            new NodeOptions
-            {
-                ClusterFile = folder.Yaml,
-                KeyFile = folder.PathOf($"witness-{index}/witness.key"),
-                TlsCertificateFile = folder.PathOf($"witness-{index}/tls.pem"),
-                DataDirectory = folder.WitnessData(index),
-                Edge = EdgeLimits.Default with { JournalSegmentBytes = segmentBytes },
-            },
-            _stop.Token))));
+    public Witnesses(ClusterFolder folder, long segmentBytes)
+        : this(ClusterFolder.Witnesses.Select(index => OptionsOf(folder, index, segmentBytes)))
+    {
+    }
+
+    public Witnesses(IEnumerable<NodeOptions> witnesses) =>
+        _running = Task.WhenAll(witnesses.Select(options => Task.Run(() => NodeHost.RunAsync(options, _stop.Token))));
+
+    public static NodeOptions OptionsOf(ClusterFolder folder, int index, long segmentBytes) => new()
+    {
+        ClusterFile = folder.Yaml,
+        KeyFile = folder.PathOf($"witness-{index}/witness.key"),
+        TlsCertificateFile = folder.PathOf($"witness-{index}/tls.pem"),
+        DataDirectory = folder.WitnessData(index),
+        Edge = EdgeLimits.Default with { JournalSegmentBytes = segmentBytes },
+    };
 
     /// <summary>
     /// Writes a checkpoint with small index pages into a stopped witness's journal. A running witness writes its first

@@ -16,10 +16,16 @@ internal static class FixtureMessages
     /// <summary>The witnesses deleted all bodies of this topic, and its history (retainAge, retainHistoryAge).</summary>
     public static Topic Expired { get; } = new("expired");
 
+    /// <summary>The witnesses moved the bodies of this topic to the object store.</summary>
+    public static Topic Tiered { get; } = new("tiered");
+
+    /// <summary>One key has had more incarnations in this topic than a witness keeps in mind.</summary>
+    public static Topic Crowded { get; } = new("crowded");
+
     /// <summary>Every second message has all optional fields. The payload is repetitive, so that LZ4 is used.</summary>
     public static Message Create(Topic topic, int number)
     {
-        string padding = new('.', topic == Trimmed ? 3000 : 200);
+        string padding = new('.', topic == Trimmed || topic == Tiered ? 3000 : 200);
         Message message = new(Encoding.UTF8.GetBytes($"{topic.Name} {number} {padding}\n"));
         return number % 2 == 0 ? message : message with
         {

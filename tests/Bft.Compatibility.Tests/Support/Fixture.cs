@@ -9,6 +9,10 @@ internal sealed class Fixture(string release)
 
     public static TheoryData<string> Releases => [.. Directory.GetDirectories(Root).Select(path => Path.GetFileName(path))];
 
+    /// <summary>The releases from 0.2.0 on, whose fixtures also have packed clusters.</summary>
+    public static TheoryData<string> ReleasesWithClusters =>
+        [.. Directory.GetDirectories(Root).Where(path => Directory.Exists($"{path}/clusters")).Select(path => Path.GetFileName(path))];
+
     public Manifest Manifest { get; } = Manifest.Load(Path.Combine(Root, release));
 
     public string PathOf(string relative) => Path.Combine(Root, release, relative);
@@ -19,6 +23,17 @@ internal sealed class Fixture(string release)
         ProcessCluster cluster = new(TimeSpan.FromMinutes(10));
         Folders.Copy(PathOf("cluster"), cluster.Folder.Root);
         FixtureKeys.WriteTo(cluster.Folder);
+        cluster.Folder.UseFreePorts();
+        return cluster;
+    }
+
+    /// <summary>Does the same with one of the packed clusters.</summary>
+    public ProcessCluster Restore(string name)
+    {
+        ProcessCluster cluster = new(TimeSpan.FromMinutes(5));
+        ClusterArchive.Unpack(PathOf($"clusters/{name}{ClusterArchive.Extension}"), cluster.Folder.Root);
+        FixtureKeys.WriteTo(cluster.Folder);
+        FixtureKeys.WriteWitness(cluster.Folder, ClusterFolder.Newcomer);
         cluster.Folder.UseFreePorts();
         return cluster;
     }

@@ -5,20 +5,37 @@ using Bft.Style.Tests;
 
 namespace Bft.Compatibility.Tests;
 
-/// <summary>Builds the released <c>bft</c> program from the git history and keeps it under artifacts/releases.</summary>
-internal static class ReleasedBuild
+/// <summary>Builds a released <c>bft</c> program from the git history and keeps it under artifacts/releases.</summary>
+internal sealed class ReleasedBuild(string commit)
 {
-    public const string Commit = "94b9a2bb415c06c4746d5d62ba9b16f74a0c1d3f";
+    /// <summary>Release 0.1.0, which cannot change its committee.</summary>
+    public static ReleasedBuild First { get; } = new("94b9a2bb415c06c4746d5d62ba9b16f74a0c1d3f");
 
-    private static readonly string Folder = Path.Combine(Repository.Root, "artifacts", "releases", Commit[..7]);
+    /// <summary>Release 0.2.0.</summary>
+    public static ReleasedBuild Second { get; } = new("1b4969d6c9b9e77da00542425e412ded57ce04df");
+
+    public static IReadOnlyList<ReleasedBuild> All { get; } = [First, Second];
+
+    public static TheoryData<string> Names => [.. All.Select(release => release.Name)];
+
+    /// <summary>With CI=true a test runs although a release is missing, and fails with the reason.</summary>
+    public static string? SkipReason => Environment.GetEnvironmentVariable("CI") == "true"
+        ? null
+        : All.Select(release => release.WhyMissing).FirstOrDefault(reason => reason is not null);
+
+    public string Name => commit[..7];
+
+    private string Folder => Path.Combine(Repository.Root, "artifacts", "releases", Name);
 
     /// <summary>Says why the release cannot be built here, or is null when it can be built or already was.</summary>
-    public static string? WhyMissing => Directory.Exists(Folder) || IsInHistory()
+    private string? WhyMissing => Directory.Exists(Folder) || IsInHistory()
         ? null
-        : $"This test needs git and commit {Commit[..7]} in the history. In a shallow clone, run: git fetch --unshallow";
+        : $"This test needs git and commit {Name} in the history. In a shallow clone, run: git fetch --unshallow";
+
+    public static ReleasedBuild Named(string name) => All.Single(release => release.Name == name);
 
     /// <summary>Returns the path of the program, and builds it first if it is not there.</summary>
-    public static async Task<string> ProgramAsync()
+    public async Task<string> ProgramAsync()
     {
         Assert.True(WhyMissing is null, WhyMissing);
         if (!Directory.Exists(Folder))
@@ -29,14 +46,14 @@ internal static class ReleasedBuild
         return Path.Combine(Folder, "bft");
     }
 
-    private static async Task BuildAsync()
+    private async Task BuildAsync()
     {
         using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(30));
         string source = Directory.CreateDirectory($"{Folder}-{Guid.NewGuid():N}").FullName;
         try
         {
             string archive = Path.Combine(source, "source.tar");
-            await ChildProcess.RunAsync("git", Repository.Root, ["archive", "--output", archive, Commit], timeout.Token);
+            await ChildProcess.RunAsync("git", Repository.Root, ["archive", "--output", archive, commit], timeout.Token);
             await TarFile.ExtractToDirectoryAsync(archive, source, overwriteFiles: false, timeout.Token);
 
             // A release cannot be corrected, so a newer analyzer or security advisory must not fail its build.
@@ -45,9 +62,12 @@ internal static class ReleasedBuild
                 "build", "src/Bft.Cli", "--configuration", "Release", "--disable-build-servers", "-p:NativeCode=false",
                 "-p:RunAnalyzers=false", "-p:NuGetAudit=false", "-p:TreatWarningsAsErrors=false",
             ];
-            await ChildProcess.RunAsync(Programs.Dotnet, source, build, timeout.Token);
+            await ChildProcess.RunAsync(CSharpCompiler.Dotnet, source, build, timeout.Token);
             string output = Path.Combine(source, "src/Bft.Cli/bin/Release/net10.0");
-            CopyLibsodiumTo(output);
+            if (this == First)
+            {
+                CopyLibsodiumTo(output);
+            }
 
             // The folder appears in one step, so an interrupted build is never reused.
             Directory.Move(output, Folder);
@@ -58,7 +78,7 @@ internal static class ReleasedBuild
         }
     }
 
-    /// <summary>The release prefers a libsodium beside it to the system's, so it gets the one NSec ships.</summary>
+    /// <summary>The first release prefers a libsodium beside it to the system's, so it gets the one NSec ships.</summary>
     private static void CopyLibsodiumTo(string output)
     {
         string[] folders = ((string)AppContext.GetData("NATIVE_DLL_SEARCH_DIRECTORIES")!).Split(Path.PathSeparator);
@@ -66,11 +86,11 @@ internal static class ReleasedBuild
         File.Copy(library, Path.Combine(output, "libsodium.so"));
     }
 
-    private static bool IsInHistory()
+    private bool IsInHistory()
     {
         try
         {
-            using Process git = Process.Start(new ProcessStartInfo("git", ["cat-file", "-e", Commit])
+            using Process git = Process.Start(new ProcessStartInfo("git", ["cat-file", "-e", commit])
             {
                 WorkingDirectory = Repository.Root,
                 RedirectStandardError = true,
@@ -85,9 +105,14 @@ internal static class ReleasedBuild
     }
 }
 
-/// <summary>Skips a test when the release cannot be built. With CI=true the test runs, and fails with the reason.</summary>
+/// <summary>Skips a test when a release cannot be built.</summary>
 public sealed class ReleasedBuildFactAttribute : FactAttribute
 {
-    public ReleasedBuildFactAttribute() =>
-        Skip = Environment.GetEnvironmentVariable("CI") == "true" ? null : ReleasedBuild.WhyMissing;
+    public ReleasedBuildFactAttribute() => Skip = ReleasedBuild.SkipReason;
+}
+
+/// <inheritdoc cref="ReleasedBuildFactAttribute"/>
+public sealed class ReleasedBuildTheoryAttribute : TheoryAttribute
+{
+    public ReleasedBuildTheoryAttribute() => Skip = ReleasedBuild.SkipReason;
 }
