@@ -18,28 +18,28 @@ internal static class Program
             [] => ("bft-bench", ["--help"]),
             _ => ("bft-bench", args),
         };
-        RootCommand root = Create(interruption);
+        RootCommand root = Create();
         root.HelpName = program;
         ParseResult parse = root.Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
         int code = await Cli.Program.RunAsync(parse, interruption, program);
         return args.Length == 0 ? (int)ExitCode.Usage : code;
     }
 
-    private static RootCommand Create(Interruption interruption)
+    internal static RootCommand Create()
     {
         RootCommand root = new("Benchmarks and capacity planning for Bft.")
         {
             Options.Json,
             Options.Quiet,
-            BenchCommand.Create(interruption),
-            PlanCommand.Create(interruption),
+            BenchCommand.Create(),
+            PlanCommand.Create(),
 
             // The benchmarks start this program again with the following commands.
-            Hidden(InitCommand.Create(interruption)),
-            Hidden(NodeCommand.Create(interruption)),
-            Hidden(GatewayCommand.Create(interruption)),
-            BenchCommand.CreateHostile(interruption),
-            BenchCommand.CreateDiscard(interruption),
+            Hidden(InitCommand.Create()),
+            Hidden(NodeCommand.Create()),
+            Hidden(GatewayCommand.Create()),
+            BenchCommand.CreateHostile(),
+            BenchCommand.CreateDiscard(),
         };
         NumberOptions.AddParsers(root);
         HelpWithExamples.Add(root, """

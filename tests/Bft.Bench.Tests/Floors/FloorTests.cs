@@ -72,14 +72,16 @@ public sealed class FloorTests : IDisposable
 
         // On a crowded machine nothing may become durable in two seconds.
         FloorRate rate;
+        string folder;
         do
         {
-            rate = await TransportFloor.MeasureAsync(Work, publishers: 2, cluster.Scratch, cluster, isWarmedFirst: false, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2), _deadline.Token);
+            folder = Path.Combine(cluster.Scratch, Path.GetRandomFileName());
+            rate = await TransportFloor.MeasureAsync(Work, publishers: 2, folder, cluster, isWarmedFirst: false, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2), _deadline.Token);
         }
         while (rate.PerSecond == 0);
 
         Assert.InRange(rate.CpuSecondsPerMillion, double.Epsilon, double.MaxValue);
-        Assert.All(Enumerable.Range(0, 4), witness => Assert.True(new DirectoryInfo(Path.Combine(cluster.Scratch, $"discard-{witness}")).EnumerateFiles().Sum(file => file.Length) >= Work.BodyBytes));
+        Assert.All(Enumerable.Range(0, 4), witness => Assert.True(new DirectoryInfo(Path.Combine(folder, $"discard-{witness}")).EnumerateFiles().Sum(file => file.Length) >= Work.BodyBytes));
         Assert.Equal(hasSockets ? 4 : 0, Directory.GetFiles(Path.GetDirectoryName(cluster.ClusterPath)!, "*.bare").Length);
         Assert.DoesNotContain(Directory.EnumerateDirectories("/proc").Select(CommandLine), line => line.Contains(cluster.Scratch, StringComparison.Ordinal));
     }

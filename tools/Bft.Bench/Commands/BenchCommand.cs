@@ -26,7 +26,8 @@ internal static class BenchCommand
     private static readonly Option<bool> Peers = new("--peers")
     {
         Description = "For throughput and latency: also send the same messages through NATS JetStream (three replicas) "
-            + "and RabbitMQ (a quorum queue on three nodes), if they are installed, and show the ratios.",
+            + "and RabbitMQ (a quorum queue on three nodes), if they are installed, and show the ratios. "
+            + "For queues: do so with RabbitMQ.",
     };
 
     private static readonly Option<SmartBuild?> BftSmart = new("--bft-smart")
@@ -72,7 +73,7 @@ internal static class BenchCommand
     private static readonly Option<int> Rounds = new("--rounds")
     {
         HelpName = "N",
-        Description = "How often to repeat faulty, recovery, transport and --peers (3 by default for --peers). "
+        Description = "How often to repeat faulty, recovery, transport, queues and --peers (3 by default for --peers). "
             + "The medians are shown.",
         DefaultValueFactory = _ => 5,
     };
@@ -148,7 +149,7 @@ internal static class BenchCommand
             + "10 % worse. Without FILE, compare with the figures that come with this program.",
     };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create()
     {
         Options.Demand(Rounds, value => value >= 1, "--rounds must be at least 1.");
         Options.Demand(Streams, value => value is >= 4 and <= 260_000, "--streams must be from 4 to 260,000.");
@@ -160,11 +161,11 @@ internal static class BenchCommand
         Workloads.AcceptOnlyFromAmong([.. BenchRun.Workloads]);
         Fault.AcceptOnlyFromAmong([.. BenchRun.Faults]);
         Payload.AcceptOnlyFromAmong("random", "json");
-        Command command = new("bench", BenchLauncher.BenchDescription) { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, RoundTrip, Verbose, Compare };
+        Subcommand command = new("bench", BenchLauncher.BenchDescription, Measurement.Running(RunAsync)) { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, RoundTrip, Verbose, Compare };
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
-            $"--peers works only with {string.Join(" and ", BenchRun.WorkloadsOfPeers)}.");
+            "--peers works only with throughput and latency, and with queues.");
         Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart needs --peers.");
         HelpWithExamples.Add(command, """
             Examples:
@@ -180,6 +181,32 @@ internal static class BenchCommand
               bft bench catchup
               bft bench --peers                                     compare with NATS and RabbitMQ (about twenty minutes)
               bft bench --peers --bft-smart build/install/library   also compare with BFT-SMaRt
+              bft bench queues --peers                              compare a work queue with RabbitMQ's
+
+            Workloads:
+              throughput    the highest rate of one publisher and one receiver, on a fresh cluster for each size
+              latency       one message at a time with the time of each stage, then fixed rates
+              faulty        half the highest rate with one faulty witness, in turn with a healthy cluster
+              fanout        the highest rate with several receivers
+              publishers    the highest rate with several publishers, each with its own key and journal
+              size          the highest rate with 4, 7, 10 and 13 witnesses
+              replay        a late receiver that reads a backlog of up to 1 GiB
+              recovery      the time until a killed witness is ready again, and until it has caught up
+              catchup       the highest rate while a witness catches up, and without that
+              receipt       the time to verify one receipt without cached signatures
+              transport     TLS on loopback beside Unix sockets
+              idle-streams  the witnesses' memory before and after creating many streams
+              wan           rate and latency with all parties apart, and with one distant witness
+              hash          Bft's hashing of a 2 MiB body beside the framework's SHA-256
+              gateway       MQTT at QoS 1 beside the library, and the gateway's memory with --count subscribers
+              messaging     work queues, encryption, requests and subjects beside plain publishing
+              queues        the rate of one worker, and the time that three need for jobs of very uneven length
+
+            Faults:
+              dead          the witness is killed
+              slow          it is 200 ms away in each direction
+              hostile       it floods the others with useless signatures
+              garbling      it sends invalid data
 
             Each witness runs in its own process on a free port of 127.0.0.1. It uses TLS and flushes to disk
             before it acknowledges. The publisher and the receiver run in this process. The receiver checks
@@ -188,48 +215,55 @@ internal static class BenchCommand
             A fixed-rate run sends messages on a schedule. Latency counts from the time at which a message was
             due, even if it could not be sent then. Other systems run with their default durability, and a
             second time with flushing if they offer it. All temporary files are removed at the end.
-            docs/cli.md describes the workloads and the JSON fields.
+            A witness writes at most 2 GiB. docs/cli.md describes the JSON fields.
+
+            The comparison with BFT-SMaRt is not like for like. It orders all clients' requests, which Bft does
+            not, and gets one unsigned message per request, at most 2,048 in flight. It has no consumers, so one
+            replica's word counts as delivery, and the CPU time of its Java client counts as server time.
             """);
-        Measurement.Bind(command, interruption, RunAsync);
         return command;
     }
 
     /// <summary>What stands in the witnesses' place while the transport floor is measured.</summary>
-    public static Command CreateDiscard(Interruption interruption)
+    public static Command CreateDiscard()
     {
         Option<string> directory = new("--directory") { Required = true };
         Option<string> listen = new("--listen") { Required = true };
         Option<string> journal = new("--journal") { Required = true };
         Option<double> flushes = new("--flushes") { Required = true };
-        Command command = new(DiscardParty.Command, "Discard all input, to measure the transport alone.") { directory, listen, journal, flushes };
-        command.Hidden = true;
-        Session.Bind(command, interruption, async session =>
+        return new Subcommand(DiscardParty.Command, "Discard all input, to measure the transport alone.", RunPartyAsync)
+        {
+            Takes = [directory, listen, journal, flushes],
+            Hidden = true,
+        };
+
+        async Task RunPartyAsync(Session session)
         {
             using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
             _ = NodeCommand.StopWithInputAsync(stop);
             await DiscardParty.RunAsync(session.Get(directory), session.Get(listen), session.Get(journal), session.Get(flushes), Console.Out, stop.Token);
-            return ExitCode.Ok;
-        });
-        return command;
+        }
     }
 
     /// <summary>The hostile witness that `bench faulty` puts in an honest one's place.</summary>
-    public static Command CreateHostile(Interruption interruption)
+    public static Command CreateHostile()
     {
         Option<string> directory = new("--directory") { Required = true };
         Option<string> listen = new("--listen") { Required = true };
         Option<string> run = new("--run") { Required = true };
         Option<bool> garbled = new("--garbled");
-        Command command = new(HostileParty.Command, "Act as the hostile witness of `bench faulty`.") { Options.Cluster, directory, listen, run, garbled };
-        command.Hidden = true;
-        Session.Bind(command, interruption, async session =>
+        return new Subcommand(HostileParty.Command, "Act as the hostile witness of `bench faulty`.", RunPartyAsync)
+        {
+            Takes = [Options.Cluster, directory, listen, run, garbled],
+            Hidden = true,
+        };
+
+        async Task RunPartyAsync(Session session)
         {
             using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
             _ = NodeCommand.StopWithInputAsync(stop);
             await HostileParty.RunAsync(session.Get(Options.Cluster)!, session.Get(directory), session.Get(listen), session.Get(run), session.Get(garbled), Console.Out, stop.Token);
-            return ExitCode.Ok;
-        });
-        return command;
+        }
     }
 
     private static async Task<ExitCode> RunAsync(Session session)

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using Bft.Bench.Load;
 using Bft.Cli;
 
@@ -7,21 +6,20 @@ namespace Bft.Bench.Commands;
 /// <summary>Gives the failures of a measurement their exit codes.</summary>
 internal static class Measurement
 {
-    public static void Bind(Command command, Interruption interruption, Func<Session, Task<ExitCode>> run) =>
-        Session.Bind(command, interruption, async session =>
+    public static Func<Session, Task<ExitCode>> Running(Func<Session, Task<ExitCode>> run) => async session =>
+    {
+        try
         {
-            try
-            {
-                return await run(session);
-            }
-            catch (LoadFailedException error)
-            {
-                throw new CommandException(ExitCode.Invalid, error.Message);
-            }
-            catch (Exception) when (session.Interrupted.IsCancellationRequested)
-            {
-                // After a signal, the calls in progress fail with many kinds of exception.
-                throw new OperationCanceledException(session.Interrupted);
-            }
-        });
+            return await run(session);
+        }
+        catch (LoadFailedException error)
+        {
+            throw new CommandException(ExitCode.Invalid, error.Message);
+        }
+        catch (Exception) when (session.Interrupted.IsCancellationRequested)
+        {
+            // After a signal, the calls in progress fail with many kinds of exception.
+            throw new OperationCanceledException(session.Interrupted);
+        }
+    };
 }

@@ -91,7 +91,7 @@ internal static class PlanCommand
 
     private static readonly Option<int> Seed = new("--seed") { HelpName = "N", Description = "The seed for the simulation.", DefaultValueFactory = _ => 1 };
 
-    public static Command Create(Interruption interruption)
+    public static Command Create()
     {
         Options.Demand(Witnesses, value => value is >= CommitteeSize.Min and <= CommitteeSize.Max, "--witnesses must be from 4 to 64.");
         Options.Demand(Rate, value => value is null or (> 0 and <= 1e9), "--rate must be above 0 and at most 1,000,000,000.");
@@ -101,7 +101,7 @@ internal static class PlanCommand
         Options.Demand(Cores, value => value is null or (>= 0.1 and <= 1024), "--cores must be from 0.1 to 1,024.");
         Options.Demand(Retention, value => value is null or (> 0 and <= 36500), "--retention must be above 0 and at most 36,500 days.");
         LinkName.AcceptOnlyFromAmong([.. Link.Presets.Select(link => link.Name)]);
-        Command command = new("plan", BenchLauncher.PlanDescription)
+        Subcommand command = new("plan", BenchLauncher.PlanDescription, Measurement.Running(RunAsync))
         {
             Witnesses, Options.Cluster, Size, Rate, Publishers, Receivers, LinkName, Bandwidth, Delay, Cores, Shared, Retention, Costs, Validate, Seconds, Seed,
         };
@@ -122,7 +122,14 @@ internal static class PlanCommand
             The command first measures this machine for about two minutes, unless --costs names an existing file.
             It times hashing, signing, flushing and copying, and what a batch, a byte and a message cost in real
             clusters. It then predicts the figures with a formula, and shows a queueing simulation beside them.
-            docs/cli.md describes the model.
+            docs/performance.md describes the model.
+
+            Links, with each machine's bandwidth and the one-way delay:
+              loopback          100 Gbit/s, none
+              lan               10 Gbit/s, 0.1 ms
+              metro             10 Gbit/s, 1 ms
+              continent         1 Gbit/s, 15 ms
+              intercontinental  1 Gbit/s, 75 ms
 
             Object storage for a year of history, with example prices:
               bft plan --rate 10 --size 16KiB --retention 1y --local-bytes 100GB \
@@ -132,7 +139,6 @@ internal static class PlanCommand
             No prices are built in. Without any, the plan shows only bytes and requests. A GB is 1,000,000,000 bytes.
             docs/sizing.md explains the figures, and how to spread topics over several clusters.
             """);
-        Measurement.Bind(command, interruption, RunAsync);
         return command;
     }
 

@@ -72,7 +72,7 @@ public sealed class HostileParty
 
     private WebApplication Build(IPEndPoint listen, X509Certificate2 certificate)
     {
-        WebApplicationBuilder builder = Bft.Node.WebHosts.CreateBuilder();
+        WebApplicationBuilder builder = Bft.ServiceDefaults.WebHosts.CreateBuilder();
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
         {
             kestrel.Limits.MaxRequestBodySize = null;

@@ -5,7 +5,6 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Node;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -18,11 +17,6 @@ public static class DiscardParty
     /// <summary>The command that runs it; hidden.</summary>
     public const string Command = "bench-discard";
 
-    // What a witness has by default (its EdgeLimits).
-    private const int StreamWindowBytes = 1024 * 1024;
-    private const int ConnectionWindowBytes = 64 * StreamWindowBytes;
-    private const int TransportBufferBytes = 256 * 1024;
-    private const int ResponseBufferBytes = 512 * 1024;
     private const int BatchBytesMax = 64 * 1024 * 1024;
 
     /// <summary>Runs until cancelled.</summary>
@@ -51,15 +45,13 @@ public static class DiscardParty
 
     private static WebApplication Build(EndPoint listen, X509Certificate2 certificate, DiscardService service)
     {
-        WebApplicationBuilder builder = Bft.Node.WebHosts.CreateBuilder();
-        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
+        WebApplicationBuilder builder = Bft.ServiceDefaults.WebHosts.CreateBuilder();
+        EdgeLimits limits = new();
+        GrpcServer.UseTransport(builder, limits, new BlockPool());
+        builder.WebHost.ConfigureKestrel(kestrel =>
         {
-            kestrel.Limits.MaxRequestBodySize = null;
-            kestrel.Limits.MinRequestBodyDataRate = null;
-            kestrel.Limits.MinResponseDataRate = null;
-            kestrel.Limits.MaxResponseBufferSize = ResponseBufferBytes;
-            kestrel.Limits.Http2.InitialStreamWindowSize = StreamWindowBytes;
-            kestrel.Limits.Http2.InitialConnectionWindowSize = ConnectionWindowBytes;
+            kestrel.Limits.Http2.InitialStreamWindowSize = limits.StreamWindowBytes;
+            kestrel.Limits.Http2.InitialConnectionWindowSize = 64 * limits.StreamWindowBytes;
             kestrel.Listen(listen, options =>
             {
                 options.Protocols = HttpProtocols.Http2;
@@ -69,12 +61,6 @@ public static class DiscardParty
                 }
             });
         });
-        builder.WebHost.UseSockets(sockets =>
-        {
-            sockets.MaxReadBufferSize = TransportBufferBytes;
-            sockets.WaitForDataBeforeAllocatingBuffer = false;
-        });
-        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool());
         builder.Services.AddGrpc(grpc => grpc.MaxReceiveMessageSize = BatchBytesMax);
         builder.Services.AddSingleton(service);
         WebApplication app = builder.Build();

@@ -36,7 +36,7 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
 
         if (RabbitNodes.Program is null)
         {
-            output.Noted("rabbitmq is left out: rabbitmq-server is not installed (Debian, Ubuntu: apt-get install rabbitmq-server).");
+            output.Noted(RabbitNodes.LeftOut);
         }
         else
         {

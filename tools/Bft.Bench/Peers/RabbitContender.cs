@@ -44,13 +44,7 @@ internal sealed class RabbitContender : TalliedContender
     protected override async Task OpenAsync(CancellationToken cancellationToken)
     {
         _publisher = await ConnectAsync(new CreateChannelOptions(publisherConfirmationsEnabled: true, publisherConfirmationTrackingEnabled: false), cancellationToken);
-        Dictionary<string, object?> arguments = new(StringComparer.Ordinal) { ["x-queue-type"] = "quorum", ["x-quorum-initial-group-size"] = RabbitNodes.Count };
-        await _publisher.QueueDeclareAsync(Queue, durable: true, exclusive: false, autoDelete: false, arguments, cancellationToken: cancellationToken);
-        if (await _nodes.MembersAsync(Queue, cancellationToken) is var members and not RabbitNodes.Count)
-        {
-            throw new PeerFailedException($"The quorum queue is on {members} nodes, not {RabbitNodes.Count}.");
-        }
-
+        await _nodes.DeclareAsync(_publisher, Queue, cancellationToken);
         _publisher.BasicAcksAsync += (_, confirm) =>
         {
             OnConfirm(confirm.DeliveryTag, confirm.Multiple);
@@ -65,8 +59,7 @@ internal sealed class RabbitContender : TalliedContender
 
     private async Task<IChannel> ConnectAsync(CreateChannelOptions options, CancellationToken cancellationToken)
     {
-        ConnectionFactory factory = new() { HostName = "127.0.0.1", Port = _nodes.Port, AutomaticRecoveryEnabled = false, TopologyRecoveryEnabled = false };
-        IConnection connection = await factory.CreateConnectionAsync(cancellationToken);
+        IConnection connection = await RabbitNodes.FactoryFor(_nodes.Port).CreateConnectionAsync(cancellationToken);
         _connections.Add(connection);
         connection.ConnectionShutdownAsync += (_, end) => FailAsync($"RabbitMQ closed the connection: {end.ReplyText}");
         IChannel channel = await connection.CreateChannelAsync(options, cancellationToken);

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using Bft.Bench.Running;
 using Bft.Cli.Processes;
+using RabbitMQ.Client;
 
 namespace Bft.Bench.Peers;
 
@@ -10,6 +11,9 @@ namespace Bft.Bench.Peers;
 internal sealed class RabbitNodes : IAsyncDisposable
 {
     public const int Count = 3;
+
+    public const string LeftOut =
+        "rabbitmq is left out: rabbitmq-server is not installed (Debian, Ubuntu: apt-get install rabbitmq-server).";
 
     /// <summary>Debian's command on PATH changes to the system's user; this is the server's own script.</summary>
     private const string Folder = "/usr/lib/rabbitmq/bin";
@@ -19,10 +23,9 @@ internal sealed class RabbitNodes : IAsyncDisposable
     private readonly string _root = ScratchFolder.Make("bft-bench-rabbitmq-");
     private readonly int[] _ports = FreePorts.Take((2 * Count) + 1);
     private readonly List<ServerProcess> _processes = [];
+    private readonly string _settings;
 
-    private RabbitNodes()
-    {
-    }
+    private RabbitNodes(string settings) => _settings = settings;
 
     /// <summary>The program; null where it is not installed.</summary>
     public static string? Program => Path.Combine(Folder, "rabbitmq-server") is var program && File.Exists(program) && ServerProcess.Find("epmd") is not null ? program : null;
@@ -33,13 +36,18 @@ internal sealed class RabbitNodes : IAsyncDisposable
     /// <summary>Where the first takes clients.</summary>
     public int Port => _ports[0];
 
+    /// <summary>Where the last node takes clients.</summary>
+    public int LastPort => _ports[Count - 1];
+
     public IEnumerable<int> Ids => _processes.SelectMany(process => process.Ids());
 
     private int NamePort => _ports[2 * Count];
 
-    public static async Task<RabbitNodes> StartAsync(CancellationToken cancellationToken)
+    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="settings">More arguments for the last node's Erlang runtime, such as <c>-rabbit consumer_timeout 30000</c>.</param>
+    public static async Task<RabbitNodes> StartAsync(CancellationToken cancellationToken, string settings = "")
     {
-        RabbitNodes nodes = new();
+        RabbitNodes nodes = new(settings);
         try
         {
             await nodes.PrepareAsync(cancellationToken);
@@ -58,8 +66,26 @@ internal sealed class RabbitNodes : IAsyncDisposable
         }
     }
 
+    /// <summary>Makes connections that fail for good, so that no failure is hidden.</summary>
+    public static ConnectionFactory FactoryFor(int port) =>
+        new() { HostName = "127.0.0.1", Port = port, AutomaticRecoveryEnabled = false, TopologyRecoveryEnabled = false };
+
+    /// <summary>Declares a quorum queue, and checks that it is on all nodes.</summary>
+    public async Task DeclareAsync(
+        IChannel channel, string queue, CancellationToken cancellationToken, params (string Name, object Value)[] more)
+    {
+        (string Name, object Value)[] all = [("x-queue-type", "quorum"), ("x-quorum-initial-group-size", Count), .. more];
+        Dictionary<string, object?> arguments = all.ToDictionary(one => one.Name, object? (one) => one.Value, StringComparer.Ordinal);
+        await channel.QueueDeclareAsync(
+            queue, durable: true, exclusive: false, autoDelete: false, arguments, cancellationToken: cancellationToken);
+        if (await MembersAsync(queue, cancellationToken) is var members and not Count)
+        {
+            throw new PeerFailedException($"The quorum queue is on {members} nodes, not {Count}.");
+        }
+    }
+
     /// <summary>On how many nodes a quorum queue is.</summary>
-    public async Task<int> MembersAsync(string queue, CancellationToken cancellationToken)
+    private async Task<int> MembersAsync(string queue, CancellationToken cancellationToken)
     {
         ProcessStartInfo start = new(Path.Combine(Folder, "rabbitmqctl"), ["-n", NameOf(0), "-q", "--formatter", "json", "list_queues", "name", "online"]) { RedirectStandardOutput = true, RedirectStandardError = true };
         foreach ((string name, string value) in Shared())
@@ -123,7 +149,7 @@ internal sealed class RabbitNodes : IAsyncDisposable
         ["RABBITMQ_NODE_IP_ADDRESS"] = "127.0.0.1",
         ["RABBITMQ_NODE_PORT"] = Text(_ports[index]),
         ["RABBITMQ_DIST_PORT"] = Text(_ports[Count + index]),
-        ["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] = "-kernel inet_dist_use_interface {127,0,0,1}",
+        ["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] = "-kernel inet_dist_use_interface {127,0,0,1} " + (index == Count - 1 ? _settings : ""),
         ["RABBITMQ_MNESIA_BASE"] = Path.Combine(_root, "data"),
         ["RABBITMQ_LOG_BASE"] = Path.Combine(_root, "log"),
         ["RABBITMQ_CONFIG_FILE"] = Path.Combine(_root, "rabbitmq.conf"),

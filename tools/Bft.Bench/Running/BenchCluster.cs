@@ -17,6 +17,9 @@ internal sealed partial class BenchCluster : IAsyncDisposable
 {
     public static readonly Topic Topic = new("bench");
 
+    /// <summary>A consumer group that every client may join.</summary>
+    public const string Group = "workers";
+
     /// <summary>Bodies that a witness keeps: a long run must not fill the disk. Unit: bytes.</summary>
     internal const long RetainBytes = 2L * 1024 * 1024 * 1024;
 
@@ -219,6 +222,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         // Neither addresses nor topics are part of the cluster's id.
         string yaml = await System.IO.File.ReadAllTextAsync(ClusterPath, cancellationToken);
         yaml = yaml.Replace("\"*\":\n", string.Create(CultureInfo.InvariantCulture, $"\"*\":\n    retainBytes: {RetainBytes}\n"), StringComparison.Ordinal);
+        yaml = yaml.Replace("\ntopics:\n", $"\ntopics:\n  group/{Group}: {{publish: ['*'], read: ['*'], retainBytes: 4MB}}\n", StringComparison.Ordinal);
         yaml += EdgeFor(names.Count);
         int[] toOdd = hasSlowLinks ? FreePorts.Take(Count) : _ports;
         await System.IO.File.WriteAllTextAsync(ClusterPath, WithPorts(yaml, IsAllApart ? toOdd : [.. _ports[..Odd], toOdd[Odd]], hasSockets), cancellationToken);

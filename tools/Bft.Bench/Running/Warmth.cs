@@ -5,7 +5,7 @@ namespace Bft.Bench.Running;
 /// <summary>When processes that work have compiled what is hot.</summary>
 internal static class Warmth
 {
-    /// <summary>Processor time by which a witness has; with 1.5 s it still takes twice the time for a batch (docs/performance.md).</summary>
+    /// <summary>Processor time by which a witness has; with 1.5 s it still takes twice the time for a batch.</summary>
     private const double CpuSeconds = 8;
 
     private static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(90);

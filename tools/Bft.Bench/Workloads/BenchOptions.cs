@@ -41,7 +41,7 @@ public sealed record BenchOptions
     /// <summary>Streams of <c>idle-streams</c>. <value>Default 2,000.</value></summary>
     public int Streams { get; init; } = 2000;
 
-    /// <summary>Whether <c>throughput</c> and <c>latency</c> also go through NATS JetStream and RabbitMQ, where they are installed, in turn with Bft; no other workload does. <value>Default false.</value></summary>
+    /// <summary>Whether <c>throughput</c> and <c>latency</c> also go through NATS JetStream and RabbitMQ, where they are installed, in turn with Bft, and <c>queues</c> through RabbitMQ; no other workload does. <value>Default false.</value></summary>
     public bool HasPeers { get; init; }
 
     /// <summary>With <see cref="HasPeers"/>: one more peer. <value>Default null: BFT-SMaRt is left out.</value></summary>

@@ -22,6 +22,7 @@ public static class BenchRun
         ("transport", TransportWorkload.RunAsync),
         ("idle-streams", IdleStreamsWorkload.RunAsync),
         ("messaging", MessagingWorkload.RunAsync),
+        (QueuesWorkload.Name, QueuesWorkload.RunAsync),
         (WanWorkload.Name, WanWorkload.RunAsync),
         (HashWorkload.Name, HashWorkload.RunAsync),
         (GatewayWorkload.Name, GatewayWorkload.RunAsync),
@@ -30,7 +31,7 @@ public static class BenchRun
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];
 
     /// <summary>Those that can go through peers, too.</summary>
-    public static IReadOnlyList<string> WorkloadsOfPeers { get; } = [PeersWorkload.Throughput, PeersWorkload.Latency];
+    public static IReadOnlyList<string> WorkloadsOfPeers { get; } = [PeersWorkload.Throughput, PeersWorkload.Latency, QueuesWorkload.Name];
 
     public static IReadOnlyList<string> Faults { get; } = [.. Fault.All.Select(fault => fault.Name)];
 
@@ -41,7 +42,16 @@ public static class BenchRun
         ArgumentNullException.ThrowIfNull(output);
         if (options.HasPeers)
         {
-            await PeersWorkload.RunAsync(options, output, cancellationToken);
+            if (options.Workloads.Any(name => name != QueuesWorkload.Name))
+            {
+                await PeersWorkload.RunAsync(options, output, cancellationToken);
+            }
+
+            if (options.Workloads.Contains(QueuesWorkload.Name, StringComparer.Ordinal))
+            {
+                await QueuesWorkload.RunAsync(options, output, cancellationToken);
+            }
+
             return;
         }
 

@@ -23,7 +23,7 @@ internal static class IdleStreamsWorkload
     /// <summary>Streams under one key: witnesses keep 65,536 (docs/protocol.md, C3).</summary>
     private const int KeyStreams = 50_000;
 
-    /// <summary>With a second more for each, by then witnesses have given back what the load left behind (docs/operations.md).</summary>
+    /// <summary>With a second more for each, by then witnesses have given back what the load left behind (docs/sizing.md).</summary>
     private const int RestSeconds = 15;
 
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)

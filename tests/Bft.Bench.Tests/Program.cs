@@ -1,0 +1,3 @@
+using Bft.Bench.Tests.Queues;
+
+await ScriptedWorker.RunAsync(args);

@@ -1,0 +1,49 @@
+using Bft.Bench.Running;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+
+namespace Bft.Bench.Queues;
+
+/// <summary>A consumer group with the default options, on witnesses that are processes. Each worker has its own key.</summary>
+internal sealed class BftJobQueue(BenchCluster cluster, Publisher publisher) : IJobQueue
+{
+    public Task Failed => cluster.Failed;
+
+    public static async Task<IJobQueue> StartAsync(int witnesses, CancellationToken cancellationToken)
+    {
+        BenchCluster cluster = await BenchCluster.StartAsync(witnesses, hasSlowLinks: false, cancellationToken, receivers: JobRun.Workers);
+        try
+        {
+            BftClient client = cluster.Connect(BenchCluster.PublisherName(0));
+            PublisherOptions options = new() { KeepReceipts = false };
+            return new BftJobQueue(cluster, await client.OpenPublisherAsync(BenchCluster.Topic.Name, options, cancellationToken));
+        }
+        catch
+        {
+            await cluster.DisposeAsync();
+            throw;
+        }
+    }
+
+    public async ValueTask PublishAsync(ReadOnlyMemory<byte> job, CancellationToken cancellationToken) =>
+        await publisher.SendAsync(new Message(job), cancellationToken);
+
+    public async Task WorkAsync(int worker, bool areJobsUneven, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop)
+    {
+        await using MessageBus bus = cluster.Connect(BenchCluster.ReceiverName(worker)).CreateBus();
+        await bus.ConsumeAsync(BenchCluster.Topic.Name, (job, _) => handler(job.Payload), new() { Group = BenchCluster.Group }, stop);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        try
+        {
+            await publisher.DisposeAsync();
+        }
+        finally
+        {
+            await cluster.DisposeAsync();
+        }
+    }
+}

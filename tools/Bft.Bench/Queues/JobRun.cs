@@ -1,0 +1,158 @@
+using System.Diagnostics;
+using Bft.Bench.Load;
+
+namespace Bft.Bench.Queues;
+
+/// <summary>Sends numbered jobs through a work queue, and checks that each runs once with the right bytes.</summary>
+internal sealed class JobRun(IJobQueue queue, Payloads payloads)
+{
+    public const int Workers = 3;
+
+    /// <summary>The most jobs that are published and not yet done.</summary>
+    private const int Window = 20_000;
+
+    private static readonly TimeSpan StallMax = TimeSpan.FromMinutes(1);
+
+    private readonly HashSet<long> _early = []; // done before a lower number; bound: the jobs that are published
+    private readonly Lock _lock = new();
+    private readonly byte[] _payload = new byte[payloads.Size];
+    private long _sent;
+    private long _done;
+    private long _firstOpen;
+    private long _lastDoneAt;
+    private volatile string? _problem;
+
+    private long Done => Interlocked.Read(ref _done);
+
+    /// <summary>Returns the jobs per second that one worker acknowledges while the publisher keeps it supplied.</summary>
+    public Task<double> RateAsync(TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken) =>
+        WithWorkersAsync(1, (_, _) => Task.CompletedTask, async token =>
+        {
+            await SupplyAsync(warmUp, token);
+            (long before, Stopwatch clock) = (Done, Stopwatch.StartNew());
+            await SupplyAsync(time, token);
+            double rate = (Done - before) / clock.Elapsed.TotalSeconds;
+            await WhenOpenAsync(0, token);
+            return rate;
+        }, cancellationToken);
+
+    /// <summary>Returns the seconds from publishing jobs of these lengths until three idle workers have done them all.</summary>
+    public Task<double> FinishAsync(IReadOnlyList<TimeSpan> lengths, CancellationToken cancellationToken)
+    {
+        long first = long.MaxValue;
+        bool[] hasWorked = new bool[Workers];
+        return WithWorkersAsync(Workers, WorkAsync, async token =>
+        {
+            // A worker that has done a job has joined, so the time to connect is not measured.
+            while (hasWorked.Contains(false))
+            {
+                await PublishAsync(4 * Workers, token);
+                await WhenOpenAsync(0, token);
+            }
+
+            Volatile.Write(ref first, _sent);
+            long begun = Stopwatch.GetTimestamp();
+            await PublishAsync(lengths.Count, token);
+            await WhenOpenAsync(0, token);
+            return Stopwatch.GetElapsedTime(begun, _lastDoneAt).TotalSeconds;
+        }, cancellationToken);
+
+        Task WorkAsync(int worker, long job)
+        {
+            hasWorked[worker] = true;
+            long index = job - Volatile.Read(ref first);
+            return Task.Delay(index >= 0 ? lengths[(int)index] : TimeSpan.FromMilliseconds(20), CancellationToken.None);
+        }
+    }
+
+    private async Task<double> WithWorkersAsync(
+        int count, Func<int, long, Task> work, Func<CancellationToken, Task<double>> measure, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task[] workers = [.. Enumerable.Range(0, count).Select(worker =>
+            Task.Run(() => queue.WorkAsync(worker, areJobsUneven: count > 1, job => HandleAsync(worker, job), stop.Token), stop.Token))];
+        Task<double> measuring = Task.Run(() => measure(stop.Token), stop.Token);
+        try
+        {
+            await await Task.WhenAny([measuring, queue.Failed, .. workers]);
+            return await measuring;
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Task.WhenAll([measuring, .. workers]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task HandleAsync(int worker, ReadOnlyMemory<byte> job)
+        {
+            long number = Payloads.NumberOf(job.Span);
+            if (!payloads.IsWhole(job.Span))
+            {
+                _problem ??= $"Job {number} was changed.";
+                return;
+            }
+
+            await work(worker, number);
+            OnDone(number);
+        }
+    }
+
+    private void OnDone(long number)
+    {
+        lock (_lock)
+        {
+            if (number < _firstOpen || !_early.Add(number))
+            {
+                _problem ??= $"Job {number} ran twice.";
+                return;
+            }
+
+            while (_early.Remove(_firstOpen))
+            {
+                _firstOpen++;
+            }
+
+            _lastDoneAt = Stopwatch.GetTimestamp();
+            Interlocked.Increment(ref _done);
+        }
+    }
+
+    private async Task SupplyAsync(TimeSpan time, CancellationToken cancellationToken)
+    {
+        const int Step = 250;
+        for (Stopwatch clock = Stopwatch.StartNew(); clock.Elapsed < time;)
+        {
+            await PublishAsync(Step, cancellationToken);
+            await WhenOpenAsync(Window - Step, cancellationToken);
+        }
+    }
+
+    private async Task PublishAsync(int count, CancellationToken cancellationToken)
+    {
+        for (int i = 0; i < count; i++)
+        {
+            payloads.Write(_sent++, _payload);
+            await queue.PublishAsync(_payload, cancellationToken);
+        }
+    }
+
+    /// <summary>Waits until at most so many jobs are not done.</summary>
+    private async Task WhenOpenAsync(int most, CancellationToken cancellationToken)
+    {
+        long begun = Stopwatch.GetTimestamp();
+        while (_problem is null && _sent - Done > most)
+        {
+            if (Stopwatch.GetElapsedTime(Math.Max(begun, Volatile.Read(ref _lastDoneAt))) > StallMax)
+            {
+                throw new LoadFailedException($"No job was done for a minute, although {_sent - Done} are open.");
+            }
+
+            await Task.Delay(1, cancellationToken);
+        }
+
+        if (_problem is { } problem)
+        {
+            throw new LoadFailedException(problem);
+        }
+    }
+}
