@@ -1,0 +1,79 @@
+using Bft.Cli.Tests.Support;
+using Bft.Compatibility.Tests;
+using Bft.Manual.Tests.Support;
+using Bft.Style.Tests;
+
+namespace Bft.Manual.Tests;
+
+/// <summary>Runs the shell blocks of each page from top to bottom, in one shell and an empty folder.</summary>
+public sealed class ShellBlockTests : IDisposable
+{
+    private const string Readme = "README.md";
+    private const string Gateway = "docs/gateway.md";
+
+    private const string StartWitnesses = """
+        export BFT_CLUSTER=$PWD/cluster/cluster.yaml
+        for i in 0 1 2 3; do bft node --index $i > witness-$i.log & done
+        until bft status &> /dev/null; do sleep 1; done
+        """;
+
+    /// <summary>What each page assumes of its reader's folder. A page that is not listed is never run by accident.</summary>
+    private static readonly Dictionary<string, string> Setups = new()
+    {
+        [Readme] = "",
+        ["docs/getting-started.md"] = "",
+        [Gateway] = $"bft init --out cluster\n{StartWitnesses}",
+        ["docs/messaging.md"] = $"""
+            bft init --out cluster --client alice --client bob
+            cat >> cluster/cluster.yaml <<'END'
+            {string.Concat(new Page("docs/messaging.md").Blocks.Where(block => block.Language == "yaml").Select(block => block.Code))}
+            END
+            export BFT_IDENTITY=alice
+            head -c 3000000 /dev/zero > big.iso
+            {StartWitnesses}
+            """,
+        ["docs/operations.md"] = "",
+        ["docs/sizing.md"] = $"ln -s '{Repository.Root}/tools' .",
+    };
+
+    private readonly TemporaryDirectory _directory = new();
+
+    public static TheoryData<string> OtherPages =>
+        [.. Page.All.Where(page => page.Blocks.Any(block => block.IsRun)).Select(page => page.Name).Except([Readme, Gateway])];
+
+    [Fact]
+    public async Task The_README_runs_and_its_program_publishes_proves_and_reads_a_message()
+    {
+        string[] program = await CSharpCompiler.CompileAsync(_directory["program"], new Page(Readme).Programs[0]);
+
+        await RunAsync(Readme, after: $"""
+            cd cluster
+            [ "$('{CSharpCompiler.Dotnet}' '{string.Join("' '", program)}')" = 'EURUSD 1.0842' ]
+            printf 'EURUSD 1.0842' > quote.txt
+            bft verify quote.receipt --payload quote.txt
+            """);
+    }
+
+    [ProgramFact("mosquitto_pub", "curl")]
+    public Task The_page_of_the_gateway_runs() => RunAsync(Gateway);
+
+    [Theory]
+    [MemberData(nameof(OtherPages))]
+    public Task A_page_runs(string page) => RunAsync(page);
+
+    public void Dispose() => _directory.Dispose();
+
+    private async Task RunAsync(string page, string after = "")
+    {
+        Block[] blocks = [.. new Page(page).Blocks.Where(block => block.IsRun && !FourOrganisationsTests.Runs(block))];
+        Assert.True(
+            Setups.TryGetValue(page, out string? setup),
+            $"Add {page} to {nameof(Setups)}, or begin {string.Join(", ", blocks)} with ```sh not-run=\"the reason\".");
+
+        // A page may leave its servers running, and so does a failure.
+        const string StopJobs = "trap 'for job in $(jobs -p); do kill -9 $job || true; done; wait' EXIT";
+        await new Terminal().RunAsync(_directory.Root, [OfTest($"{StopJobs}\n{setup}"), .. blocks, OfTest(after)]);
+    }
+
+    private static Block OfTest(string commands) => new(nameof(ShellBlockTests), 0, "", "sh", "", $"{commands}\n");
+}
