@@ -1,8 +1,9 @@
 using Bft.Cluster.Tests.Hostile;
-using Bft.Cluster.Tests.Support;
 
 // The attacker of FullFloodTests, in a process of its own: floods again and again, and prints a line whenever the witness has dropped all of one.
-Floods floods = new(ProcessCluster.In(args[0]));
+ProcessCluster cluster = new(Timeout.InfiniteTimeSpan, root: args[0]);
+cluster.Read();
+Floods floods = new(cluster);
 while (true)
 {
     using CancellationTokenSource deadline = new(5 * ProcessCluster.Patience);

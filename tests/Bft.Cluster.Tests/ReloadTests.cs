@@ -70,7 +70,7 @@ public sealed partial class ReloadTests : IAsyncLifetime
     [Fact]
     public async Task A_renewed_certificate_of_the_same_key_is_shown_from_then_on()
     {
-        string home = Path.Combine(_cluster.Folder, "witness-0");
+        string home = Path.Combine(_cluster.Folder.Root, "witness-0");
         using ECDsa key = ECDsa.Create();
         key.ImportFromPem(await File.ReadAllTextAsync(Path.Combine(home, "tls.key")));
         CertificateRequest request = new("CN=renewed", key, HashAlgorithmName.SHA256);
@@ -87,7 +87,7 @@ public sealed partial class ReloadTests : IAsyncLifetime
     [Fact]
     public async Task A_TLS_key_is_replaced_without_a_gap()
     {
-        string home = Path.Combine(_cluster.Folder, "witness-0");
+        string home = Path.Combine(_cluster.Folder.Root, "witness-0");
         string whole = await File.ReadAllTextAsync(_cluster.ClusterPath);
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 next = new CertificateRequest("CN=next", key, HashAlgorithmName.SHA256).CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(30));

@@ -1,7 +1,5 @@
-using System.Diagnostics;
 using System.Text;
 using Bft.Client;
-using Bft.Cluster.Tests.Support;
 using Bft.Protocol.Bodies;
 using Bft.Storage;
 
@@ -20,11 +18,11 @@ public sealed class SecretTests : IAsyncLifetime
     [Fact]
     public async Task No_private_key_is_in_what_is_printed_whatever_goes_wrong()
     {
-        string home = Path.Combine(_cluster.Folder, "witness-3");
+        string home = Path.Combine(_cluster.Folder.Root, "witness-3");
         string key = Path.Combine(home, "witness.key");
         string tls = Path.Combine(home, "tls.key");
         string client = _cluster.KeyFileOf("publisher");
-        List<string> secrets = [.. Directory.EnumerateFiles(_cluster.Folder, "*.key", SearchOption.AllDirectories).SelectMany(FormsOf)];
+        List<string> secrets = [.. Directory.EnumerateFiles(_cluster.Folder.Root, "*.key", SearchOption.AllDirectories).SelectMany(FormsOf)];
         Assert.True(secrets.Count >= 32);
 
         // While all is well, with a reload; and a crash.
@@ -36,8 +34,8 @@ public sealed class SecretTests : IAsyncLifetime
 
         await _cluster[0].HangUpAsync("Reloaded ");
         await RunAsync(0, "status", "--cluster", _cluster.ClusterPath, "--identity", "publisher", "--json");
-        WitnessProcess crashed = _cluster[3];
-        await crashed.AbortAsync();
+        ChildProcess crashed = _cluster[3];
+        await crashed.SignalAsync("ABRT");
         await _cluster.KillAsync(3);
         _printed.Append(crashed.Log);
 
@@ -75,7 +73,7 @@ public sealed class SecretTests : IAsyncLifetime
         string printed = _printed.ToString();
         Assert.Contains("ready on", printed, StringComparison.Ordinal);
         Assert.Equal([], secrets.Where(secret => printed.Contains(secret, StringComparison.OrdinalIgnoreCase)));
-        Assert.Empty(Directory.EnumerateFiles(_cluster.Folder, "core*", SearchOption.AllDirectories));
+        Assert.Empty(Directory.EnumerateFiles(_cluster.Folder.Root, "core*", SearchOption.AllDirectories));
     }
 
     /// <summary>As text, bytes, hexadecimal and base64, each in pieces that are too long to be there by chance.</summary>
@@ -92,13 +90,10 @@ public sealed class SecretTests : IAsyncLifetime
 
     private async Task RunAsync(int? exitCode, params string[] arguments)
     {
-        using Process process = Process.Start(WitnessProcess.Program(arguments))!;
-        process.StandardInput.Close();
-        Task<string> output = process.StandardOutput.ReadToEndAsync();
-        Task<string> error = process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync(ProcessCluster.Deadline);
-        string printed = await output + await error;
-        _printed.Append(printed);
-        Assert.True(exitCode is null || process.ExitCode == exitCode, $"{string.Join(' ', arguments)} exited with {process.ExitCode}: {printed}");
+        ChildProcess process = _cluster.Start(Programs.Bft, arguments);
+        process.Input.Close();
+        int code = await process.EndedAsync();
+        _printed.Append(process.Log);
+        Assert.True(exitCode is null || code == exitCode, $"Exit code {code}: {process}");
     }
 }

@@ -10,14 +10,15 @@ public sealed class DoorTests
     {
         ["Bft.Crypto"] = [],
         ["Bft.Protocol"] = ["Bft.Crypto"],
-        ["Bft.Configuration"] = ["Bft.Protocol"],
+        ["Bft.Configuration"] = ["Bft.Protocol", "Bft.Storage"],
         ["Bft.Storage"] = ["Bft.Protocol"],
         ["Bft.Wire"] = ["Bft.Protocol"],
         ["Bft.Client"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
         ["Bft.Messaging"] = ["Bft.Client"],
         ["Bft.Storage.S3"] = ["Bft.Configuration", "Bft.Storage"],
-        ["Bft.Node"] = ["Bft.Configuration", "Bft.Storage", "Bft.Storage.S3", "Bft.Wire"],
-        ["Bft.Gateway"] = ["Bft.Messaging", "Bft.Node"],
+        ["Bft.ServiceDefaults"] = ["Bft.Protocol"],
+        ["Bft.Node"] = ["Bft.Configuration", "Bft.ServiceDefaults", "Bft.Storage", "Bft.Storage.S3", "Bft.Wire"],
+        ["Bft.Gateway"] = ["Bft.Messaging", "Bft.ServiceDefaults"],
         ["Bft.Hosting"] = ["Bft.Messaging"],
         ["Bft.Testing"] = ["Bft.Messaging", "Bft.Node"],
         ["Bft.Bench"] = ["Bft.Cli", "Bft.Client", "Bft.Configuration", "Bft.Storage", "Bft.Testing", "Bft.Wire"],
@@ -35,6 +36,37 @@ public sealed class DoorTests
             Assert.True(Doors.TryGetValue(name, out string[]? allowed), $"{name} has no entry in docs/architecture.md and here.");
             Assert.True(used.All(allowed.Contains), $"{name} uses {string.Join(", ", used.Except(allowed))}.");
         }
+    }
+
+    [Theory]
+    [InlineData("Core", "Mqtt Http")]
+    [InlineData("Mqtt", "Http")]
+    [InlineData("Http", "Mqtt")]
+    public void A_part_of_the_gateway_names_no_type_of_another_protocol(string part, string protocols)
+    {
+        string[] foreign = [.. protocols.Split(' ').SelectMany(protocol => CodeIn(protocol)
+            .SelectMany(code => Regex.Matches(code, @"^internal [a-z ]*(?:class|record|struct|enum|interface) ([A-Z]\w*)", RegexOptions.Multiline))
+            .Select(declaration => declaration.Groups[1].Value)
+            .Append(protocol == "Mqtt" ? @"MQTTnet|Mqtt\w+" : @"AspNetCore|Http\w+"))];
+
+        Assert.NotEmpty(CodeIn(part));
+        Assert.Empty(CodeIn(part).SelectMany(code => Regex.Matches(code, $@"\b({string.Join('|', foreign)})\b")).Select(found => found.Value));
+
+        static string[] CodeIn(string folder) =>
+            [.. Repository.Sources($"src/Bft.Gateway/{folder}").Select(path => Regex.Replace(Repository.Text(path), "\"[^\"\n]*\"|//.*", ""))];
+    }
+
+    [Fact]
+    public void The_gateway_keeps_each_lock_private_and_sees_no_internals_of_the_client_or_the_bus()
+    {
+        string[] locks = [.. Repository.Sources("src/Bft.Gateway").SelectMany(path => Repository.Text(path).Split('\n'))
+            .Where(line => Regex.IsMatch(line, @"\bLock\b"))];
+
+        Assert.NotEmpty(locks);
+        Assert.All(locks, line => Assert.Matches(@"^    private readonly Lock _\w+ = new\(\);$", line));
+        Assert.All(
+            ["Bft.Client", "Bft.Messaging"],
+            project => Assert.DoesNotMatch(@"Bft\.Gateway\b", Repository.Text($"src/{project}/{project}.csproj")));
     }
 
     [Fact]

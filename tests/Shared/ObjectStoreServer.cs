@@ -86,7 +86,7 @@ internal sealed class ObjectStoreServer : IAsyncDisposable
         {
             if (_process.HasExited)
             {
-                Assert.Fail($"{_program} ended: {await File.ReadAllTextAsync(Path.Combine(_root, "log"))}");
+                throw new InvalidOperationException($"{_program} ended: {await File.ReadAllTextAsync(Path.Combine(_root, "log"))}");
             }
 
             await again.WaitForNextTickAsync(limit.Token);

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using Bft.Cluster.Tests.Support;
 using Bft.Protocol.Model;
 
 namespace Bft.Cluster.Tests.Fairness;

@@ -1,4 +1,3 @@
-using Bft.Cluster.Tests.Support;
 using Bft.Protocol.Model;
 
 namespace Bft.Cluster.Tests.Fairness;

@@ -1,5 +1,3 @@
-using Bft.Cluster.Tests.Support;
-
 namespace Bft.Cluster.Tests.Fairness;
 
 /// <summary>A cluster in whose cluster.yaml stands who gets how much.</summary>
@@ -8,7 +6,7 @@ internal static class Shares
     /// <param name="clients">Beside those that every cluster has.</param>
     /// <param name="rate">Of all publishers together; null for none. Unit: bytes per second.</param>
     /// <param name="weights">Of some clients.</param>
-    /// <param name="before">As for <see cref="WitnessProcess"/>, of all four.</param>
+    /// <param name="before">As for <see cref="ProcessCluster.Launch"/>, of all four.</param>
     public static async Task<ProcessCluster> StartedAsync(string[] clients, int? rate = null, IReadOnlyDictionary<string, string>? weights = null, params string[] before)
     {
         ProcessCluster cluster = await ProcessCluster.MadeAsync(clients);

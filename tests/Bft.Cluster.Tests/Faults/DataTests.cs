@@ -38,7 +38,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
     [Fact]
     public async Task A_second_process_on_the_same_data_ends_with_37()
     {
-        await using WitnessProcess second = new(_cluster.ClusterPath, Broken, ["--data", Data, "--listen", $"127.0.0.1:{Cli.Processes.FreePorts.Take(1)[0]}"]);
+        ChildProcess second = _cluster.StartWitness(Programs.Bft, Broken, "--listen", $"127.0.0.1:{Cli.Processes.FreePorts.Take(1)[0]}");
         Assert.Equal(NodeExitCode.DataInUse, await second.EndedAsync());
         Assert.Contains("in use by another process", second.Log, StringComparison.Ordinal);
         await _cluster.AssertServesAsync(Broken);
@@ -72,7 +72,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
         await BrokenAsync(async () =>
         {
             damage();
-            WitnessProcess witness = _cluster.Launch(Broken);
+            ChildProcess witness = _cluster.Launch(Broken);
             Assert.Equal(code, await witness.EndedAsync());
             Assert.Contains(words, witness.Log, StringComparison.Ordinal);
             await _cluster.AssertServesAsync(0);

@@ -91,13 +91,14 @@ public sealed class FlushTests : IAsyncLifetime
     }
 
     [StraceFact]
+    [Trait("Category", "Long")]
     public async Task W1_a_disk_that_fails_under_load_costs_one_witness_and_no_promise()
     {
         using Ed25519Signer signer = _cluster.SignerOf("twin");
         await using AckTap honest = new(_cluster, "publisher", _book);
         await using Traffic traffic = await Traffic.StartAsync(_cluster, subscribe: new SubscriptionOptions { FirstServing = new(Failing) });
         Twin twin = new(_cluster, _tap, signer);
-        for (int round = 0; round < TestRun.Size(1, 2); round++)
+        for (int round = 0; round < 2; round++)
         {
             await traffic.ProgressAsync($"before failure {round}");
             await _tap.OpenAsync(0, 1, 2, 3);

@@ -65,7 +65,7 @@ public sealed class FullDiskTests : IAsyncLifetime
     /// <summary>It ends, and says why.</summary>
     private async Task FullAsync()
     {
-        WitnessProcess witness = _cluster.Launch(Full);
+        ChildProcess witness = _cluster.Launch(Full);
         Assert.Equal(NodeExitCode.Disk, await witness.EndedAsync());
         Assert.Contains("No space left on device", witness.Log, StringComparison.Ordinal);
         Assert.Contains("Free space or repair the disk", witness.Log, StringComparison.Ordinal);

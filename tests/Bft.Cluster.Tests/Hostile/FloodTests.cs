@@ -55,7 +55,7 @@ public sealed class FloodTests(SharedCluster shared, ITestOutputHelper output) :
         long begun = Stopwatch.GetTimestamp();
         (int count, double median, double p99) during = await honest.PhaseAsync(TimeSpan.FromSeconds(2), new Floods(Cluster).RunAsync(kind, deadline.Token));
         output.WriteLine(FormattableString.Invariant(
-            $"{kind}: {Stopwatch.GetElapsedTime(begun).TotalSeconds:0.0} s; honest before {before.count} at {before.median:0.0} / {before.p99:0.0} ms (median / p99), meanwhile {during.count} at {during.median:0.0} / {during.p99:0.0} ms; {Cluster[0].Memory().Peak >> 20} MiB at most"));
+            $"{kind}: {Stopwatch.GetElapsedTime(begun).TotalSeconds:0.0} s; honest before {before.count} at {before.median:0.0} / {before.p99:0.0} ms (median / p99), meanwhile {during.count} at {during.median:0.0} / {during.p99:0.0} ms; {MemoryWatch.PeakOf(Cluster[0]) >> 20} MiB at most"));
         memory.AssertBounded(GrownMax);
         Assert.False(during.p99 > P99Max, $"An honest publisher waited {during.p99:0} ms.");
         await honest.StopAsync();

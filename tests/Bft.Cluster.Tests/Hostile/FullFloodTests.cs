@@ -24,7 +24,7 @@ public sealed class FullFloodTests
             await cluster.AssertServesAsync(0); // W9: its witnesses ask each other first
             await using HonestLoad honest = await HonestLoad.StartAsync(cluster);
             await honest.PhaseAsync(Phase / 2, Task.CompletedTask); // warm
-            cluster[0].ForgetPeak();
+            MemoryWatch.ForgetPeak(cluster[0]);
             List<double> with = [], without = [];
             int dropped = 0;
             for (int round = 0; round < Rounds; round++)
@@ -35,7 +35,7 @@ public sealed class FullFloodTests
                 dropped += attacker.DroppedCount;
             }
 
-            long peak = cluster[0].Memory().Peak;
+            long peak = MemoryWatch.PeakOf(cluster[0]);
             double slower = Median(with) / Median(without);
             Report($"{kind}: honest p99 {Median(without):0.0} ms without, {Median(with):0.0} ms with it ({slower:0.00} times; medians of {Rounds}); dropped {dropped} times; {peak / MiB} MiB at most");
             await honest.StopAsync();
@@ -60,7 +60,7 @@ public sealed class FullFloodTests
         public Attacker(ProcessCluster cluster, string kind)
         {
             string dotnet = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
-            string[] arguments = ["--idle", "0", dotnet, "exec", Path.Combine(AppContext.BaseDirectory, "Bft.Cluster.Tests.dll"), cluster.Root, kind];
+            string[] arguments = ["--idle", "0", dotnet, "exec", Path.Combine(AppContext.BaseDirectory, "Bft.Cluster.Tests.dll"), cluster.Folder.Root, kind];
             _process = Process.Start(new ProcessStartInfo("chrt", arguments) { RedirectStandardOutput = true })!;
             _reading = ReadAsync();
         }

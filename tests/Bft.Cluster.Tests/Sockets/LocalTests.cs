@@ -118,7 +118,7 @@ public sealed class LocalTests : IAsyncLifetime
         File.Move(place + ".first", place);
     }
 
-    private string SocketOf(int index) => Path.Combine(_cluster.Root, $"w{index}.sock");
+    private string SocketOf(int index) => Path.Combine(_cluster.Folder.Root, $"w{index}.sock");
 
     /// <summary>Into the cluster.yaml of all.</summary>
     private async Task GiveSocketsAsync(params int[] witnesses)

@@ -42,7 +42,7 @@ internal sealed class LyingWitness : IAsyncDisposable
         _cluster = cluster;
         _index = index;
         _app = app;
-        using SecretBytes seed = KeyFile.Load(Path.Combine(cluster.Folder, $"witness-{index}", "witness.key"));
+        using SecretBytes seed = KeyFile.Load(Path.Combine(cluster.Folder.Root, $"witness-{index}", "witness.key"));
         _signer = new Ed25519Signer(seed.Span);
         _telling = Task.WhenAll(Enumerable.Range(0, ProcessCluster.Count).Where(peer => peer != index).Select(peer => Task.Run(() => TellAsync(peer))));
     }
@@ -57,7 +57,7 @@ internal sealed class LyingWitness : IAsyncDisposable
     /// <summary>In place of a witness that does not run.</summary>
     public static async Task<LyingWitness> StartAsync(ProcessCluster cluster, int index)
     {
-        string home = Path.Combine(cluster.Folder, $"witness-{index}");
+        string home = Path.Combine(cluster.Folder.Root, $"witness-{index}");
         using X509Certificate2 pem = X509Certificate2.CreateFromPemFile(Path.Combine(home, "tls.pem"), Path.Combine(home, "tls.key"));
         X509Certificate2 certificate = X509CertificateLoader.LoadPkcs12(pem.Export(X509ContentType.Pkcs12), null);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());

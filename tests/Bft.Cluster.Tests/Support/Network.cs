@@ -32,7 +32,7 @@ internal sealed class Network : IAsyncDisposable
                 }
             }
 
-            files[from] = Path.Combine(cluster.Folder, $"cluster-{from}.yaml");
+            files[from] = Path.Combine(cluster.Folder.Root, $"cluster-{from}.yaml");
             File.WriteAllText(files[from], seen);
             if (from < ProcessCluster.Count)
             {

@@ -26,7 +26,7 @@ internal sealed partial class Strace : IAsyncDisposable
     /// <summary>Begins to trace a process that runs, with all its threads.</summary>
     /// <param name="witness">Which.</param>
     /// <param name="inject">As for strace's <c>-e inject=</c>.</param>
-    public static async Task<Strace> InjectAsync(WitnessProcess witness, params string[] inject)
+    public static async Task<Strace> InjectAsync(ChildProcess witness, params string[] inject)
     {
         string calls = string.Join(',', inject.Select(one => one[..one.IndexOf(':', StringComparison.Ordinal)]));
         ProcessStartInfo start = new("strace", ["-f", "-p", $"{witness.Id}", "-o", "/dev/null", "-e", $"trace={calls}", .. inject.SelectMany(one => new[] { "-e", $"inject={one}" })])

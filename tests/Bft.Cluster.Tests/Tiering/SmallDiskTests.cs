@@ -10,12 +10,13 @@ namespace Bft.Cluster.Tests.Tiering;
 public sealed class SmallDiskTests(ITestOutputHelper output)
 {
     [MountFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_all_is_read_back_although_the_witness_and_the_store_are_killed_at_random()
     {
-        (int localMiB, int diskMiB, int publishedMiB) = TestRun.Size((64, 256, 512), (256, 1024, 5120));
-        await using TieredCluster tiered = await TieredCluster.MadeAsync(TestRun.Size(1, 4), $"{localMiB}MiB");
+        (int localMiB, int diskMiB, int publishedMiB) = (256, 1024, 5120);
+        await using TieredCluster tiered = await TieredCluster.MadeAsync(ProcessCluster.Count, $"{localMiB}MiB");
         ProcessCluster cluster = tiered.Cluster;
-        for (int witness = 0; witness < TestRun.Size(1, 4); witness++)
+        for (int witness = 0; witness < ProcessCluster.Count; witness++)
         {
             tiered.Mount(witness, $"{diskMiB}m");
         }
@@ -87,7 +88,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
     /// <summary>Does what a service manager does. A full disk is the only reason for which a witness may stop here.</summary>
     private static async Task<int> RestartFullAsync(ProcessCluster cluster)
     {
-        int[] stopped = [.. Enumerable.Range(0, ProcessCluster.Count).Where(witness => !cluster[witness].IsRunning)];
+        int[] stopped = [.. Enumerable.Range(0, ProcessCluster.Count).Where(witness => cluster[witness].HasExited)];
         foreach (int witness in stopped)
         {
             Assert.True(await cluster[witness].EndedAsync() == NodeExitCode.Disk, cluster[witness].Log);

@@ -105,7 +105,7 @@ internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer se
     /// <summary>Starts witness 0, which must refuse to run.</summary>
     public async Task AssertRefusedAsync(int exitCode, string words)
     {
-        WitnessProcess witness = cluster.Launch(0);
+        ChildProcess witness = cluster.Launch(0);
         Assert.Equal(exitCode, await witness.EndedAsync());
         await witness.SaysAsync(words);
         await cluster.KillAsync(0);

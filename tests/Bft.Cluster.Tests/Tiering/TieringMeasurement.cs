@@ -1,10 +1,11 @@
 using System.Diagnostics;
+using Bft.Cluster.Tests.Hostile;
 using Bft.Cluster.Tests.Support;
 using Bft.Wire.Frames;
 
 namespace Bft.Cluster.Tests.Tiering;
 
-/// <summary>Compares a cluster with tiering and one without, in turn. docs/performance.md has the figures.</summary>
+/// <summary>Compares a cluster with tiering and one without, in turn.</summary>
 [Collection(TieredCluster.Collection)]
 public sealed class TieringMeasurement
 {
@@ -51,7 +52,7 @@ public sealed class TieringMeasurement
             bytes += (await call.NextAsync<BodyFrame>()).Body.Length;
         }
 
-        return new Figures(seconds, cpu, time.Elapsed.TotalSeconds, cluster[0].Memory().Peak >> 20);
+        return new Figures(seconds, cpu, time.Elapsed.TotalSeconds, MemoryWatch.PeakOf(cluster[0]) >> 20);
 
         Task UploadedAsync() => Task.WhenAll(Enumerable.Range(0, tiered).Select(witness => made.EvictedAsync(witness, 256)));
 

@@ -61,6 +61,7 @@ public sealed class TieringTests
         // A restart empties the cache.
         await cluster.KillAsync(0);
         await cluster.StartAsync(0);
+        await cluster[0].SaysAsync("Start-up check passed");
 
         // Without witness 3, nothing is certified unless witness 0 acks.
         await cluster.KillAsync(3);
@@ -99,7 +100,9 @@ public sealed class TieringTests
         await blobs.ReadAsync(0, 64);
         await Wait.UntilAsync(async () => await tiered.Store.FindAsync(abandoned) is null, () => "the abandoned upload is deleted");
         await Wait.PassAsync(TimeSpan.FromSeconds(1));
-        await tiered.StatusAsync(status => status is { DamagedCount: 0, RepairedCount: > 2 }, "the records are repaired");
+
+        // A segment may hold a single batch, so each object is worth only one repair for certain.
+        await tiered.StatusAsync(status => status is { DamagedCount: 0, RepairedCount: >= 2 }, "the records are repaired");
         await cluster.KillAsync(0);
         await cluster.StartAsync(0);
         await blobs.AssertServedByAsync(0);
@@ -161,7 +164,12 @@ public sealed class TieringTests
         await using TieredCluster tiered = await TieredCluster.MadeAsync(tiered: 2);
         ProcessCluster cluster = tiered.Cluster;
         await cluster.StartAsync();
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(witness => cluster[witness].SaysAsync("Start-up check passed")));
+
+        // Every certificate needs witness 0 while witness 3 is down, so the peers can prove its loss later.
+        await cluster.KillAsync(3);
         await new Blobs(cluster).PublishAsync(80);
+        await cluster.StartAsync(3);
         await Levels.ReachedAsync(cluster);
         await tiered.EvictedAsync();
         await cluster.KillAsync(0);
@@ -181,6 +189,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("weed")]
+    [Trait("Category", "Long")]
     public async Task S4_SeaweedFS_holds_and_serves_history()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync(program: "weed");
