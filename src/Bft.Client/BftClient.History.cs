@@ -11,6 +11,8 @@ public sealed partial class BftClient
     /// <summary>The largest page of <see cref="GetTopicsAsync"/>.</summary>
     public const int TopicsPerPageMax = 1000;
 
+    private readonly OwnBatches _ownBatches = new(() => Environment.TickCount64);
+
     private HistoryQueries History => new(new HistoryHost(this));
 
     /// <summary>Returns a page of the topics that have messages and that this key may read.</summary>
@@ -45,7 +47,7 @@ public sealed partial class BftClient
     /// <remarks>
     /// It asks all witnesses, and waits until n − f have answered. If one shows more than the others, the client reads
     /// that and hands it to them. The end includes it then, or an <see cref="EndUnconfirmed"/> notice says that it does
-    /// not. A message that was certified a moment ago may lie beyond the end.
+    /// not. The end includes what this client has published. Another's message of a moment ago may lie beyond it.
     /// </remarks>
     /// <exception cref="EndNotReachedException">The topic goes on, and too few witnesses take its last batches.</exception>
     /// <exception cref="SubscriptionException">The client may not read the topic.</exception>
@@ -72,12 +74,8 @@ public sealed partial class BftClient
             view.Committee.Size,
             await new ListingCalls(view.Connections, view.Session, view.Committee.Size).AskAsync(query, cancellationToken).ConfigureAwait(false)));
 
-        public async Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
-        {
-            Subscription search = await client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
-            await search.DisposeAsync().ConfigureAwait(false);
-            return search.FoundEnd!;
-        }
+        public Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken) =>
+            client._ownBatches.SearchAsync(topic, () => SearchOnceAsync(topic, options, cancellationToken), cancellationToken);
 
         public async Task ReadAsync(Topic topic, SubscriptionOptions options, Action<DeliveredBatch> onBatch, CancellationToken cancellationToken)
         {
@@ -92,5 +90,12 @@ public sealed partial class BftClient
         }
 
         public void Notify(ClientNotice notice) => client.Notify(notice);
+
+        private async Task<TopicEnd> SearchOnceAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
+        {
+            Subscription search = await client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
+            await search.DisposeAsync().ConfigureAwait(false);
+            return search.FoundEnd!;
+        }
     }
 }

@@ -203,7 +203,7 @@ public sealed partial class BftClient : IBftClient
         (ClusterLimits limits, options) = WithinRates(options);
         BatchFiller filler = new(limits, options, memory);
         CommitteeView first = _committees.Current;
-        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify);
+        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify) { OwnBatches = _ownBatches };
         memory.OnTurn = loop.Wake;
         Link(first);
         return KeepAsync(new Publisher(topic, options, filler, loop, kept, Forget, ending => loop.RunLinksAsync(_committees, first, Link, ending)));

@@ -72,6 +72,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <summary>Finds out why nothing is certified. Set before the loop runs.</summary>
     public StallCheck? StallCheck { get; set; }
 
+    /// <summary>Learns of each certificate before the application does.</summary>
+    public OwnBatches? OwnBatches { get; init; }
+
     /// <summary>The stream that batches go to now; null before there is one.</summary>
     public StreamHeader? Header => _driver.Header;
 
@@ -214,6 +217,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     void IPublisherOutputs.Covered(CoveredBatch covered, ArraySegment<VerifiedStatement> upToCertificate, object? ticket)
     {
         StallCheck?.OnCertified();
+        OwnBatches?.OnCertified(_topic, covered.Batch.Reference.Slot);
         PendingBatch? pending = (PendingBatch?)ticket;
         if (pending is not null)
         {
