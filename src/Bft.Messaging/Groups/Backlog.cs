@@ -98,6 +98,7 @@ internal sealed class Backlog
         {
             Tally tally = _streams[stream];
             double average = (double)tally.Kept.Messages / (tally.Kept.End.Value - tally.Kept.Start.Value);
+            (double jobs, int averaged, ulong first) = (0, 0, ulong.MaxValue);
             foreach ((int rank, JobRange range) in ranges.OrderByDescending(BatchesIn).Index())
             {
                 if (BatchesIn(range) > 0 && rank < RangesAskedMax)
@@ -107,9 +108,12 @@ internal sealed class Backlog
                 }
 
                 tally.IsEstimate |= BatchesIn(range) > 0;
-                long count = (long)Math.Round(BatchesIn(range) * average) - range.From.Index + range.To.Index;
-                tally.Add(Math.Max(count, 1), range.From.Sequence);
+                jobs += (BatchesIn(range) * average) - range.From.Index + range.To.Index;
+                (averaged, first) = (averaged + 1, Math.Min(first, range.From.Sequence));
             }
+
+            // A range that begins in a large batch comes out below zero, which makes up for those that begin in small ones.
+            tally.Add(Math.Max((long)Math.Round(jobs), averaged), first);
         }
 
         foreach (IGrouping<int, (int Round, StreamId Stream, JobRange Range)> round in asked.GroupBy(one => one.Round))

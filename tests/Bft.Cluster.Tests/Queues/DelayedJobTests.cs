@@ -35,6 +35,7 @@ public sealed class DelayedJobTests(ITestOutputHelper output)
         await using MessageBus bus = client.CreateBus();
         await using Publisher publisher = await client.OpenPublisherAsync("jobs", new() { KeepReceipts = false }, cluster.Timeout);
         await PublishAsync(publisher, dueAmongThem, cluster.Timeout);
+        GroupAdmin mill = new(bus, "mill", new GroupAdminOptions { ReadBytesMax = long.MaxValue });
 
         ChildProcess worker = await WorkAsync("at first", dueAmongThem + 1);
         await worker.SignalAsync("TERM");
@@ -58,7 +59,7 @@ public sealed class DelayedJobTests(ITestOutputHelper output)
             await cluster.UntilAsync($"the due job runs {when}", () => _runs.ContainsKey(when), [started]);
             Note("It has run the last job.");
             await cluster.UntilAsync($"{done} jobs have run", () => _runs.Count >= done, [started]);
-            while ((await bus.GetGroupLagAsync("jobs", "mill", cluster.Timeout))?.Sum(stream => stream.Messages) != Delayed)
+            while ((await mill.GetStatusAsync("jobs", cluster.Timeout)).Topics.Sum(topic => topic.Open) != Delayed)
             {
                 await Task.Delay(1000, cluster.Timeout);
             }
