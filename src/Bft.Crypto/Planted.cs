@@ -110,6 +110,8 @@ public static class Planted
         new("group-runs-unclaimed", "a job runs before the record that claims it is stored"),
         new("group-never-lends", "an owner lends no job to an idle member"),
         new("group-reads-no-further", "a member without jobs stops reading ahead when it holds enough jobs of other owners"),
+        new("group-deletion-frees-key", "a member finishes a job that retention has deleted, although another member is running it"),
+        new("group-wakes-unread", "a member that was paused runs jobs before it has read what the others did meanwhile"),
         new("group-key-unguarded", "a job is assigned while a job with its key from another stream runs elsewhere"),
         new("group-repeats-overrun", "a job comes again while its handler is still overrunning"),
         new("group-late-success-fails", "a handler that succeeds after its time counts as failed"),

@@ -42,10 +42,12 @@ internal sealed class GroupMember
                 _cutOffUntilMs = untilMs;
                 break;
             case 1:
+                // A member that wakes may hear itself before it has read what it missed.
                 _frozenUntilMs = untilMs;
+                _records.Deafen(stream => stream != _stream, untilMs + _run.Random.Next(3000));
                 break;
             default:
-                _records.Deafen(streams[_run.Random.Next(streams.Count)], untilMs);
+                _records.Deafen(streams[_run.Random.Next(streams.Count)].Equals, untilMs);
                 break;
         }
     }

@@ -22,7 +22,7 @@ internal sealed record GroupPlan
         (HasStalls, FaultsPerMinute) = (IsGroup && OneIn(3), OneIn(4) ? 0 : random.Next(40));
         (DelayMaxMs, SkewMaxMs) = (random.Next(1, 5) * TickMs, OneIn(4) ? random.Next(OneIn(3) ? 20_000 : 2000) : 0);
         (HasKillers, HasDelayedJobs, HasLargeJobs, HasManyStreams) = (OneIn(4), OneIn(3), OneIn(4), OneIn(20));
-        (DeletesJobs, HasResets, HasRetries) = (OneIn(8), IsGroup && OneIn(8), IsGroup && OneIn(4));
+        (DeletesJobs, HasResets, HasRetries) = (OneIn(4), IsGroup && OneIn(8), IsGroup && OneIn(4));
         (HasMalformedRecords, HasVersion1, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
         bool awaitsHandlers = !OneIn(3);
         QueueSettings settings = new(1 << random.Next(7), random.Next(1, 6), awaitsHandlers && OneIn(4) ? null : 3000, awaitsHandlers)

@@ -8,14 +8,14 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
     private readonly int[] _history = Ends(run);
     private readonly int[] _floors = [.. run.Records.Streams.Select(stream => stream.Floor)];
     private readonly List<int> _next = [];
-    private (RecordStream? Stream, long UntilMs) _deaf;
+    private (Predicate<RecordStream> To, long UntilMs) _deaf = (_ => false, 0);
     private (long Number, int[] Ends)? _catchUp;
     private long _caughtUp;
 
     public bool HasHistory { get; private set; }
 
-    /// <summary>Holds back one stream.</summary>
-    public void Deafen(RecordStream stream, long untilMs) => _deaf = (stream, untilMs);
+    /// <summary>Holds back some streams.</summary>
+    public void Deafen(Predicate<RecordStream> to, long untilMs) => _deaf = (to, untilMs);
 
     public void Step()
     {
@@ -27,7 +27,7 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
             }
 
             RecordStream stream = run.Records.Streams[s];
-            if (_next[s] < stream.Messages.Count && (_deaf.Stream != stream || _deaf.UntilMs <= run.NowMs))
+            if (_next[s] < stream.Messages.Count && (!_deaf.To(stream) || _deaf.UntilMs <= run.NowMs))
             {
                 Hear(s, stream);
             }

@@ -25,7 +25,10 @@ internal sealed record BugProof(string Name, int Seeds, SeededRun? Found, string
 internal sealed class BugSearch(string bug, ShrinkLimits limits)
 {
     /// <summary>The number of seeds that a search tries in each profile before it gives up.</summary>
-    public const int Budget = 1000;
+    private const int Budget = 1000;
+
+    /// <summary>A run of a group takes a small fraction of the time of a cluster's.</summary>
+    private const int GroupBudget = 20 * Budget;
 
     private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
         "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys"];
@@ -36,6 +39,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
     public BugProof Run(ulong first)
     {
         long began = Stopwatch.GetTimestamp();
+        int budget = IsOfGroups ? GroupBudget : Budget;
 
         // Some bugs take hundreds of seeds in one profile, so the profile that found a bug last time is searched first.
         string[][] rounds = IsOfGroups ? [[Profiles.Groups]]
@@ -43,7 +47,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
             : [Rotation];
         foreach (string[] plots in rounds)
         {
-            for (int i = 0; i < Budget && !limits.Stop.IsCancellationRequested; i++)
+            for (int i = 0; i < budget && !limits.Stop.IsCancellationRequested; i++)
             {
                 foreach (SeededRun run in plots.Select(plot => new SeededRun(plot, first + (ulong)i)))
                 {
@@ -56,7 +60,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
             }
         }
 
-        return new BugProof(bug, Budget, null, "", null, Stopwatch.GetElapsedTime(began));
+        return new BugProof(bug, budget, null, "", null, Stopwatch.GetElapsedTime(began));
     }
 
     /// <summary>Returns the checker that finds the bug in a run. What it finds without the bug as well says nothing.</summary>

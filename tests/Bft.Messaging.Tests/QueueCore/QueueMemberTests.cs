@@ -63,6 +63,73 @@ public sealed class QueueMemberTests
     }
 
     [Fact]
+    public void A_member_that_wakes_runs_no_job_before_it_has_read_the_others()
+    {
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup.Host sleeper = group.Join();
+        group.Settle(sleeper);
+        MemoryGroup.Host other = group.Join();
+        JobFacts job = JobIn(stream: 1, batch: 0);
+        other.Member.Intake.OnRead(job, "job");
+        int done = 0;
+        for (; group.NowMs < 30_000; group.NowMs += 500)
+        {
+            done += Work(group, other);
+        }
+
+        sleeper.Member.Intake.OnRead(job, "job");
+        OutgoingRecord claim = sleeper.Next()!;
+        sleeper.Store(claim);
+        sleeper.Member.OnMessage(new GroupMessage(new StreamKey(1, 0), 1000, new string('a', 32), claim.Parts[0], 100), isLive: true);
+
+        Assert.Null(sleeper.Member.TryTake());
+        Assert.Equal((1, 0), (done, Work(group, sleeper)));
+    }
+
+    [Fact]
+    public void A_running_job_keeps_its_key_although_retention_deletes_it_and_a_newcomer_takes_its_partition()
+    {
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        byte partition = (byte)Partitions.In(Partitions.AssignedTo(own: 2, [1])).First();
+        JobFacts first = JobIn(stream: 1, batch: 0) with { Key = 7, Partition = partition };
+        JobFacts second = JobIn(stream: 1, batch: 1) with { Key = 7, Partition = partition };
+        MemoryGroup.Host busy = group.Join();
+        busy.Member.Intake.OnRead(first, "job");
+        group.Settle(busy);
+        JobDelivery running = busy.Member.TryTake()!;
+
+        MemoryGroup.Host newcomer = group.Join();
+        Assert.True(newcomer.Member.Intake.OnDeleted(first.Id.Range(endsBatch: true)));
+        newcomer.Member.Intake.OnRead(second, "job");
+        group.Settle(busy, newcomer);
+        Assert.Null(newcomer.Member.TryTake());
+
+        busy.Member.Dispatcher.Fail(running, "It failed.", delayMs: 3_600_000);
+        group.Settle(busy, newcomer);
+        Assert.Equal(1, Work(group, newcomer));
+    }
+
+    [Fact]
+    public void A_failed_job_that_retention_has_deleted_no_longer_holds_up_its_key()
+    {
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup.Host host = group.Join();
+        JobFacts failed = JobIn(stream: 1, batch: 0) with { Key = 7 };
+        host.Member.Intake.OnRead(failed, "job");
+        host.Member.Intake.OnRead(JobIn(stream: 1, batch: 1) with { Key = 7 }, "job");
+        group.Settle(host);
+        host.Member.Dispatcher.Fail(host.Member.TryTake()!, "It failed.", delayMs: 3_600_000);
+        group.Settle(host);
+
+        group.NowMs += 10_000;
+        Assert.Equal(0, Work(group, host));
+        Assert.Equal(failed.Id, Assert.Single(host.Member.Intake.Wanted()).Id);
+        host.Member.Intake.OnDeleted(failed.Id.Range(endsBatch: false));
+
+        Assert.Equal(1, Work(group, host));
+    }
+
+    [Fact]
     public void The_job_of_a_member_that_has_left_is_taken_back_although_its_owner_is_dead()
     {
         MemoryGroup group = new(retainBytes: 4_000_000);

@@ -1,7 +1,10 @@
 namespace Bft.Sim.Groups;
 
 /// <summary>Promise 3: in a connected group, no job runs twice at the same time, and no two jobs with one key do.</summary>
-/// <remarks>A job that is finished or deleted while a handler still has it holds its key only in that handler's process.</remarks>
+/// <remarks>
+/// A job that is finished while a handler still has it holds its key only in that handler's process. A member that finds a
+/// job deleted finishes it, unless it has heard of the claim.
+/// </remarks>
 internal sealed class ExclusiveKeys(GroupRun run) : GroupChecker(run, "order", "exclusive-keys")
 {
     private readonly List<HandlerCall> _running = [];
@@ -24,6 +27,9 @@ internal sealed class ExclusiveKeys(GroupRun run) : GroupChecker(run, "order", "
         return other.Process == call.Process
             ? isSameKey || other.Story == call.Story
             : (isSameKey || job == running) && other.Process.Topic == call.Process.Topic
-                && other.Story.Generation == call.Story.Generation && other.Story.IsOpen && call.Story.IsOpen && IsConnected(call);
+                && other.Story.Generation == call.Story.Generation && HoldsKey(other) && call.Story.IsOpen && IsConnected(call);
     }
+
+    private bool HoldsKey(HandlerCall running) => running.Story.IsOpen
+        || (!running.Story.IsFinished && !(running.Story.SavedAtMs <= running.StartMs + (4 * (Plan.DelayMaxMs + GroupPlan.TickMs))));
 }

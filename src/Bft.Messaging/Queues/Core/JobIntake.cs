@@ -9,11 +9,19 @@ internal readonly record struct WantedJob(JobId Id, Origin? Origin);
 /// <remarks>The host reads each stream once and in order. Beside that, it fetches single jobs whose content was not kept.</remarks>
 internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, OpenJobs jobs, ProgressChanges changes)
 {
+    /// <summary>A failed job that retention has deleted must not hold up its key, and only a fetch shows the deletion.</summary>
+    private const long ProbeEveryMs = 10_000;
+
+    private const int ProbesMax = 16;
+
     private readonly ReadAhead _readAhead = new(settings, jobs, changes);
     private readonly Dictionary<StreamKey, Offset> _read = []; // bound: the topic's streams
     private readonly HashSet<JobId> _retried = []; // dead letters that were retried and are not fetched yet; bound: their marks
     private readonly HashSet<JobId> _awaited = []; // claims that this member must read before it can go on; bound: the claims
+    private readonly HashSet<JobId> _deletedElsewhere = []; // deleted, unread jobs that another member holds; bound: the claims
     private bool _hasUnreadMarks;
+    private WantedJob[] _probes = [];
+    private long _probedAtMs;
 
     /// <summary>Changes whenever the host must begin to read again from <see cref="PositionIn"/>. It is 0 at first.</summary>
     public int Reading { get; private set; }
@@ -24,7 +32,21 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Whether the member has paused because it holds the most open jobs that it can.</summary>
     public bool IsFull => jobs.IsFull;
 
-    public void OnTick(long nowMs) => _readAhead.OnTick(nowMs);
+    public void OnTick(long nowMs)
+    {
+        _readAhead.OnTick(nowMs);
+        if (nowMs - _probedAtMs >= ProbeEveryMs)
+        {
+            _probedAtMs = nowMs;
+            _probes = [.. jobs.FailedBeforeOthers().Take(ProbesMax).Select(job => new WantedJob(job.Id, job.Mark.Origin))];
+        }
+
+        foreach (JobId id in _deletedElsewhere.Where(id => !IsHeldElsewhere(id)).ToArray())
+        {
+            _deletedElsewhere.Remove(id);
+            OnDeleted(id.Range(endsBatch: false));
+        }
+    }
 
     /// <summary>Returns the first offset of a stream that is neither read nor finished.</summary>
     public Offset PositionIn(StreamKey stream) => progress.SkipFinished(new JobId(stream, _read.GetValueOrDefault(stream)));
@@ -73,6 +95,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     public void OnCollected(OpenJob job, object content) => jobs.Attach(job, content);
 
     /// <summary>Retention has deleted these jobs. Returns true if one of them may not have been finished.</summary>
+    /// <remarks>A job that another member holds stays open until that member gives it up, so that it keeps its key.</remarks>
     public bool OnDeleted(JobRange range)
     {
         JobId first = new(range.Stream, range.From);
@@ -83,7 +106,17 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
             return false;
         }
 
-        changes.Finish(range);
+        Offset from = range.From;
+        IEnumerable<JobId> held = progress.Claimed.Where(id => id.Stream == range.Stream && !(id.At < range.From) && id.At < range.To);
+        foreach (JobId id in held.Where(IsHeldElsewhere).Order(JobId.Order).ToArray())
+        {
+            FinishUnlessEmpty(range with { From = from, To = id.At });
+            _awaited.Remove(id);
+            _deletedElsewhere.Add(id);
+            from = id.Range(endsBatch: false).To;
+        }
+
+        FinishUnlessEmpty(range with { From = from });
         return true;
     }
 
@@ -91,6 +124,12 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <remarks>The host passes on the jobs of each stream in the order of their offsets.</remarks>
     public IReadOnlyList<WantedJob> Wanted()
     {
+        if (_probes is [_, ..] probes)
+        {
+            _probes = [];
+            return probes;
+        }
+
         if (_awaited.Count == 0 && _retried.Count == 0 && !(_hasUnreadMarks && jobs.IsFull) && !jobs.Claimed.Any(LacksContent))
         {
             return [];
@@ -120,8 +159,9 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
         _read.Clear();
         _awaited.Clear();
         _retried.Clear();
+        _deletedElsewhere.Clear();
         _retried.UnionWith(progress.Marks.Where(job => job.Value.Origin is not null).Select(job => job.Id));
-        (Reading, _hasUnreadMarks) = (Reading + 1, true);
+        (Reading, _hasUnreadMarks, _probes) = (Reading + 1, true, []);
     }
 
     public void OnMarked(JobId id, Mark mark)
@@ -135,7 +175,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     public void Await(IEnumerable<JobId> claims)
     {
         _awaited.Clear();
-        _awaited.UnionWith(claims);
+        _awaited.UnionWith(claims.Where(id => !_deletedElsewhere.Contains(id)));
     }
 
     private static bool LacksContent(OpenJob job) => job is { Content: null, Facts.IsLarge: false };
@@ -145,7 +185,8 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     private JobId[] UnreadMarks()
     {
         JobId[] unread = !_hasUnreadMarks ? [] : [.. progress.Marks
-            .Where(job => job.Value.Origin is null && jobs.Find(job.Id) is null).Select(job => job.Id).Take(settings.ReadyMax)];
+            .Where(job => job.Value.Origin is null && jobs.Find(job.Id) is null && !_deletedElsewhere.Contains(job.Id))
+            .Select(job => job.Id).Take(settings.ReadyMax)];
         _hasUnreadMarks = unread.Length > 0;
         return unread;
     }
@@ -153,6 +194,20 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Tells whether the reading will not bring the job: it is a dead letter, or was passed as a delayed one.</summary>
     private bool IsOutOfReach(JobId id) =>
         progress.MarkOf(id) is { } mark && (mark.Origin is not null || id.At < _read.GetValueOrDefault(id.Stream));
+
+    private bool IsHeldElsewhere(JobId id) =>
+#if PLANTED
+        !Crypto.Planted.Is("group-deletion-frees-key") &&
+#endif
+        progress.MarkOf(id) is { Holder: not 0 } mark && mark.Holder != jobs.Run;
+
+    private void FinishUnlessEmpty(JobRange range)
+    {
+        if (range.From < range.To)
+        {
+            changes.Finish(range);
+        }
+    }
 
     private void Advance(JobRange message) => _read[message.Stream] = Offset.Max(_read.GetValueOrDefault(message.Stream), message.To);
 }

@@ -34,6 +34,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
     private readonly List<ulong> _dropped = []; // bound: PeersMax
     private readonly long[] _heldSince = new long[Partitions.Count]; // the number of the first record that holds each
     private long _leaseFromMs = long.MinValue / 2;
+    private long _leaseCatchUp; // the catch-up that followed the lease's last lapse
     private long _caughtUp;
     private long _catchUpAtMs;
     private long _rollCallNumber;
@@ -62,7 +63,8 @@ internal sealed class Membership(ulong run, MemberClock clock)
     /// <summary>Whether this member has read its stream up to a record of its own.</summary>
     public bool HasHeardItself { get; private set; }
 
-    public bool HasLease => clock.NowMs - _leaseFromMs <= LeaseMs;
+    /// <summary>After a lapse the others may have dropped this member, which it learns only from their streams.</summary>
+    public bool HasLease => clock.NowMs - _leaseFromMs <= LeaseMs && HasCaughtUp(_leaseCatchUp);
 
     /// <summary>A member that cannot read must not write on, because it would not see that a snapshot is due.</summary>
     public bool MayWrite => !_unheard.TryPeek(out (long, long AtMs) oldest) || clock.NowMs - oldest.AtMs <= LeaseMs;
@@ -188,7 +190,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
         _assigned ??= Partitions.AssignedTo(Run, _peers.Values.Where(peer => peer.State is not null).Select(peer => peer.Run));
         ulong assigned = mayOwn && !IsStandingBy ? _assigned.Value : 0;
         Hold((_held & assigned) | (assigned & ~HeldByOthers));
-        if (_mayBeDeleted && !HasLease)
+        if (_mayBeDeleted)
         {
             TakeAgain(isNeeded: (readyPartitions & _held) != 0);
         }
@@ -223,6 +225,11 @@ internal sealed class Membership(ulong run, MemberClock clock)
         HasHeardItself = true;
         while (_unheard.TryPeek(out (long Number, long AtMs) written) && written.Number <= number)
         {
+            bool hasLapsed = clock.NowMs - _leaseFromMs > LeaseMs;
+#if PLANTED
+            hasLapsed &= !Crypto.Planted.Is("group-wakes-unread");
+#endif
+            _leaseCatchUp = hasLapsed ? CatchUp() : _leaseCatchUp;
             _leaseFromMs = _unheard.Dequeue().AtMs;
             ExcuseIfSlow(written.AtMs);
             if (written.Number == _rollCallNumber)
@@ -296,7 +303,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
         }
     }
 
-    /// <summary>A newcomer may have found no record of this idle member, so its partitions count as newly taken.</summary>
+    /// <summary>A newcomer may have found no record of this member, so its partitions count as newly taken.</summary>
     private void TakeAgain(bool isNeeded)
     {
         (ulong held, bool hasNews) = (_held, HasNews || isNeeded);

@@ -64,6 +64,11 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         return first.Concat(soon).Concat(Successors([.. first.Select(job => job.InQueue?.Next).OfType<LinkedListNode<OpenJob>>()]));
     }
 
+    /// <summary>Returns the jobs of this member's partitions that wait out a failure while others wait for them, oldest first.</summary>
+    public IEnumerable<OpenJob> FailedBeforeOthers() =>
+        _delayed.Where(job => job.InQueue is { Previous: null, Next: not null } && (Assignable & job.PartitionBit) != 0)
+            .OrderBy(job => job.Id.At.Sequence);
+
     /// <summary>Adds a job that was read, or gives a known one its content again.</summary>
     public void Add(JobFacts facts, object? content)
     {

@@ -31,6 +31,7 @@ internal sealed class QueueMember : IProgressListener
     private long _recordedAtMs;
     private long _stored;
     private long _storedAtMs;
+    private long _lastWithChanges; // the number of the last record that changed the progress
     private long? _lastChance; // the catch-up after which missing progress counts as lost
     private bool _isWhole;
     private bool _needsReview;
@@ -66,6 +67,9 @@ internal sealed class QueueMember : IProgressListener
 
     /// <summary>Whether retention has deleted progress that no member could replace. The host must then stop.</summary>
     public bool HasLostProgress { get; private set; }
+
+    /// <summary>Whether a job could come again, or count as crashed, if no further record were stored.</summary>
+    public bool HasUnsavedWork => _changes.HasNews || _lastWithChanges > _stored || Dispatcher.Claims > 0;
 
     /// <inheritdoc cref="Membership.IsStandingBy"/>
     public bool IsStandingBy => _members.IsStandingBy;
@@ -299,6 +303,7 @@ internal sealed class QueueMember : IProgressListener
             WantsSnapshot = state.IsRollCall && !_isWhole && !isLeaving,
         };
         (_recordedAtMs, _owesSnapshot, _awaitsOwnSnapshot) = (_clock.NowMs, _owesSnapshot && !isSnapshot, _awaitsOwnSnapshot || isSnapshot);
+        _lastWithChanges = _changes.HasNews ? state.Number : _lastWithChanges;
         ProgressSection changes = _changes.Take(_subject);
 #if PLANTED
         changes = Crypto.Planted.Is("group-records-list-all") ? _progress.ToSection(_subject) : changes;
