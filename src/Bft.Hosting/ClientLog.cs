@@ -49,6 +49,12 @@ internal static partial class ClientLog
     [LoggerMessage(22, LogLevel.Critical, "The consumer of {Topic} stops, because a service of its handler cannot be constructed.")]
     public static partial void NotConstructed(this ILogger logger, Exception error, string topic);
 
+    [LoggerMessage(23, LogLevel.Information, "The handler of job {Job} ended with an error while the host was stopping. The job comes again.")]
+    public static partial void JobInterrupted(this ILogger logger, Exception error, MessagePosition job);
+
+    [LoggerMessage(24, LogLevel.Warning, "The consumer of {Topic} did not stop within the host's ShutdownTimeout. Its running jobs count as crashed.")]
+    public static partial void NotStopped(this ILogger logger, string topic);
+
     [LoggerMessage(21, LogLevel.Error, "Job {Job} was moved to the dead letters: {Reason}")]
     private static partial void LogDeadLetter(ILogger logger, MessagePosition job, string reason);
 }

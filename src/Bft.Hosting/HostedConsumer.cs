@@ -13,25 +13,31 @@ namespace Bft.Hosting;
 /// <remarks>The handler's type is null for a function, whose services are not known before it runs.</remarks>
 internal sealed class HostedConsumer(
     IServiceProvider services, string topic, ConsumeOptions options, Func<IServiceProvider, Job, CancellationToken, Task> handler,
-    Type? handlerType) : BackgroundService
+    Type? handlerType) : BackgroundService, IHostedLifecycleService
 {
     private readonly ILogger _logger = services.GetRequiredService<ILogger<Consumer>>();
     private readonly ConcurrentDictionary<Type, bool> _constructed = []; // bound: the application's services
 #pragma warning disable CA2213 // It has no timer, and the consumer may still read its token while the host is disposed.
     private readonly CancellationTokenSource _stopping = new();
 #pragma warning restore CA2213
+    private TaskCompletionSource? _hostStarted; // null if the service is started by hand, without a host
     private Task _consuming = Task.CompletedTask;
     private ExceptionDispatchInfo? _failure;
+
+    /// <summary>Checks the type of the jobs at the start, or is null for plain jobs.</summary>
+    public Action<MessageBus>? CheckJobType { get; init; }
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         try
         {
             MessageBus bus = services.GetRequiredService<MessageBus>();
+            CheckJobType?.Invoke(bus);
             await CheckAsync(bus.Client).ConfigureAwait(false);
 
             // The consumer checks cluster.yaml and takes its locks before it first waits.
-            _consuming = bus.ConsumeAsync(topic, HandleAsync, options with { OnDeadLetter = OnDeadLetter }, _stopping.Token);
+            Task ready = Task.WhenAll(_hostStarted?.Task ?? Task.CompletedTask, options.BeginAfter ?? Task.CompletedTask);
+            _consuming = bus.ConsumeAsync(topic, HandleAsync, options with { OnDeadLetter = OnDeadLetter, BeginAfter = ready }, _stopping.Token);
             await (_consuming.IsFaulted ? _consuming : Task.CompletedTask).ConfigureAwait(false);
         }
         catch (Exception error) when (error is not OperationCanceledException)
@@ -45,6 +51,24 @@ internal sealed class HostedConsumer(
 
         await base.StartAsync(CancellationToken.None).ConfigureAwait(false);
     }
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        _hostStarted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Jobs begin only now, because a later service that fails to start would end them like a crash.</summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        _hostStarted?.TrySetResult();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>The host stops its services one by one, and no job may begin while it waits for another service.</summary>
+    public Task StoppingAsync(CancellationToken cancellationToken) => _stopping.CancelAsync();
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>The host only logs a failed service. Throwing here makes its <c>RunAsync</c> fail too.</summary>
     public override async Task StopAsync(CancellationToken cancellationToken)
@@ -66,7 +90,11 @@ internal sealed class HostedConsumer(
         {
             await _consuming.ConfigureAwait(false);
         }
-        catch (Exception error) when (!_stopping.IsCancellationRequested)
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // This is the clean stop.
+        }
+        catch (Exception error) when (!_stopping.IsCancellationRequested || error is ReplyTimeoutException)
         {
             _failure = ExceptionDispatchInfo.Capture(error);
             FailProcess();
@@ -81,6 +109,10 @@ internal sealed class HostedConsumer(
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _consuming.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!_consuming.IsCompleted)
+        {
+            _logger.NotStopped(topic);
+        }
     }
 
     private async Task CheckAsync(BftClient client)
@@ -107,6 +139,12 @@ internal sealed class HostedConsumer(
         {
             _logger.JobFailed(error, job.DeliveryCount, job.Position);
             throw;
+        }
+        catch (Exception error) when (error is not (WorkerSetupException or OperationCanceledException))
+        {
+            // Database and gRPC clients report a cancellation with exceptions of their own.
+            _logger.JobInterrupted(error, job.Position);
+            throw new OperationCanceledException("The host is stopping.", error, _stopping.Token);
         }
     }
 

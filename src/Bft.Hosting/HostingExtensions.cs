@@ -58,7 +58,8 @@ public static class HostingExtensions
         where THandler : class, IJobHandler<TJob>
     {
         AddConsumer(
-            services, topic, Typed<TJob>((scope, job, token) => scope.GetRequiredService<THandler>().HandleAsync(job, token)), options, typeof(THandler));
+            services, topic, Typed<TJob>((scope, job, token) => scope.GetRequiredService<THandler>().HandleAsync(job, token)), options, typeof(THandler),
+            TypedQueueExtensions.CheckJobType<TJob>);
         services.TryAddScoped<THandler>();
         return services;
     }
@@ -70,7 +71,7 @@ public static class HostingExtensions
         ConsumeOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(handler);
-        return AddConsumer(services, topic, Typed(handler), options, handlerType: null);
+        return AddConsumer(services, topic, Typed(handler), options, handlerType: null, TypedQueueExtensions.CheckJobType<TJob>);
     }
 
     /// <summary>Runs a consumer whose handler is a function. It gets the services of a new scope for each delivery.</summary>
@@ -88,7 +89,7 @@ public static class HostingExtensions
 
     private static IServiceCollection AddConsumer(
         IServiceCollection services, string topic, Func<IServiceProvider, Job, CancellationToken, Task> handler, ConsumeOptions? options,
-        Type? handlerType)
+        Type? handlerType, Action<MessageBus>? checkJobType = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(topic);
         options ??= new ConsumeOptions();
@@ -98,7 +99,8 @@ public static class HostingExtensions
         }
 
         // AddHostedService would drop a second consumer with the same handler.
-        return services.AddSingleton<IHostedService>(provider => new HostedConsumer(provider, topic, options, handler, handlerType));
+        return services.AddSingleton<IHostedService>(
+            provider => new HostedConsumer(provider, topic, options, handler, handlerType) { CheckJobType = checkJobType });
     }
 
     private static Func<IServiceProvider, Job, CancellationToken, Task> Typed<T>(Func<IServiceProvider, Job<T>, CancellationToken, Task> handler) =>

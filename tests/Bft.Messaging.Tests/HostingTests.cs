@@ -41,10 +41,65 @@ public sealed class HostingTests : ClusterTest
     }
 
     [Fact]
+    public async Task All_consumers_stop_at_once_and_a_handlers_own_cancellation_error_is_no_failure()
+    {
+        (Recorder recorder, TaskCompletionSource first, TaskCompletionSource second, TaskCompletionSource cancelled) = (new(), new(), new(), new());
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services.AddSingleton<ILoggerProvider>(recorder)
+            .AddBftConsumer("first", async (_, _, stop) =>
+            {
+                first.SetResult();
+                await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+                cancelled.SetResult();
+                throw new InvalidOperationException("Operation cancelled by user.");
+            }, new() { AckWait = Timeout.InfiniteTimeSpan })
+
+            // The host stops this consumer first, and its handler ends only when the other's has been cancelled.
+            .AddBftConsumer("second", (_, _, _) =>
+            {
+                second.SetResult();
+                return cancelled.Task;
+            }));
+        await host.StartAsync(Limit);
+        await host.Services.GetRequiredService<MessageBus>().PublishAsync("first", Text("work"));
+        await host.Services.GetRequiredService<MessageBus>().PublishAsync("second", Text("work"));
+        await Task.WhenAll(first.Task, second.Task).WaitAsync(Limit);
+
+        await host.StopAsync(Limit);
+
+        recorder.Dispose();
+        string[] lines = await recorder.Lines.Reader.ReadAllAsync(Limit).ToArrayAsync(Limit);
+        Assert.Single(lines, line => line.StartsWith("23 ", StringComparison.Ordinal));
+        Assert.DoesNotContain(lines, line => line.StartsWith("24 ", StringComparison.Ordinal) || line.Contains("BackgroundService", StringComparison.Ordinal));
+        Assert.Equal(0, Environment.ExitCode);
+    }
+
+    [Fact]
+    public async Task A_handler_that_outlasts_the_shutdown_is_logged()
+    {
+        (Recorder recorder, TaskCompletionSource release) = (new(), new());
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services.AddSingleton<ILoggerProvider>(recorder)
+            .AddBftConsumer("jobs", (_, job, _) =>
+            {
+                recorder.Done.SetResult(job.GetText());
+                return release.Task;
+            }));
+        await host.StartAsync(Limit);
+        await host.Services.GetRequiredService<MessageBus>().PublishAsync("jobs", Text("work"));
+        await recorder.Done.Task.WaitAsync(Limit);
+
+        using CancellationTokenSource shutdown = new(TimeSpan.FromMilliseconds(200));
+        await host.StopAsync(shutdown.Token);
+
+        Assert.Contains("jobs did not stop", await recorder.LineAsync("24 ", Limit), StringComparison.Ordinal);
+        release.SetResult();
+    }
+
+    [Fact]
     public async Task A_mistake_of_deployment_stops_the_start_and_sets_the_exit_code()
     {
         await RefusedAsync<WorkerSetupException>("Recorder", services => services.AddBftConsumer<Handler>("jobs", null));
         await RefusedAsync<WorkerSetupException>("Recorder", services => services.AddBftConsumer<TypedTests.Resize, Resizer>("jobs"));
+        await RefusedAsync<WorkerSetupException>("IDisposable", services => services.AddBftConsumer<IDisposable>("jobs", (_, _, _) => Task.CompletedTask));
         await RefusedAsync<SubscriptionRefusedException>("'read' list", services => services.AddBftConsumer("closed", (_, _, _) => Task.CompletedTask));
         await RefusedAsync<PolicyException>(
             "group/unknown", services => services.AddBftConsumer<int>("jobs", (_, _, _) => Task.CompletedTask, new() { Group = "unknown" }));
@@ -57,6 +112,21 @@ public sealed class HostingTests : ClusterTest
             Assert.Contains(reason, (await Assert.ThrowsAsync<T>(() => host.StartAsync(Limit))).Message, StringComparison.Ordinal);
             Assert.Equal(1, Environment.ExitCode);
         }
+    }
+
+    [Fact]
+    public async Task No_job_begins_while_a_later_service_may_still_fail_to_start()
+    {
+        Recorder recorder = new();
+        await Cluster.CreateBus("alice").PublishAsync("jobs", Text("work"), cancellationToken: Limit);
+        using IHost host = Build(Cluster.KeyFileOf("bob"), services => services
+            .AddBftConsumer("jobs", (_, job, _) => Task.FromResult(recorder.Done.TrySetResult(job.GetText())))
+            .AddHostedService<FailingMigration>());
+
+        await Assert.ThrowsAsync<IOException>(() => host.StartAsync(Limit));
+        await host.StopAsync(Limit);
+
+        Assert.False(recorder.Done.Task.IsCompleted);
     }
 
     [Fact]
@@ -160,6 +230,17 @@ public sealed class HostingTests : ClusterTest
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         add(builder.Services.AddBft(options => (options.ClusterFile, options.KeyFile) = (Cluster.ClusterFilePath, keyFile)));
         return builder.Build();
+    }
+
+    private sealed class FailingMigration : IHostedService
+    {
+        public async Task StartAsync(CancellationToken cancellationToken)
+        {
+            await Task.Delay(TimeSpan.FromSeconds(3), cancellationToken);
+            throw new IOException("The database is down.");
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 
     private sealed class Handler(Recorder recorder) : IJobHandler

@@ -15,6 +15,21 @@ public sealed class QueueProgressTests : ClusterTest
         Topics = ["group/small: {publish: ['*'], read: ['*'], retainBytes: 20000}", "short: {publish: ['*'], read: ['*'], retainAge: 2s}"],
     };
 
+    [Fact]
+    public async Task A_member_without_work_stops_quietly_while_the_cluster_is_down()
+    {
+        Consumer idle = await Cluster.CreateBus("alice").OpenConsumerAsync("jobs", Workers);
+        GroupAdmin admin = new(Cluster.CreateBus("bob"), "workers");
+        while (!(await admin.GetStatusAsync("jobs", Limit)).Topics.Any(topic => topic.Members.Count > 0))
+        {
+            await Task.Delay(100, Limit);
+        }
+
+        await Task.WhenAll(Cluster.StopWitnessAsync(0), Cluster.StopWitnessAsync(1));
+
+        Assert.Null(await Record.ExceptionAsync(() => idle.DisposeAsync().AsTask()));
+    }
+
     [Theory]
     [InlineData("workers")]
     [InlineData(null)]

@@ -10,6 +10,17 @@ namespace Bft.Messaging.Tests;
 /// <summary>Which payloads are values of a type, and which would only be read as defaults.</summary>
 public sealed class SerializerTests
 {
+    [Fact]
+    public void Only_a_type_that_no_payload_fits_is_unreadable()
+    {
+        JsonMessageSerializer json = JsonMessageSerializer.Default;
+
+        Assert.All([json.WhyUnreadable<IDisposable>(), json.WhyUnreadable<Misnamed>(), json.WhyUnreadable<Stream>()], Assert.NotNull);
+        Assert.All(
+            [json.WhyUnreadable<Resize>(), json.WhyUnreadable<Shape>(), json.WhyUnreadable<Picky>(), json.WhyUnreadable<int>(), json.WhyUnreadable<IList<int>>()],
+            Assert.Null);
+    }
+
     [Theory]
     [InlineData(typeof(Resize), """{"fileName":"a","width":1}""")]
     [InlineData(typeof(Resize), """{"FileName":"a","Width":"1","added":true}""")]
@@ -87,6 +98,18 @@ public sealed class SerializerTests
     public sealed record Order(int Id, Resize? First, IReadOnlyList<Resize>? Rest, IReadOnlyDictionary<string, Resize>? Named, Point? At);
 
     [System.Runtime.InteropServices.StructLayout(System.Runtime.InteropServices.LayoutKind.Auto)]
+    public sealed class Misnamed(string file)
+    {
+        public string Name => file;
+    }
+
+    public sealed class Picky
+    {
+        public Picky(int width) => Width = width > 0 ? width : throw new InvalidOperationException("The width must be positive.");
+
+        public int Width { get; }
+    }
+
     public readonly record struct Point(int X, int Y);
 
     public sealed record Ping;

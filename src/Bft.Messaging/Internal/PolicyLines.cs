@@ -21,7 +21,8 @@ internal static class PolicyLines
 
     public static PolicyException ForGroup(BftClient client, string group) => new(
         $"The group {Quoted(group)} needs a topic policy of its own that admits {NameOf(client)}. List its members under 'publish', "
-        + $"and its members and the writers of bounded channels under 'read'. {Put}\n"
+        + "and its members and the writers of bounded channels under 'read'. If it has a policy already, keep the names in it. "
+        + $"{Put}\n"
         + $"  {Quoted($"group/{group}")}: {{publish: [{NameOf(client)}], read: [\"*\"], retainBytes: 4000000}}\n"
         + $"  {Quoted($"dead/{group}")}: {{publish: [{NameOf(client)}], read: [{NameOf(client)}]}}");
 

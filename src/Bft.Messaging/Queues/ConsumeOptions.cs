@@ -58,6 +58,9 @@ public sealed record ConsumeOptions
     /// <value>At least 1. The default is null, which keeps going.</value>
     public long? StopAfter { get; init; }
 
+    /// <summary>The consumer opens at once, so that a wrong setting shows, but takes no job before this task has completed.</summary>
+    public Task? BeginAfter { get; init; }
+
     /// <inheritdoc cref="SubscriptionOptions.OnSkipped"/>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
 

@@ -89,6 +89,7 @@ public sealed class Consumer : IAsyncDisposable
 
     private async Task<IReadOnlyList<Job>> FetchUnexpiredAsync(int count, CancellationToken cancellationToken)
     {
+        await (_options.BeginAfter ?? Task.CompletedTask).WaitAsync(cancellationToken).ConfigureAwait(false);
         while (true)
         {
             List<Job> jobs = await TakeAsync(count, cancellationToken).ConfigureAwait(false);
@@ -214,6 +215,10 @@ public sealed class Consumer : IAsyncDisposable
         catch (Exception) when (_hasThrownFailure)
         {
             // The caller has been told why the consumer stopped, and this error would hide that one.
+        }
+        catch (OperationCanceledException) when (!_shared.Use(member => member.HasUnsavedWork))
+        {
+            // Only the news that this member leaves is lost, and the others find that out by themselves.
         }
         catch (OperationCanceledException)
         {

@@ -9,7 +9,8 @@ namespace Bft.Messaging;
 /// <summary>Collects the parts of a large job when it is about to run.</summary>
 /// <remarks>
 /// The parts are no jobs, so half of a large message holds nothing up. They lie shortly before their manifest, and are
-/// searched from there backwards, in steps that double.
+/// searched from there backwards, in steps that double up to a limit. Each step takes a permit of its own, so that a
+/// manifest whose parts are missing cannot hold up other jobs while its whole stream is searched.
 /// </remarks>
 internal static class LargeJobs
 {
@@ -17,6 +18,7 @@ internal static class LargeJobs
     private const int LinksMax = 16;
 
     private const int ExtraBatches = 8;
+    private const int DoublingsMax = 5;
 
     /// <summary>Returns null if retention has deleted the manifest. The message is readable until the decoder is disposed.</summary>
     /// <remarks><paramref name="reserveAsync"/> is given the sender and the length before any part is stored. Each reading takes a permit.</remarks>
@@ -31,7 +33,7 @@ internal static class LargeJobs
         {
             await reserveAsync(bare.Sender, manifest.Length).ConfigureAwait(false);
             Search search = new(decoder, Encoding.UTF8.GetBytes(transfer), manifest.Parts);
-            await ReadAsync(() => search.RunAsync(fetcher, position, cancellationToken)).ConfigureAwait(false);
+            await search.RunAsync(fetcher, position, ReadAsync, cancellationToken).ConfigureAwait(false);
         }
 
         await ReadAsync(() => fetcher.FetchAsync([position], found => whole = decoder.Decode(found, out _), cancellationToken)).ConfigureAwait(false);
@@ -59,18 +61,21 @@ internal static class LargeJobs
 
         private bool IsOver => _isHopeless || _found.Count == parts;
 
-        public async Task RunAsync(MessageFetcher fetcher, MessagePosition manifest, CancellationToken cancellationToken)
+        public async Task RunAsync(
+            MessageFetcher fetcher, MessagePosition manifest, Func<Func<Task>, Task> withPermit, CancellationToken cancellationToken)
         {
             (StreamId stream, Sequence last) = (manifest.Stream, manifest.Sequence);
-            ulong step = (ulong)parts + ExtraBatches;
-            for (int links = 0; !IsOver && links <= LinksMax; step = Math.Min(2 * step, uint.MaxValue))
+            ulong step = (ulong)parts + ExtraBatches, stepMax = step << DoublingsMax;
+            for (int links = 0; !IsOver && links <= LinksMax; step = Math.Min(2 * step, stepMax))
             {
                 // Parts are sent almost in order, so the step after the one with the first part is the last.
                 bool isLastStep = _found.Contains(0);
                 Sequence first = new(last.Value - Math.Min(last.Value, step));
-                IReadOnlyDictionary<StreamId, Sequence> floors =
-                    await fetcher.ReadAsync([(stream, first, last)], OnBatch, cancellationToken).ConfigureAwait(false);
-                if (isLastStep || floors.ContainsKey(stream) || (first.IsFirst && _link is null))
+                bool isAtFloor = false;
+                await withPermit(async () => isAtFloor =
+                    (await fetcher.ReadAsync([(stream, first, last)], OnBatch, cancellationToken).ConfigureAwait(false)).ContainsKey(stream))
+                    .ConfigureAwait(false);
+                if (isLastStep || isAtFloor || (first.IsFirst && _link is null))
                 {
                     return;
                 }

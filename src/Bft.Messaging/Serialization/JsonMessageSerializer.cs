@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 
 namespace Bft.Messaging;
 
@@ -33,5 +34,34 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
             ?? throw new JsonException("The payload is the JSON value null.");
         new JsonMemberCheck(_options, requireAllMembers).Run(payload, typeof(T));
         return value;
+    }
+
+    /// <summary>Returns why no payload at all can be read as this type, or null. It tries an empty object.</summary>
+    internal string? WhyUnreadable<T>()
+    {
+        try
+        {
+            _ = JsonSerializer.Deserialize<T>("{}"u8, _options);
+            return null;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The type's own constructor may refuse this payload and accept others. A cause that was never thrown has no source.
+            bool isAboutType = error.GetBaseException() is (NotSupportedException or InvalidOperationException)
+                and { Source: null or "System.Text.Json" };
+            return isAboutType && !DependsOnPayload(typeof(T)) ? error.Message : null;
+        }
+    }
+
+    private bool DependsOnPayload(Type type)
+    {
+        try
+        {
+            return _options.GetTypeInfo(type) is { Kind: not JsonTypeInfoKind.Object } or { PolymorphismOptions: not null };
+        }
+        catch (Exception error) when (error is NotSupportedException or InvalidOperationException)
+        {
+            return false;
+        }
     }
 }
