@@ -49,6 +49,9 @@ internal static class ConsumeCommand
 
     private static readonly Option<TimeSpan?> AckWait = Options.Time("--ack-wait", "Kill the command after this long, and count a failure. Default: 30s.");
 
+    private static readonly Option<TimeSpan?> Drain = Options.Time(
+        "--drain", "After a signal, take no new job, and let running commands finish for this long. Default: kill them at once.");
+
     private static readonly Option<TimeSpan?> RetryDelay = Options.Time(
         "--retry-delay", "Wait this long before a failed job comes again. Default: 1s, and then 8 times as long after each failure.");
 
@@ -77,14 +80,14 @@ internal static class ConsumeCommand
     {
         Takes =
         [
-            Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, RetryDelay,
+            Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, Drain, RetryDelay,
             RetryBackoff, RetryDelayMax, MaxAckPending, DeadLetters, MessageLoop.Count, SubscribeOptions.Raw,
             MessageLoop.Timeout, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
               bft consume jobs --exec ./resize.sh
-              bft consume jobs --group mill --concurrency 8 --exec ./resize.sh
+              bft consume jobs --group mill --concurrency 8 --drain 20s --exec ./resize.sh
               bft consume jobs --exec ./mail.sh --max-deliver 20 --retry-delay 5s --retry-backoff 2 --retry-delay-max 1h
               bft subscribe dead/mill --json
 
@@ -129,7 +132,7 @@ internal static class ConsumeCommand
         }
 
         using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
-        await new ConsumeRun(session, options, session.Get(Exec), printer).RunAsync(connection, bus, topic);
+        await new ConsumeRun(session, options, session.Get(Exec), session.Get(Drain) ?? TimeSpan.Zero, printer).RunAsync(connection, bus, topic);
     }
 
     private static string? ProblemWith(Session session, ConsumeOptions options, bool isOwnDeadLetterTopic) =>
@@ -138,6 +141,8 @@ internal static class ConsumeCommand
         : session.Get(Exec) is { } exec && string.IsNullOrWhiteSpace(exec) ? "--exec is empty, which would acknowledge every job without any work."
         : session.Has(Exec) && session.Has(SubscribeOptions.Raw) ? "use only one of --exec and --raw."
         : session.Has(Concurrency) && !session.Has(Exec) ? "--concurrency needs --exec."
+        : session.Has(Drain) && !session.Has(Exec) ? "--drain needs --exec."
+        : session.Get(Drain) > AckWaitMax ? "--drain can be at most 12h."
         : options.Concurrency is < 1 or > ConcurrencyMax ? $"--concurrency must be from 1 to {ConcurrencyMax}."
         : options.MaxDeliver < 1 ? "--max-deliver must be at least 1."
         : options.MaxAckPending < options.Concurrency || options.MaxAckPending > MaxAckPendingMax

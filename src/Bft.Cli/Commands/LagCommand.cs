@@ -13,6 +13,8 @@ internal static class LagCommand
 {
     private const int StreamsShown = 20;
 
+    private static readonly TimeSpan CountTimeout = TimeSpan.FromMinutes(1);
+
     private static readonly Argument<string> TopicName = new("TOPIC") { Description = "The topic that is being read." };
 
     private static readonly Option<string?> Cursor = new("--cursor")
@@ -60,8 +62,7 @@ internal static class LagCommand
         if (session.Get(Group) is { } group)
         {
             _ = connection.Topic($"group/{group}");
-            await using MessageBus bus = client.CreateBus();
-            IReadOnlyList<StreamInfo>? left = await bus.GetGroupLagAsync(topic.Name, group, session.Interrupted);
+            IReadOnlyList<StreamInfo>? left = await CountAsync(session, connection, (bus, stop) => bus.GetGroupLagAsync(topic.Name, group, stop));
             if (left is null)
             {
                 session.Note($"The group '{group}' has not worked on topic '{topic}' yet.");
@@ -73,9 +74,9 @@ internal static class LagCommand
 
         if (session.Get(Name) is { } consumer)
         {
-            await using MessageBus bus = client.CreateBus();
-            IReadOnlyList<StreamInfo> left = await bus.GetConsumerLagAsync(topic.Name, consumer, session.Interrupted) ?? throw new CommandException(
-                ExitCode.Usage, $"this identity has no progress of a consumer '{consumer}' for topic '{topic}' on this machine.");
+            IReadOnlyList<StreamInfo> left = await CountAsync(session, connection, (bus, stop) => bus.GetConsumerLagAsync(topic.Name, consumer, stop))
+                ?? throw new CommandException(
+                    ExitCode.Usage, $"this identity has no progress of a consumer '{consumer}' for topic '{topic}' on this machine.");
             Show(session, connection, topic, ("consumer", consumer), left);
             return;
         }
@@ -93,6 +94,18 @@ internal static class LagCommand
         {
             Show(session, connection, topic, ("cursor", null), await client.GetStreamsAsync(topic, null, session.Interrupted));
         }
+    }
+
+    /// <summary>Counting open jobs also reads topics, which would wait for the witnesses for ever.</summary>
+    private static async Task<IReadOnlyList<StreamInfo>?> CountAsync(
+        Session session, Connection connection, Func<MessageBus, CancellationToken, Task<IReadOnlyList<StreamInfo>?>> count)
+    {
+        await using MessageBus bus = connection.CreateBus();
+        await using Patience patience = new(
+            connection.Watch, session.Get(Connection.AnswerTime), CountTimeout, () => true, "the open jobs could not be counted", session.Interrupted);
+        Task<IReadOnlyList<StreamInfo>?> counting = count(bus, patience.Token);
+        await patience.ExplainingAsync(counting, () => "The lag is unknown.");
+        return await counting;
     }
 
     private static void Show(Session session, Connection connection, Topic topic, (string Kind, string? Name) reader, IReadOnlyList<StreamInfo> streams)

@@ -48,6 +48,11 @@ internal static class GroupResetCommand
         string about = reset.IsExact ? "" : "about ";
         session.Answer($"The reset runs {about}{Counted.Jobs(reset.Repeated)} again and skips {about}{Counted.Jobs(reset.Skipped)}. "
             + $"The group then has {about}{Counted.Jobs(reset.Open)} to do.");
+        if (reset is { Repeated: 0, Skipped: 0, Open: 0, IsProgressLost: false })
+        {
+            session.Note($"The reset changes no job. If you expected some, check the names '{group.Admin.Group}' and '{topic}'.");
+        }
+
         if (reset.IsProgressLost)
         {
             session.Answer("Retention has deleted progress of the group, so more jobs may run again, and fewer may be skipped.");

@@ -7,7 +7,7 @@ using Bft.Protocol.Model;
 namespace Bft.Cli.Messaging;
 
 /// <summary>Handles the jobs of `bft consume`: prints each, or passes it to the command.</summary>
-internal sealed class ConsumeRun(Session session, ConsumeOptions options, string? exec, MessagePrinter printer)
+internal sealed class ConsumeRun(Session session, ConsumeOptions options, string? exec, TimeSpan drain, MessagePrinter printer)
 {
     private readonly Lock _reporting = new();
     private long _acknowledged;
@@ -64,8 +64,7 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         }
         else
         {
-            failure = (await Handler.RunAsync(
-                exec, job, options.AckWait, session.IsJson ? Handler.CopyToErrorAsync : null, cancellationToken)).Failure;
+            failure = await RunCommandAsync(exec, job, cancellationToken);
         }
 
         TimeSpan delay = options.RetryDelayAfter(job.DeliveryCount);
@@ -79,6 +78,24 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
                 failure is null ? "acked" : "failed", job.Position, job.DeliveryCount, failure,
                 $"Delivery {job.DeliveryCount} of a job failed{again}.", retry);
         }
+    }
+
+    /// <summary>Returns why the job has failed, or null.</summary>
+    private async Task<string?> RunCommandAsync(string command, Job job, CancellationToken stop)
+    {
+        using CancellationTokenSource kill = new();
+        await using CancellationTokenRegistration draining = stop.Register(() => kill.CancelAfter(drain));
+        HandlerResult result = await (session.IsJson
+            ? Handler.RunToErrorAsync(command, job, options.AckWait, kill.Token)
+            : Handler.RunAsync(command, job, options.AckWait, read: null, kill.Token));
+        if (result.Failure is not null)
+        {
+            // The signal or the closed output may have made the command fail, and that is not the job's fault.
+            stop.ThrowIfCancellationRequested();
+            return StandardOutput.IsUnread ? throw new ClosedOutputException() : result.Failure;
+        }
+
+        return null;
     }
 
     private void ReportDeadLetter(MessagePosition job, string reason)

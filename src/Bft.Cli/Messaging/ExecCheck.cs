@@ -11,8 +11,12 @@ internal static class ExecCheck
 {
     private const int FirstLineBytesMax = 256;
 
-    private static readonly string[] Interpreters = ["sh", "bash", "dash", "zsh", "python", "python3", "node", "perl", "ruby", "php", "dotnet"];
-    private static readonly string[] ScriptEndings = [".sh", ".py", ".js", ".mjs", ".pl", ".rb", ".php", ".dll"];
+    private static readonly string[] Interpreters = ["sh", "bash", "dash", "zsh", "python", "python3", "perl", "ruby", "php"];
+
+    /// <summary>These also take commands of their own, or add an ending to the name of a script.</summary>
+    private static readonly string[] Launchers = ["node", "dotnet"];
+
+    private static readonly string[] ScriptEndings = [".js", ".mjs", ".dll"];
 
     /// <exception cref="CommandException">The command has a syntax error, or begins with a program that cannot run.</exception>
     public static void AtStart(string command)
@@ -74,9 +78,10 @@ internal static class ExecCheck
     }
 
     /// <summary>bash also looks for a script without a slash in PATH.</summary>
-    private static bool IsScriptMissing(ShellCall call) => call.Argument is { } script && !script.StartsWith('-')
-        && Interpreters.Contains(Path.GetFileName(call.Program), StringComparer.Ordinal)
-        && ScriptEndings.Contains(Path.GetExtension(script), StringComparer.Ordinal) && !Path.Exists(script)
+    private static bool IsScriptMissing(ShellCall call) => call.Argument is [not ('-' or '+'), ..] script && !Path.Exists(script)
+        && (Interpreters.Contains(Path.GetFileName(call.Program), StringComparer.Ordinal)
+            || (Launchers.Contains(Path.GetFileName(call.Program), StringComparer.Ordinal)
+                && ScriptEndings.Contains(Path.GetExtension(script), StringComparer.Ordinal)))
         && (script.Contains('/', StringComparison.Ordinal)
             || !(Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').Any(folder => File.Exists(Path.Combine(folder, script))));
 

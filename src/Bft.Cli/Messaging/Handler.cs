@@ -15,6 +15,9 @@ internal static class Handler
 {
     private const int VariableBytesMax = 4096;
 
+    /// <summary>A process that the command has left in the background may keep its output open for ever.</summary>
+    private static readonly TimeSpan LastOutputTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>Runs the command, and kills it when its time is over.</summary>
     /// <param name="command">The shell command.</param>
     /// <param name="message">Its input.</param>
@@ -39,7 +42,13 @@ internal static class Handler
                 return result;
             }
 
-            await process.WaitForExitAsync(limit.Token);
+            // If this process was paused, the command may have ended in time although the timer fires first.
+            await process.WaitForExitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!process.HasExited)
+            {
+                throw new OperationCanceledException(limit.Token);
+            }
+
             if (process.ExitCode == 0)
             {
                 return result;
@@ -64,11 +73,30 @@ internal static class Handler
         }
     }
 
-    public static async Task<HandlerResult> CopyToErrorAsync(Stream output, CancellationToken cancellationToken)
+    /// <summary>Runs the command with its output copied to standard error.</summary>
+    /// <inheritdoc cref="RunAsync"/>
+    public static async Task<HandlerResult> RunToErrorAsync(
+        string command, ReceivedMessage message, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        await using Stream error = Console.OpenStandardError();
-        await output.CopyToAsync(error, cancellationToken);
-        return new HandlerResult([]);
+        Task copying = Task.CompletedTask;
+        HandlerResult result = await RunAsync(command, message, timeout, BeginCopying, cancellationToken);
+        await copying.WaitAsync(LastOutputTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return result;
+
+        Task<HandlerResult> BeginCopying(Stream output, CancellationToken _)
+        {
+            copying = CopyToErrorAsync(output);
+            return Task.FromResult(new HandlerResult([]));
+        }
+    }
+
+    private static async Task CopyToErrorAsync(Stream output)
+    {
+        await using (output)
+        {
+            await using Stream error = Console.OpenStandardError();
+            await output.CopyToAsync(error);
+        }
     }
 
     private static Process Start(string command, ReceivedMessage message, bool readsOutput)

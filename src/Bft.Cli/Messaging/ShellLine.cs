@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Bft.Cli.Messaging;
 
-/// <summary>A program that a line of shell runs, with its first argument if that is a literal word.</summary>
+/// <summary>A program that a line of shell runs, with its first argument other than <c>-u</c>, if that is a literal word.</summary>
 /// <param name="Program">The name or path.</param>
 /// <param name="Argument">The first argument, or null.</param>
 /// <param name="IsInFirstPipeline">Whether no other command ends before it starts, and so could make it or skip it.</param>
@@ -39,9 +39,9 @@ internal static class ShellLine
                 yield break;
             }
 
-            if (call is [{ } program, ..])
+            for (; call is [{ } program, .. var arguments]; call = WrappedBy(program, arguments))
             {
-                yield return new ShellCall(program, call.ElementAtOrDefault(1), isFirst);
+                yield return new ShellCall(program, arguments.FirstOrDefault(argument => argument is not "-u"), isFirst);
             }
 
             if (end is not ('|' or ';' or '&' or '\n'))
@@ -51,6 +51,19 @@ internal static class ShellLine
 
             isFirst &= end == '|' || words.Count == 0;
         }
+    }
+
+    /// <summary>Returns the call that a program such as <c>timeout</c> runs. Its options could take arguments, so they end the search.</summary>
+    private static string?[] WrappedBy(string program, string?[] arguments)
+    {
+        string?[] call = (program, arguments) switch
+        {
+            ("timeout", [[not '-', ..], .. var rest]) => rest,
+            ("env", _) => [.. arguments.SkipWhile(IsAssignment)],
+            ("nice" or "nohup", _) => arguments,
+            _ => [],
+        };
+        return call is [['-', ..], ..] ? [] : call;
     }
 
     private static bool IsAssignment(string? word) => word?.IndexOf('=', StringComparison.Ordinal) is > 0 and int equals

@@ -59,7 +59,7 @@ public sealed class EventTests(RunningCluster running)
             await cluster.RunAsync("publish", "cut", "--message", text);
         }
 
-        for (int look = 0; look < 60 && (await cluster.RunAsync("status", "--json")).Events.SkipLast(1).Any(one => Number(one.GetProperty("streams")[0], "floor") < 2); look++)
+        for (int look = 0; look < 60 && (await cluster.RunAsync("status", "--json")).Events.SkipLast(1).Any(MayKeepMore); look++)
         {
             await Task.Delay(100);
         }
@@ -72,6 +72,9 @@ public sealed class EventTests(RunningCluster running)
         Assert.Equal((read.Events[1].GetProperty("stream").GetString(), 0, 2), (read.Events[0].GetProperty("stream").GetString(), Number(read.Events[0], "first"), Number(read.Events[0], "floor")));
         Assert.EndsWith($"Skipped batches 0 to 1 of stream {read.Events[0].GetProperty("stream")}: the witnesses no longer retain them.\n", read.Error, StringComparison.Ordinal);
         Assert.Equal((int)ExitCode.Timeout, (await cluster.RunAsync("subscribe", "cut", "--timeout", "10s")).ExitCode); // nobody is lost by that
+
+        static bool MayKeepMore(JsonElement witness) =>
+            !witness.TryGetProperty("streams", out JsonElement streams) || streams.GetArrayLength() == 0 || Number(streams[0], "floor") < 2;
     }
 
     [Fact]

@@ -65,6 +65,55 @@ public sealed class PatternTests(RunningCluster running)
     }
 
     [Fact]
+    public async Task A_worker_that_drains_finishes_its_job_after_a_signal_and_takes_no_other()
+    {
+        await _cluster.RunAsync("first\nsecond\n"u8.ToArray(), "publish", "drained", "--lines", "-");
+
+        BftResult stopped = await _cluster.RunAsync("consume", "drained", "--json", "--drain", "1m", "--exec", "kill -TERM $PPID; sleep 3");
+        BftResult next = await _cluster.OkAsync("consume", "drained", "-n", "1", "-t", "60", "--raw");
+
+        Assert.Equal((143, "acked"), (stopped.ExitCode, Assert.Single(stopped.Events).GetProperty("event").GetString()));
+        Assert.Equal("second\n", next.Output);
+    }
+
+    [Fact]
+    public async Task A_command_succeeds_although_it_leaves_a_process_that_holds_its_output()
+    {
+        await _cluster.OkAsync("publish", "daemon", "job");
+
+        // The background process ends when the worker does.
+        BftResult worked = await _cluster.OkAsync(
+            "consume", "daemon", "--json", "-n", "1", "-t", "60", "--exec", "(while echo waiting; do sleep 0.5; done) 2>/dev/null &");
+
+        Assert.Equal("acked", Assert.Single(worked.Events).GetProperty("event").GetString());
+    }
+
+    [Fact]
+    public async Task A_command_that_succeeds_while_its_worker_is_paused_has_not_taken_too_long()
+    {
+        await _cluster.OkAsync("publish", "paused", "job");
+
+        BftResult worked = await _cluster.OkAsync(
+            "consume", "paused", "--json", "-n", "1", "-t", "60", "--ack-wait", "3s",
+            "--exec", "kill -STOP $PPID; (sleep 4; kill -CONT $PPID) >/dev/null 2>&1 &");
+
+        Assert.Equal("acked", Assert.Single(worked.Events).GetProperty("event").GetString());
+    }
+
+    [Fact]
+    public async Task A_closed_output_ends_the_worker_and_fails_no_job()
+    {
+        await _cluster.OkAsync("publish", "piped", "job");
+
+        BftResult closed = await BftProcess.ShellAsync(
+            $"{{ '{BftProcess.Program}' consume piped -c '{_cluster.Yaml}' --max-deliver 1 -t 60 --exec yes; echo \"exit $?\" >&2; }} | head -n 1");
+        BftResult next = await _cluster.OkAsync("consume", "piped", "-n", "1", "-t", "60", "--json");
+
+        Assert.EndsWith("exit 0\n", closed.Error, StringComparison.Ordinal);
+        Assert.Equal("job", next.Events[0].GetProperty("payload").GetString());
+    }
+
+    [Fact]
     public async Task A_large_message_has_one_receipt_and_can_be_encrypted()
     {
         byte[] content = RandomNumberGenerator.GetBytes(2_500_000);

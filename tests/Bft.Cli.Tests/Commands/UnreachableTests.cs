@@ -19,6 +19,17 @@ public sealed class UnreachableTests
     }
 
     [Fact]
+    public async Task The_lag_of_a_group_is_given_up_too()
+    {
+        using TestCluster cluster = new();
+        await File.AppendAllTextAsync(cluster.Yaml, "  group/mill: {publish: [client], read: ['*']}\n");
+
+        BftResult result = await cluster.RunAsync("lag", "jobs", "--group", "mill", "--timeout", "2s");
+
+        Assert.Equal((int)ExitCode.Unreachable, result.ExitCode);
+    }
+
+    [Fact]
     public async Task What_was_signed_and_not_certified_is_finished_by_the_next_run_as_it_was_said()
     {
         using TestCluster cluster = new();
