@@ -7,6 +7,19 @@ namespace Bft.Messaging.Tests;
 public sealed class GroupAdminTests : GroupTest
 {
     [Fact]
+    public async Task The_delay_of_a_deleted_job_is_not_counted_for_another()
+    {
+        await PublishAsync("brief", "failed");
+        await WorkAsync("brief", 1, job => job.NakAsync(TimeSpan.FromHours(1)));
+        await StatusAsync(status => status.Delayed == 1, topic: "brief");
+
+        await PublishAsync("brief", "fresh");
+        await UntilAsync(() => Alice.Client.GetStreamsAsync(new Topic("brief"), null, Limit), streams => streams is [{ Start.Value: 1 }]);
+
+        Assert.Equal(0, (await StatusAsync(status => status.Open == 1, topic: "brief")).Delayed);
+    }
+
+    [Fact]
     public async Task The_status_tells_running_delayed_and_waiting_jobs_apart_and_leaves_out_expired_ones()
     {
         await PublishAsync("jobs", "done", "held", "failed");

@@ -60,9 +60,11 @@ internal sealed class Backlog
 
     private void CountMarks()
     {
-        foreach ((JobId _, Mark mark) in _progress.Marks)
+        Dictionary<StreamKey, ulong> starts = _streams.ToDictionary(one => StreamKey.Of(one.Key), one => one.Value.Kept.Start.Value);
+        foreach ((JobId id, Mark mark) in _progress.Marks)
         {
-            Delayed += IsDelayed(mark) ? 1 : 0;
+            bool isKept = mark.Origin is not null || id.At.Sequence >= starts.GetValueOrDefault(id.Stream, ulong.MaxValue);
+            Delayed += isKept && IsDelayed(mark) ? 1 : 0;
             if (mark.Origin?.Job is { } retried && _streams.TryGetValue(retried.Stream, out Tally? stream))
             {
                 stream.Add(1, retried.Sequence.Value);
