@@ -1,4 +1,5 @@
 using System.Text;
+using Bft.Client;
 using Bft.Protocol.Bodies;
 
 namespace Bft.Messaging.Tests;
@@ -17,4 +18,16 @@ public abstract class ClusterTest : IAsyncLifetime
     public virtual async Task InitializeAsync() => Cluster = await BftTestCluster.StartAsync(Options, Limit);
 
     public virtual Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+
+    /// <summary>A publisher has its certificate a moment before the witnesses have stored it.</summary>
+    /// <remarks>A witness that lags stores several batches under one certificate, and retention deletes those only together.</remarks>
+    protected async Task StoredEverywhereAsync(string topic, int batches)
+    {
+        await using BftClient client = Cluster.Connect("carol");
+        while ((await client.GetStatusAsync(Limit)).Any(witness =>
+            witness.Status?.Streams.Where(stream => stream.Topic.Name == topic).Sum(stream => (long?)stream.Tip?.Value + 1) < batches))
+        {
+            await Task.Delay(10, Limit);
+        }
+    }
 }

@@ -94,6 +94,7 @@ public sealed class DeadLetterAdminTests : GroupTest
     public async Task A_job_that_retention_has_deleted_is_refused_and_its_copy_is_shown()
     {
         await PublishAsync("brief", "lost");
+        await StoredEverywhereAsync("brief", 1);
         await WorkAsync("brief", 1, job => job.TermAsync("no"));
         string id = (await LettersAsync(1))[0].Id;
         await PublishAsync("brief", "newer", "newest");

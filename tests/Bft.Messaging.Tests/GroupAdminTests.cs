@@ -10,6 +10,7 @@ public sealed class GroupAdminTests : GroupTest
     public async Task The_delay_of_a_deleted_job_is_not_counted_for_another()
     {
         await PublishAsync("brief", "failed");
+        await StoredEverywhereAsync("brief", 1);
         await WorkAsync("brief", 1, job => job.NakAsync(TimeSpan.FromHours(1)));
         await StatusAsync(status => status.Delayed == 1, topic: "brief");
 

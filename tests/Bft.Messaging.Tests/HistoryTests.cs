@@ -13,7 +13,7 @@ public sealed class HistoryTests : ClusterTest
     public async Task Many_listings_in_quick_succession_all_succeed()
     {
         await Cluster.CreateBus("alice").PublishAsync("a", Text("x"), cancellationToken: Limit);
-        await StoredAsync("a", 1);
+        await StoredEverywhereAsync("a", 1);
         BftClient carol = Cluster.Connect("carol");
 
         for (int i = 0; i < 250; i++)
@@ -34,7 +34,7 @@ public sealed class HistoryTests : ClusterTest
 
         await alice.PublishAsync("b", Text("x"), cancellationToken: Limit);
         await Cluster.StopWitnessAsync(1);
-        await StoredAsync("b", 1);
+        await StoredEverywhereAsync("b", 1);
         BftClient carol = Cluster.Connect("carol");
 
         TopicPage first = await carol.GetTopicsAsync(limit: 1, cancellationToken: Limit);
@@ -62,7 +62,7 @@ public sealed class HistoryTests : ClusterTest
         for (int i = 0; i < 12; i++)
         {
             await buses[i % 3 % 2].PublishAsync("mixed", Text($"{i:00}"), new SendOptions { Subject = i % 5 == 0 ? "rare" : "usual" }, Limit);
-            await StoredAsync("mixed", i + 1);
+            await StoredEverywhereAsync("mixed", i + 1);
         }
 
         Assert.Equal(["07", "08", "09", "10", "11"], await ReadAsync("mixed", new ReadOptions { Tail = 5 }));
@@ -78,7 +78,7 @@ public sealed class HistoryTests : ClusterTest
         {
             SendOptions options = new() { Subject = i is 3 or 5 or 6 ? "rare" : "usual" };
             await (i is 0 or 6 or 7 ? alice : bob).PublishAsync("uneven", Text($"{i}"), options, Limit);
-            await StoredAsync("uneven", i + 1);
+            await StoredEverywhereAsync("uneven", i + 1);
         }
 
         Assert.Equal(["6"], await ReadAsync("uneven", new ReadOptions { Tail = 1, Subjects = ["rare"] }));
@@ -90,14 +90,14 @@ public sealed class HistoryTests : ClusterTest
     public async Task Since_skips_nothing_new_and_counts_the_time_for_which_the_witnesses_were_stopped()
     {
         await Cluster.CreateBus("alice").PublishAsync("timed", Text("old"), cancellationToken: Limit);
-        await StoredAsync("timed", 1);
+        await StoredEverywhereAsync("timed", 1);
         await Task.WhenAll(Enumerable.Range(0, 4).Select(Cluster.StopWitnessAsync));
         await Task.Delay(TimeSpan.FromSeconds(6), Limit);
         await Task.WhenAll(Enumerable.Range(0, 4).Select(witness => Cluster.StartWitnessAsync(witness, Limit)));
 
         DateTimeOffset since = DateTimeOffset.UtcNow;
         await Cluster.CreateBus("bob").PublishAsync("timed", Text("new"), cancellationToken: Limit);
-        await StoredAsync("timed", 2);
+        await StoredEverywhereAsync("timed", 2);
 
         Assert.Equal(["new"], await ReadAsync("timed", new ReadOptions { Since = since }));
         Assert.Equal(["new", "old"], await ReadAsync("timed", new ReadOptions { Since = since.AddHours(-1) }));
@@ -165,15 +165,4 @@ public sealed class HistoryTests : ClusterTest
 
     private async Task<string[]> ReadAsync(string topic, ReadOptions options) =>
         [.. (await Cluster.CreateBus("carol").ReadAsync(topic, options with { UntilEnd = true }, Limit).ToListAsync(Limit)).Select(message => message.GetText()).Order()];
-
-    /// <summary>A publisher has its certificate a moment before the witnesses have stored it.</summary>
-    private async Task StoredAsync(string topic, int batches)
-    {
-        await using BftClient client = Cluster.Connect("carol");
-        while ((await client.GetStatusAsync(Limit)).Any(witness =>
-            witness.Status?.Streams.Where(stream => stream.Topic.Name == topic).Sum(stream => (long?)stream.Tip?.Value + 1) < batches))
-        {
-            await Task.Delay(10, Limit);
-        }
-    }
 }
