@@ -6,18 +6,23 @@ namespace Bft.Messaging;
 
 /// <summary>Publishes messages unchanged, with one publisher for each topic. It replaces one that fails. Thread-safe.</summary>
 /// <remarks>
-/// Each publisher takes one of the 128 calls that a key has at a witness. Beyond <paramref name="publishersMax"/>, the least
-/// recently used is disposed, and its tickets fail if they outlast <see cref="PublisherOptions.DisposeTimeout"/>.
+/// Each publisher takes one of the 128 calls that a key has at a witness. Beyond <paramref name="publishersMax"/>, topics
+/// take turns in the order in which they asked. A publisher makes room only when all its messages are certified.
 /// </remarks>
 public sealed class PublisherPool(BftClient client, PublisherOptions options, int publishersMax = 64) : IAsyncDisposable
 {
+    /// <summary>Opening costs several flushes and round trips, so a busy publisher keeps its place for this long.</summary>
+    private const int TurnMs = 500;
+    private static readonly TimeSpan RoomInterval = TimeSpan.FromMilliseconds(10);
+
     private readonly BftClient _client = client ?? throw new ArgumentNullException(nameof(client));
     private readonly int _publishersMax = publishersMax > 0 ? publishersMax : throw new ArgumentOutOfRangeException(nameof(publishersMax));
     private readonly Lock _gate = new();
-    private readonly Dictionary<Topic, Entry> _entries = []; // bound: publishersMax
-    private readonly Signal _changed = new();
-    private long _uses;
-    private bool _isDisposed;
+    private readonly Dictionary<Topic, Entry> _newest = []; // bound: publishersMax, and the calls that wait
+    private readonly List<Entry> _admitted = []; // bound: publishersMax
+    private readonly Queue<Entry> _waiting = new(); // bound: the topics of the calls that wait
+    private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private bool _isMakingRoom;
 
     /// <summary>Opens a topic's publisher ahead of its first message, which also resumes what its journal holds.</summary>
     public Task OpenAsync(Topic topic, CancellationToken cancellationToken = default) =>
@@ -31,6 +36,16 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     public ValueTask<PublishTicket> EnqueueAsync(Topic topic, Message message, CancellationToken cancellationToken = default) =>
         UseAsync(topic, message, static (publisher, one, token) => publisher.SendAsync(one, token), cancellationToken);
 
+    /// <summary>Closes the publishers that have had nothing to do for this long. The next message opens one again.</summary>
+    public void CloseIdle(TimeSpan idleTime)
+    {
+        lock (_gate)
+        {
+            long usedBefore = Environment.TickCount64 - (long)idleTime.TotalMilliseconds;
+            _admitted.FindAll(entry => entry.IsIdle && entry.UsedAt <= usedBefore).ForEach(Close);
+        }
+    }
+
     /// <summary>Waits for the certificate too, but keeps nothing for a receipt.</summary>
     internal Task SendAsync(Topic topic, Message message, CancellationToken cancellationToken) => UseAsync(
         topic,
@@ -41,122 +56,181 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
 
     public async ValueTask DisposeAsync()
     {
-        Task[] closing;
+        Entry[] open;
         lock (_gate)
         {
-            _isDisposed = true;
-            closing = [.. _entries.Values.ToArray().Select(Close)];
-            _changed.Set();
+            _disposed.TrySetResult();
+            while (_waiting.TryDequeue(out Entry? entry))
+            {
+                entry.Opened.SetException(new ObjectDisposedException(nameof(PublisherPool)));
+            }
+
+            open = [.. _admitted];
+            Array.ForEach(open, Close);
         }
 
-        await Task.WhenAll(closing).ConfigureAwait(false);
+        await Task.WhenAll(open.Select(entry => entry.Closed.Task)).ConfigureAwait(false);
     }
 
     private async ValueTask<T> UseAsync<T>(
         Topic topic, Message message, Func<Publisher, Message, CancellationToken, ValueTask<T>> use, CancellationToken cancellationToken)
     {
-        Entry entry = await RentAsync(topic, cancellationToken).ConfigureAwait(false);
-        bool isBroken = true;
+        Entry entry = Rent(topic);
         try
         {
-            Publisher publisher = await entry.Opened.ConfigureAwait(false);
-            isBroken = false;
+            Publisher publisher = await entry.Opened.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
             return await use(publisher, message, cancellationToken).ConfigureAwait(false);
         }
         catch (PublishException error) when (error is not PublisherFullException)
         {
-            isBroken = true;
+            lock (_gate)
+            {
+                Close(entry);
+            }
+
             throw;
         }
         finally
         {
-            Return(entry, isBroken);
+            Return(entry);
         }
     }
 
-    private async ValueTask<Entry> RentAsync(Topic topic, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            Task changed;
-            lock (_gate)
-            {
-                ObjectDisposedException.ThrowIf(_isDisposed, this);
-                if (_entries.TryGetValue(topic, out Entry? entry) && entry.Opened is { IsCompletedSuccessfully: true, Result.Completion.IsCompleted: true })
-                {
-                    _ = Close(entry); // It failed while no call was waiting for it.
-                }
-                else if (entry is null && _entries.Count < _publishersMax)
-                {
-                    _entries.Add(topic, entry = new Entry(topic, _client.OpenPublisherAsync(topic, options, CancellationToken.None)));
-                }
-
-                // A publisher that is closing still holds its journal, and a second one would begin a new stream.
-                if (entry is { Closing: null })
-                {
-                    (entry.Users, entry.LastUse) = (entry.Users + 1, ++_uses);
-                    return entry;
-                }
-
-                if (entry is null && _entries.Values.All(open => open.Closing is null)
-                    && _entries.Values.Where(open => open.Users == 0).MinBy(open => open.LastUse) is { } idle)
-                {
-                    _ = Close(idle);
-                }
-
-                changed = _changed.Next;
-            }
-
-            await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    private void Return(Entry entry, bool isBroken)
+    private Entry Rent(Topic topic)
     {
         lock (_gate)
         {
-            if (isBroken)
+            ObjectDisposedException.ThrowIf(_disposed.Task.IsCompleted, this);
+            if (_newest.TryGetValue(topic, out Entry? entry) && entry.HasFailed)
             {
-                _ = Close(entry);
+                Close(entry);
             }
 
-            if (--entry.Users == 0 && _entries.Count >= _publishersMax)
+            if (entry is null or { IsClosing: true })
             {
-                _changed.Set();
+                entry = _newest[topic] = new Entry(topic, entry?.Closed.Task ?? Task.CompletedTask);
+                _waiting.Enqueue(entry);
+                Admit();
+            }
+
+            entry.Users++;
+            return entry;
+        }
+    }
+
+    private void Return(Entry entry)
+    {
+        lock (_gate)
+        {
+            entry.UsedAt = Environment.TickCount64;
+            if (--entry.Users == 0 && entry.IsClosing)
+            {
+                entry.Unused.TrySetResult();
             }
         }
     }
 
-    private Task Close(Entry entry) => entry.Closing ??= Task.Run(async () =>
+    private void Admit()
     {
-        await ((Task)entry.Opened).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        while (_admitted.Count < _publishersMax && _waiting.TryDequeue(out Entry? entry))
+        {
+            _admitted.Add(entry);
+            _ = Task.Run(() => RunAsync(entry));
+        }
+
+        if (_waiting.Count > 0 && !_isMakingRoom)
+        {
+            _isMakingRoom = true;
+            _ = Task.Run(async () =>
+            {
+                while (MakeRoom())
+                {
+                    await Task.Delay(RoomInterval).ConfigureAwait(false);
+                }
+            });
+        }
+    }
+
+    /// <summary>Closes a publisher for each topic that waits, and returns whether any still waits.</summary>
+    private bool MakeRoom()
+    {
+        lock (_gate)
+        {
+            // A busy publisher may take long to close, so it does not keep an idle one from making room.
+            int wanted = _waiting.Count - _admitted.Count(entry => entry.IsClosing && entry.IsIdle);
+            _admitted.Where(entry => !entry.IsClosing && entry.IsIdle).OrderBy(entry => entry.UsedAt).Take(wanted)
+                .ToList().ForEach(Close);
+            wanted = _waiting.Count - _admitted.Count(entry => entry.IsClosing);
+            _admitted.Where(entry => !entry.IsClosing && entry.OpenedAt <= Environment.TickCount64 - TurnMs).Take(wanted)
+                .ToList().ForEach(Close);
+            return _isMakingRoom = _waiting.Count > 0;
+        }
+    }
+
+    private static void Close(Entry entry)
+    {
+        entry.IsClosing = true;
+        if (entry.Users == 0)
+        {
+            entry.Unused.TrySetResult();
+        }
+    }
+
+    private async Task RunAsync(Entry entry)
+    {
         try
         {
-            if (entry.Opened.IsCompletedSuccessfully)
+            // A publisher that is closing still holds its journal, and a second one would begin a new stream.
+            await entry.Predecessor.ConfigureAwait(false);
+            Publisher publisher = await _client.OpenPublisherAsync(entry.Topic, options).ConfigureAwait(false);
+            await using (publisher.ConfigureAwait(false))
             {
-                await (await entry.Opened.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
+                entry.OpenedAt = Environment.TickCount64;
+                entry.Opened.SetResult(publisher);
+                await Task.WhenAny(entry.Unused.Task, _disposed.Task).ConfigureAwait(false);
+                await Task.WhenAny(publisher.FlushAsync(), _disposed.Task).ConfigureAwait(false);
             }
         }
-        finally
+#pragma warning disable CA1031 // The callers get the exception.
+        catch (Exception error)
+#pragma warning restore CA1031
         {
-            lock (_gate)
-            {
-                _entries.Remove(entry.Topic);
-                _changed.Set();
-            }
+            entry.Opened.TrySetException(error);
         }
-    });
 
-    private sealed class Entry(Topic topic, Task<Publisher> opened)
+        lock (_gate)
+        {
+            _admitted.Remove(entry);
+            _ = _newest[entry.Topic] == entry && _newest.Remove(entry.Topic);
+            Admit();
+        }
+
+        entry.Closed.SetResult();
+    }
+
+    private sealed class Entry(Topic topic, Task predecessor)
     {
         public Topic Topic => topic;
 
-        public Task<Publisher> Opened => opened;
+        public Task Predecessor => predecessor;
+
+        public TaskCompletionSource<Publisher> Opened { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Completes when the publisher is closing and its last caller has left.</summary>
+        public TaskCompletionSource Unused { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Closed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public int Users { get; set; }
 
-        public long LastUse { get; set; }
+        public long OpenedAt { get; set; } = long.MaxValue;
 
-        public Task? Closing { get; set; }
+        public long UsedAt { get; set; }
+
+        public bool IsClosing { get; set; }
+
+        public bool HasFailed => Opened.Task is { IsFaulted: true } or { IsCompletedSuccessfully: true, Result.Completion.IsCompleted: true };
+
+        public bool IsIdle => Users == 0 && Opened.Task.IsCompletedSuccessfully && Opened.Task.Result.FlushAsync().IsCompleted;
     }
 }

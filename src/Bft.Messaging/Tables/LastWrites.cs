@@ -21,6 +21,13 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
     /// <summary>Is called with a key's previous and present winner, when they differ.</summary>
     public Action<Written<T>?, Written<T>?> Changed { get; init; } = (_, _) => { };
 
+    /// <summary>Is called with a key after any change of its candidates.</summary>
+    public Action<string>? RowChanged { get; set; }
+
+    public long BytesMax { get; set; } = bytesMax;
+
+    public long Bytes => _winnerBytes + _otherBytes;
+
     /// <summary>When <see cref="OnTime"/> may next change a winner.</summary>
     public long DueMs { get; private set; } = long.MaxValue;
 
@@ -29,7 +36,7 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
 
     public Written<T>? this[string key] => _rows.GetValueOrDefault(key)?[0];
 
-    public bool HasRoomFor(long bytes) => _winnerBytes + bytes <= bytesMax;
+    public bool HasRoomFor(long bytes) => _winnerBytes + bytes <= BytesMax;
 
     /// <summary>Returns false if the key's winner has no room. The key is then removed, because another value would be stale.</summary>
     public bool Add(string key, Written<T> written, long nowMs)
@@ -70,7 +77,7 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
 
         if (row.Length > 1)
         {
-            long room = bytesMax - _otherBytes;
+            long room = BytesMax - _otherBytes;
             row = [.. row.OrderByDescending(each => each.Write.RankAt(nowMs))
                 .TakeWhile((each, place) => place == 0 || (place < CandidatesMax && (room -= each.Bytes) >= 0))];
         }
@@ -89,6 +96,7 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
             Changed(before?[0], winner);
         }
 
+        RowChanged?.Invoke(key);
         return hasRoom;
     }
 

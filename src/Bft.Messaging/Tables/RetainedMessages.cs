@@ -30,7 +30,12 @@ public interface IRetainedMessage
 public sealed class RetainedMessages<T>
     where T : class, IRetainedMessage
 {
-    private readonly JsonSerializerOptions _json = new(JsonSerializerOptions.Web) { RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true };
+    private static readonly JsonSerializerOptions Json = new(JsonSerializerOptions.Web)
+    {
+        RespectNullableAnnotations = true,
+        RespectRequiredConstructorParameters = true,
+    };
+
     private readonly StreamLinks _links = new();
     private readonly LastWrites<T> _last;
     private readonly Func<PublicKey, Message, T> _restore;
@@ -52,7 +57,26 @@ public sealed class RetainedMessages<T>
         }
     }
 
+    /// <summary>The limit for the newest messages. A lower limit removes none, but a new message may then find no room.</summary>
+    public long BytesMax { get => _last.BytesMax; set => _last.BytesMax = value; }
+
+    /// <summary>What all kept messages count for, including those that may yet replace the newest.</summary>
+    public long Bytes => _last.Bytes;
+
+    /// <summary>Is called with each name whose <see cref="Snapshot(string)"/> has changed. It must change nothing here.</summary>
+    public Action<string>? Changed { get => _last.RowChanged; set => _last.RowChanged = value; }
+
     private static long NowMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    /// <summary>Tells whether anything is kept for a name, which may be only the marker of a deletion.</summary>
+    public bool Contains(string name) => _last.Rows.ContainsKey(name);
+
+    /// <summary>Returns the newest message of a name, unless it is empty or has expired.</summary>
+    public T? Find(string name)
+    {
+        _last.OnTime(NowMs);
+        return _last[name]?.Value is { } message && !IsEmpty(message) && !IsExpired(message) ? message : null;
+    }
 
     /// <summary>Returns the time for a new message. It is after that of the present one, even if this clock is a little behind.</summary>
     public DateTimeOffset TimeFor(string name) => DateTimeOffset.FromUnixTimeMilliseconds(Math.Max(NowMs, TimeAfter(name)));
@@ -64,14 +88,15 @@ public sealed class RetainedMessages<T>
         if (StreamLink.Of(batch) is { } link && _publishers.Contains(link.Publisher))
         {
             _links.Add(link);
+            Changed?.Invoke("");
         }
     }
 
     /// <summary>Takes the copy of a delivery. Returns false if it has no room, in which case its name has no message.</summary>
     public bool Add(in Delivery delivery, T message) => Add(Write.Of(delivery, message.Envelope), message);
 
-    /// <summary>Captures the state quickly. Any thread may then take its JSON. Save it with the position that was read.</summary>
-    public Lazy<JsonObject> Snapshot()
+    /// <summary>Frees the payloads of expired messages.</summary>
+    public void FreeExpired()
     {
         foreach (Written<T>[] row in _last.Rows.Values.Where(row => IsExpired(row[0].Value) && !IsEmpty(row[0].Value)).ToArray())
         {
@@ -80,19 +105,24 @@ public sealed class RetainedMessages<T>
             Add(write, _restore(write.Publisher, expired.Message with { Payload = default }));
             Array.ForEach(row[1..], other => _last.Add(expired.Name!, other, NowMs));
         }
-
-        // An earlier version takes all of "retained" for values, so the markers and the other candidates stand apart.
-        ILookup<bool, SavedMessage> messages = _last.Rows.Values.SelectMany(row => row.Select((each, place) => (each, place)))
-            .ToLookup(one => one.place == 0 && !IsEmpty(one.each.Value), one => Save(one.each.Write, one.each.Value.Message));
-        Saved saved = new([.. messages[true]], [.. messages[false]], [.. _links.All.Select(
-            link => new SavedLink(link.Publisher.ToString(), link.Incarnation, link.Target, link.TargetSequence.Value))]);
-        return new(() => JsonSerializer.SerializeToNode(saved, _json)!.AsObject());
     }
+
+    /// <summary>Captures the state quickly. Any thread may then take its JSON. Save it with the position that was read.</summary>
+    public Lazy<JsonObject> Snapshot()
+    {
+        FreeExpired();
+        return Snapshot(_last.Rows.Values, _links.All);
+    }
+
+    /// <summary>Captures one name's part of the state, or returns null if it has none.</summary>
+    /// <remarks>The empty name stands for the order of the streams, which <see cref="Restore"/> must get before the other parts.</remarks>
+    public Lazy<JsonObject>? Snapshot(string name) =>
+        name is "" ? Snapshot([], _links.All) : _last.Rows.GetValueOrDefault(name) is { } row ? Snapshot([row], []) : null;
 
     /// <summary>Reads a snapshot. It throws a <see cref="JsonException"/>, or a format or argument exception, if that is damaged.</summary>
     public void Restore(JsonObject snapshot)
     {
-        Saved saved = snapshot.Deserialize<Saved>(_json)!;
+        Saved saved = snapshot.Deserialize<Saved>(Json)!;
         Array.ForEach(saved.Links ?? [], link => _links.Add(new(KeyOf(link.Publisher), link.Incarnation, link.Target, new(link.Sequence))));
         foreach (SavedMessage one in saved.Retained.Concat(saved.Others ?? []))
         {
@@ -103,6 +133,16 @@ public sealed class RetainedMessages<T>
         }
 
         static PublicKey KeyOf(string digits) => new(Convert.FromHexString(digits));
+    }
+
+    private static Lazy<JsonObject> Snapshot(IEnumerable<Written<T>[]> rows, IEnumerable<StreamLink> links)
+    {
+        // An earlier version takes all of "retained" for values, so the markers and the other candidates stand apart.
+        ILookup<bool, SavedMessage> messages = rows.SelectMany(row => row.Select((each, place) => (each, place)))
+            .ToLookup(one => one.place == 0 && !IsEmpty(one.each.Value), one => Save(one.each.Write, one.each.Value.Message));
+        Saved saved = new([.. messages[true]], [.. messages[false]], [.. links.Select(
+            link => new SavedLink(link.Publisher.ToString(), link.Incarnation, link.Target, link.TargetSequence.Value))]);
+        return new(() => JsonSerializer.SerializeToNode(saved, Json)!.AsObject());
     }
 
     private static bool IsEmpty(T message) => message.Message.Payload.IsEmpty;
