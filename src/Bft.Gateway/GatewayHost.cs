@@ -1,27 +1,20 @@
-using System.Net;
 using System.Net.Sockets;
 using Bft.Client;
 using Bft.Messaging;
 using Bft.ServiceDefaults;
 using Bft.Storage;
-using Bft.Wire.Frames;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
 
 /// <summary>Starts a gateway's parts, and stops them in order.</summary>
 internal static class GatewayHost
 {
-    private static readonly TimeSpan StartWait = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan HealthInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan TidyInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs until the token is cancelled.</summary>
-    /// <exception cref="GatewayException">A port or the data directory is in use.</exception>
+    /// <exception cref="GatewayException">A port or the data directory is in use, or the state cannot be saved.</exception>
     public static async Task RunAsync(BftClient client, GatewayOptions options, CancellationToken cancellationToken)
     {
         string folder = Path.Combine(client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{client.Identity.ToString()[..16]}");
@@ -31,116 +24,117 @@ internal static class GatewayHost
         NodeLog LogTo(TextWriter output) => new(output, null, options.LogFormat, options.LogLevel) { Process = "gateway" };
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
         using Monitoring monitoring = new(LogTo(lines));
-        await using MessageBus bus = client.CreateBus();
-        await using PublisherPool publishers = new(client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, Limits.Topics);
+        await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        using CancellationTokenSource stopped = new();
-        Hub hub = new(bus, publishers, options, monitoring, folder, stopping.Token);
-        Broker broker = new(hub);
-        using HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, input, output, address));
-        Task saving = Task.Run(() => hub.State.RunAsync(stopped.Token), CancellationToken.None);
+        using CancellationTokenSource stopped = new(), saved = new();
+        using Hub hub = new(bus, options, monitoring, folder) { Stopping = stopping.Token, Stopped = stopped.Token };
+        (Broker broker, HttpApi api) = Load(hub);
+        Task saving = hub.Run(() => hub.State.RunAsync(saved.Token));
         Task[] loops =
-            [broker.RunAsync(), SettingsReport.RunAsync(hub), .. hub.Feeds.Select(feed => Task.Run(feed.RunAsync, CancellationToken.None))];
+        [
+            hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
+            hub.Run(() => TidyAsync(hub, api)),
+        ];
         try
         {
-            await ServeAsync(hub, publishers, broker, api, Task.WhenAny([saving, .. loops]));
+            await ServeAsync(hub, broker, api, stopping);
         }
         finally
         {
             await stopping.CancelAsync();
-            await Task.WhenAll(loops).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(loops);
             await stopped.CancelAsync();
+            await Task.WhenAll(hub.Publishers.DisposeAsync().AsTask(), hub.Topics.WhenStoppedAsync(), api.Queues.CloseAsync());
+            await saved.CancelAsync();
+            await saving;
         }
 
-        await Task.WhenAll([saving, .. loops]);
+        await (hub.Failed.IsCompleted ? hub.Failed : Task.CompletedTask);
+        monitoring.ReportOmitted();
         monitoring.Log.Stopped();
     }
 
-    private static async Task ServeAsync(Hub hub, PublisherPool publishers, Broker broker, HttpApi api, Task ended)
+    private static (Broker Broker, HttpApi Api) Load(Hub hub)
     {
-        (GatewayOptions options, ILogger log) = (hub.Options, hub.Monitoring.Log);
-        bool hasQuorum = false;
-        using TelemetryExport? telemetry = TelemetryExport.Start("bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector);
-        await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, () =>
-            Volatile.Read(ref hasQuorum) && hub.Feeds.All(feed => feed.Ready.IsCompleted) ? new Probe(true, true, "serving") : new Probe(true, false, "no quorum"));
-        await Task.WhenAll(hub.WrittenTopics.Select(topic => publishers.OpenAsync(topic, CancellationToken.None))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Task.WhenAll(hub.Feeds.Select(feed => feed.Ready)).WaitAsync(StartWait, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (hub.Stopping.IsCancellationRequested)
+        using (hub.State.Enter())
+        {
+            hub.State.Open();
+            hub.Retained.Load();
+            hub.Topics.Load();
+            Broker broker = new(hub);
+            HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, new(input, output, address)));
+            hub.Topics.Start();
+            return (broker, api);
+        }
+    }
+
+    private static async Task ServeAsync(Hub hub, Broker broker, HttpApi api, CancellationTokenSource stopping)
+    {
+        GatewayOptions options = hub.Options;
+        Readiness readiness = new(hub);
+        using TelemetryExport? telemetry =
+            TelemetryExport.Start("bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector);
+        await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, readiness.Probe);
+        Task watching = hub.Run(readiness.RunAsync);
+        await Task.WhenAll(options.NamedTopics.Where(hub.Writer.MayPublish).Take(hub.CallsForTopics)
+            .Select(topic => hub.Publishers.OpenAsync(topic, CancellationToken.None))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAny(readiness.WhenStartedAsync(), hub.Failed);
+        if (hub.Stopping.IsCancellationRequested || hub.Failed.IsCompleted)
         {
             return;
         }
 
-        foreach (TopicFeed late in hub.Feeds.Where(feed => !feed.Ready.IsCompleted))
-        {
-            log.TopicNotReady(late.Topic.Name);
-        }
+        (int mqttMax, int httpMax) = ConnectionBudget.Of(hub, SystemLimits.Read());
+        await using WebApplication? http = options.Http is null ? null : HttpServer.Build(hub, api, options.Http, httpMax);
+        using MqttListener? mqtt = await ListenAsync(http, () => options.Mqtt is null ? null : new(broker, options.Mqtt, mqttMax));
+        Task accepting = mqtt is null ? Task.CompletedTask : hub.Run(mqtt.RunAsync);
+        string?[] addresses = [http?.Urls.Single(), mqtt is null ? null : $"mqtt{(hub.Access.Certificate is null ? "" : "s")}://{mqtt.Address}"];
+        readiness.OnListening(string.Join(" and ", addresses.OfType<string>()));
 
-        List<(string Scheme, ListenOptions Options)> listeners = [];
-        await using WebApplication server = Build(broker, api, listeners);
+        await Task.WhenAny(watching, hub.Failed);
+        await stopping.CancelAsync();
+        await FinishAsync(hub, broker, accepting, http);
+    }
+
+    private static async Task<MqttListener?> ListenAsync(WebApplication? http, Func<MqttListener?> listen)
+    {
+        string option = "--http";
         try
         {
-            await server.StartAsync(CancellationToken.None);
+            await (http?.StartAsync(CancellationToken.None) ?? Task.CompletedTask);
+            option = "--mqtt";
+            return listen();
         }
         catch (Exception error) when (error is IOException or SocketException)
         {
-            throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with --mqtt or --http.", error);
+            throw new GatewayException($"{option}: {error.Message.TrimEnd('.')}. Choose another address with --mqtt or --http.", error);
         }
-
-        string addresses = string.Join(" and ", listeners.Select(one => $"{one.Scheme}{(options.Certificates is null ? "" : "s")}://{one.Options.IPEndPoint}"));
-        log.Ready(addresses);
-        for (; metrics is not null && !ended.IsCompleted; await Task.WhenAny(ended, Task.Delay(HealthInterval, CancellationToken.None)))
-        {
-            Task<WitnessHealth[]> asking = hub.Client.GetBriefStatusAsync(hub.Stopping);
-            await Task.WhenAny(asking, ended);
-            Volatile.Write(ref hasQuorum, asking.IsCompletedSuccessfully
-                && (await asking).Count(witness => witness.Status?.State == WitnessState.Serving) >= hub.Client.Cluster.Committee.Size.Quorum);
-        }
-
-        await ended;
-        using CancellationTokenSource limit = new(StopWait);
-        await server.StopAsync(limit.Token);
     }
 
-    private static WebApplication Build(Broker broker, HttpApi api, List<(string, ListenOptions)> listeners)
+    /// <summary>Gives the clients' last messages and their wills time to be certified and read, so that the saved state has them.</summary>
+    private static async Task FinishAsync(Hub hub, Broker broker, Task accepting, WebApplication? http)
     {
-        GatewayOptions options = broker.Hub.Options;
-        WebApplicationBuilder builder = WebHosts.CreateBuilder();
-        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
-        {
-            kestrel.AddServerHeader = false;
-            kestrel.Limits.MaxConcurrentConnections = kestrel.Limits.MaxConcurrentUpgradedConnections = Limits.Connections;
-            kestrel.Limits.MaxRequestBodySize = Limits.PacketBytes;
-            kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
-            kestrel.Limits.MinResponseDataRate = null; // A slow reader is slowed, and not cut off.
-            Listen(kestrel, "http", options.Http, _ => { });
-            Listen(kestrel, "mqtt", options.Mqtt, listen => listen.Run(connection =>
-                MqttConnection.ServeAsync(broker, connection.Transport.Input, connection.Transport.Output, $"{connection.RemoteEndPoint}")));
-        });
-        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 * 1024);
-        BoundedTransport.AddTo(builder.Services, 2 * Limits.Connections);
-        WebApplication server = builder.Build();
-        server.UseWebSockets();
-        server.Run(api.ServeAsync);
-        return server;
+        using CancellationTokenSource limit = new(StopWait);
+        await Task.WhenAll(accepting.WaitAsync(limit.Token), http?.StopAsync(limit.Token) ?? Task.CompletedTask)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await broker.WhenWillsSentAsync().WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using CancellationTokenSource reading = new(StopWait);
+        await hub.Topics.WhenCurrentAsync(["*"], reading.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
-        void Listen(KestrelServerOptions kestrel, string scheme, IPEndPoint? address, Action<ListenOptions> serve)
+    private static async Task TidyAsync(Hub hub, HttpApi api)
+    {
+        TimeSpan interval = hub.Options.IdleTime < TidyInterval ? hub.Options.IdleTime : TidyInterval;
+        while (!hub.Stopping.IsCancellationRequested)
         {
-            if (address is null)
+            await Task.Delay(interval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            hub.Publishers.CloseIdle(hub.Options.IdleTime);
+            hub.Monitoring.ReportOmitted();
+            api.Queues.CloseIdle();
+            using (hub.State.Enter())
             {
-                return;
+                hub.Retained.FreeExpired();
             }
-
-            kestrel.Listen(address, listen =>
-            {
-                listen.Protocols = scheme == "http" ? HttpProtocols.Http1 : HttpProtocols.None;
-                if (options.Certificates is { } chain)
-                {
-                    listen.UseHttps(chain[0], https => https.ServerCertificateChain = chain);
-                }
-
-                serve(listen);
-                listeners.Add((scheme, listen));
-            });
         }
     }
 }

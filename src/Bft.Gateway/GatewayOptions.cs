@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Node;
 using Bft.Protocol.Model;
+using Bft.ServiceDefaults;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -13,7 +14,7 @@ internal sealed record GatewayOptions
 
     public IPEndPoint? Http { get; init; }
 
-    /// <summary>The topics whose names are the first levels of MQTT names.</summary>
+    /// <summary>The topics whose names are the first levels of MQTT names. One that ends in * is a pattern.</summary>
     public required IReadOnlyList<Topic> Topics { get; init; }
 
     /// <summary>The topic that takes all other MQTT names as subjects.</summary>
@@ -25,8 +26,24 @@ internal sealed record GatewayOptions
     /// <summary>The TLS certificate of both listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
 
-    /// <summary>The files that these settings came from. Only a start reads them, so an edit is logged.</summary>
-    public IReadOnlyList<string> Files { get; init; } = [];
+    /// <summary>Where a reload finds the users.</summary>
+    public string? UsersPath { get; init; }
+
+    /// <summary>Where a reload finds the certificate and its key.</summary>
+    public (string Certificate, string Key)? CertificatePaths { get; init; }
+
+    /// <summary>Watches those files. It must have been made before they were read.</summary>
+    public FileWatch? Secrets { get; init; }
+
+    public ReloadRequest Reload { get; init; } = new();
+
+    /// <summary>Only a start reads cluster.yaml, so an edit is logged.</summary>
+    public string? ClusterPath { get; init; }
+
+    public Limits Limits { get; init; } = new();
+
+    /// <summary>Publishers, subscriptions and queues that are unused for this long give up their calls at the witnesses.</summary>
+    public TimeSpan IdleTime { get; init; } = TimeSpan.FromMinutes(1);
 
     public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
 
@@ -45,10 +62,14 @@ internal sealed record GatewayOptions
 
     public IEnumerable<Topic> AllTopics => Root is { } root ? [.. Topics, root] : Topics;
 
+    public IEnumerable<Topic> Patterns => Topics.Where(NameMap.IsPattern);
+
+    public IEnumerable<Topic> NamedTopics => AllTopics.Except(Patterns);
+
     /// <summary>Returns a sentence that says why a gateway must not start with these settings, or null.</summary>
     public string? WhyIllegal() =>
         !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
-        : AllTopics.Count() > Limits.Topics ? $"a gateway can serve at most {Limits.Topics} topics. Use subjects, or a second gateway with its own key."
+        : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."
         : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."
         : Mqtt is not null && AllTopics.Any(topic => !NameMap.IsName(topic.Name)) ? "MQTT cannot name a topic that contains + or #."
         : (Users is null || Certificates is null) && new[] { Mqtt, Http }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open

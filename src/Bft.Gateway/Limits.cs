@@ -1,37 +1,91 @@
+using Bft.Configuration;
+
 namespace Bft.Gateway;
 
 /// <summary>The bounds on what clients can make a gateway hold. docs/gateway.md lists them.</summary>
-internal static class Limits
+internal sealed record Limits
 {
-    /// <summary>Each topic takes three of the 128 calls that a key has at a witness, and each catch-up two.</summary>
-    public const int Topics = 16;
-    public const int CatchUps = 16;
+    public const int NameLength = 255;
+    public const int TopicAliases = 256;
+    public const int ConnectBytes = 128 * KiB;
 
-    public const int Connections = 4096;
-    public const int Sessions = 10_000;
-    public const int SubscriptionsPerSession = 100;
-    public const int SharedGroups = 1000;
-    public const int Cursors = 10_000;
-    public const int ClientIdLength = 255;
-    public const int TopicAliases = 16;
-
-    public const int PacketBytes = MiB;
-    public const int ConnectBytes = 128 * 1024;
+    /// <summary>A topic and a subject of the greatest length, with the slash between them.</summary>
+    public const int FilterBytes = 511;
 
     /// <summary>The unacknowledged messages of one connection, in each direction.</summary>
     public const int InFlight = 4096;
-    public const int DeliveryBytesPerConnection = 4 * MiB;
+    public const int InFlightBytes = 4 * MiB;
     public const int SharedInFlight = 64;
-    public const int PublishBytesPerConnection = 4 * MiB;
-    public const int PublishBytes = 64 * MiB;
-    public const int HttpCalls = 256;
 
-    /// <summary>The recent messages of all topics, from which readers that keep up are served.</summary>
+    /// <summary>What each connection may hold of any shared memory, however much the others have taken.</summary>
+    public const int GuaranteedBytes = 32 * KiB;
+    public const int PublishBytes = 64 * MiB;
+
+    /// <summary>The packets and bodies above <see cref="GuaranteedBytes"/> that are being received.</summary>
+    public const int UploadBytes = 256 * MiB;
+
+    /// <summary>The recent messages of all topics, from which event streams that keep up are served.</summary>
     public const int RecentBytes = 32 * MiB;
-    public const int RetainedBytesPerTopic = 16 * MiB;
 
     /// <summary>What a message counts for beside its content.</summary>
     public const int MessageOverhead = 256;
 
-    private const int MiB = 1024 * 1024;
+    private const int KiB = 1024;
+    private const int MiB = 1024 * KiB;
+
+    private static readonly Setting[] Settings =
+    [
+        new("topics", (limits, value) => limits with { Topics = (int)value }),
+        new("connections", (limits, value) => limits with { Connections = (int)value }),
+        new("sessions", (limits, value) => limits with { Sessions = (int)value }),
+        new("subscriptions", (limits, value) => limits with { Subscriptions = (int)value }),
+        new("session-subscriptions", (limits, value) => limits with { SessionSubscriptions = (int)value }),
+        new("cursors", (limits, value) => limits with { Cursors = (int)value }),
+        new("queues", (limits, value) => limits with { Queues = (int)value }),
+        new("packet-bytes", (limits, value) => limits with { PacketBytes = (int)value }, KiB, 64 * MiB),
+        new("queued-bytes", (limits, value) => limits with { QueuedBytes = value }, KiB, 1L << 40),
+        new("retained-bytes", (limits, value) => limits with { RetainedBytes = value }, KiB, 1L << 40),
+    ];
+
+    public static string Names => string.Join(", ", Settings.Select(setting => setting.Name));
+
+    public int Topics { get; init; } = 10_000;
+
+    /// <summary>The connections on each address.</summary>
+    public int Connections { get; init; } = 50_000;
+
+    public int Sessions { get; init; } = 100_000;
+
+    public int Subscriptions { get; init; } = 1_000_000;
+
+    public int SessionSubscriptions { get; init; } = 10_000;
+
+    public int Cursors { get; init; } = 100_000;
+
+    /// <summary>The work queues that are open at one time. Each takes several of the key's calls at a witness.</summary>
+    public int Queues { get; init; } = 8;
+
+    public int PacketBytes { get; init; } = 2 * MiB;
+
+    /// <summary>The messages that wait for all MQTT sessions. Further ones wait at the witnesses.</summary>
+    public long QueuedBytes { get; init; } = 128 * MiB;
+
+    public long RetainedBytes { get; init; } = 256 * MiB;
+
+    /// <summary>Applies a setting such as connections=1000.</summary>
+    /// <exception cref="FormatException">The name is unknown, or the value is invalid.</exception>
+    public Limits With(string text)
+    {
+        string[] parts = text.Split('=', 2, StringSplitOptions.TrimEntries);
+        Setting setting = Array.Find(Settings, known => parts.Length == 2 && known.Name == parts[0])
+            ?? throw new FormatException($"'{text}' names no limit. Write NAME=VALUE with one of these names: {Names}.");
+        bool isSize = setting.Name.EndsWith("-bytes", StringComparison.Ordinal);
+        long? value = isSize ? Quantity.Bytes(parts[1]) : Quantity.Count(parts[1]);
+        return value >= setting.Min && value <= setting.Max
+            ? setting.Apply(this, value.Value)
+            : throw new FormatException(FormattableString.Invariant(
+                $"{setting.Name} must be a {(isSize ? "size such as 8MiB," : "number")} from {setting.Min:N0} to {setting.Max:N0}."));
+    }
+
+    private sealed record Setting(string Name, Func<Limits, long, Limits> Apply, long Min = 1, long Max = 100_000_000);
 }

@@ -1,13 +1,15 @@
 using System.CommandLine;
 using System.Net;
-using System.Security.Cryptography;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
+using Bft.Configuration;
 using Bft.Gateway;
 using Bft.Node;
 using Bft.Protocol.Model;
+using Bft.ServiceDefaults;
 
 namespace Bft.Cli.Commands;
 
@@ -24,8 +26,18 @@ internal static class GatewayCommand
     private static readonly Option<string[]> Topics = new("--topic")
     {
         HelpName = "TOPIC",
-        Description = "A topic to serve. The MQTT name rates/fx/eur is then the subject fx/eur of the topic rates. Can be repeated.",
+        Description = "A topic to serve, or a pattern such as 'site-*'. The MQTT name rates/fx/eur is the subject fx/eur of the "
+            + "topic rates. Can be repeated.",
     };
+
+    private static readonly Option<string[]> Limit = new("--limit")
+    {
+        HelpName = "NAME=VALUE",
+        Description = $"Change a limit: {Limits.Names}. Can be repeated.",
+    };
+
+    private static readonly Option<string?> Iterations =
+        Text("--iterations", "N", "How slow the hash is. Default: 600000. For a random password of a device, 10000 is enough.");
 
     private static readonly Option<string[]> Origins = new("--allow-origin")
     {
@@ -42,10 +54,11 @@ internal static class GatewayCommand
     {
         Takes =
         [
-            Options.Cluster, Options.Identity, Mqtt, Http, Topics, Root, Users, Certificate, Key, Origins, NoPublisher,
+            Options.Cluster, Options.Identity, Mqtt, Http, Topics, Root, Users, Certificate, Key, Origins, Limit, NoPublisher,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
             {
+                Takes = [Iterations],
                 Examples = """
                     Examples:
                       bft gateway password
@@ -56,11 +69,13 @@ internal static class GatewayCommand
         Examples = """
             Examples:
               bft gateway --topic rates --root misc
+              bft gateway --topic 'site-*' --limit connections=100000
               mosquitto_pub -q 1 -t rates/fx/eur -m 1.08
               curl -N localhost:8080/topics/rates
 
             The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
             message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users.
+            The gateway reads these three files again when they change, and on SIGHUP.
             """,
     };
 
@@ -68,6 +83,12 @@ internal static class GatewayCommand
 
     private static async Task RunAsync(Session session)
     {
+        ReloadRequest reload = new();
+        using PosixSignalRegistration? hangUp = OperatingSystem.IsWindows() ? null : PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            reload.Set();
+        });
         await using Connection connection = Connection.Open(session, exportsTelemetry: false);
         bool isDefault = !session.Has(Mqtt) && !session.Has(Http);
         GatewayOptions options = new()
@@ -75,11 +96,16 @@ internal static class GatewayCommand
             Mqtt = isDefault ? new IPEndPoint(IPAddress.Loopback, 1883) : AddressOf(session, Mqtt),
             Http = isDefault ? new IPEndPoint(IPAddress.Loopback, 8080) : AddressOf(session, Http),
             Metrics = AddressOf(session, NodeCommand.Metrics),
-            Topics = [.. session.Get(Topics).Select(name => Usable(connection, name))],
+            Topics = [.. session.Get(Topics).Select(name => name.EndsWith('*') ? PatternOf(connection, name) : Usable(connection, name))],
             Root = session.Get(Root) is { } root ? Usable(connection, root) : null,
+            Secrets = new FileWatch(session.Get(Users), session.Get(Certificate), session.Get(Key)),
             Users = session.Get(Users) is { } users ? UserFile.Load(users) : null,
             Certificates = CertificatesOf(session),
-            Files = [ClusterFolder.Of(session).ClusterFilePath, .. new[] { Users, Certificate, Key }.Select(session.Get).OfType<string>()],
+            UsersPath = session.Get(Users),
+            CertificatePaths = session.Get(Certificate) is { } certificate ? (certificate, session.Get(Key)!) : null,
+            ClusterPath = ClusterFolder.Of(session).ClusterFilePath,
+            Reload = reload,
+            Limits = Parsed("--limit: ", () => session.Get(Limit).Aggregate(new Limits(), (limits, text) => limits.With(text))),
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],
             HasPublisherProperty = !session.Get(NoPublisher),
             Collector = HostOptions.CollectorOf(session),
@@ -95,6 +121,16 @@ internal static class GatewayCommand
 
     private static Topic Usable(Connection connection, string name) =>
         connection.Topic(name) is var topic && connection.Cluster.MayPublish(topic, connection.Client.Identity) ? topic : connection.ReadableTopic(name);
+
+    private static Topic PatternOf(Connection connection, string pattern)
+    {
+        (ClusterFile cluster, Crypto.PublicKey key) = (connection.Cluster, connection.Client.Identity);
+        CommandException.ThrowIfAny(Topic.WhyIllegal(pattern) is { } why ? $"'{pattern}' is not a valid pattern. {why}"
+            : pattern.AsSpan(..^1).Contains('*') ? $"--topic: '{pattern}' may have a * only at its end."
+            : null);
+        return cluster.Topics.Any(policy => User.Intersect([policy.Pattern], pattern).Any()
+            && (policy.Readers.Contains(key) || policy.Publishers.Contains(key))) ? new Topic(pattern) : Usable(connection, pattern);
+    }
 
     private static IPEndPoint? AddressOf(Session session, Option<string?> option) => session.Get(option) is not { } text ? null
         : IPEndPoint.TryParse(text.Replace("localhost:", "127.0.0.1:", StringComparison.Ordinal), out IPEndPoint? address)
@@ -113,24 +149,30 @@ internal static class GatewayCommand
             return session.Has(Certificate) || session.Has(Key) ? throw new CommandException(ExitCode.Usage, "TLS needs both --tls-cert and --tls-key.") : null;
         }
 
+        return Parsed("", () => Access.LoadCertificates(certificate, key));
+    }
+
+    private static T Parsed<T>(string prefix, Func<T> parse)
+    {
         try
         {
-            X509Certificate2Collection chain = [];
-            chain.ImportFromPemFile(certificate);
-            return [X509Certificate2.CreateFromPemFile(certificate, key), .. chain.Skip(1)];
+            return parse();
         }
-        catch (Exception error) when (error is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException)
+        catch (FormatException error)
         {
-            throw new CommandException(ExitCode.Usage, $"cannot use the certificate {certificate} with the key {key}: {error.Message}");
+            throw new CommandException(ExitCode.Usage, prefix + error.Message);
         }
     }
 
     private static async Task HashAsync(Session session)
     {
+        int iterations = session.Get(Iterations) is not { } text ? PasswordHash.UsualIterations
+            : Quantity.Count(text) is >= PasswordHash.IterationsMin and <= PasswordHash.IterationsMax and long count ? (int)count
+            : throw new CommandException(ExitCode.Usage, "--iterations must be a number from 10,000 to 10,000,000.");
         string? password = await Task.Run(() => Console.IsInputRedirected ? Console.ReadLine() : ReadHidden(session)).WaitAsync(session.Interrupted);
         string hash = string.IsNullOrEmpty(password)
             ? throw new CommandException(ExitCode.Usage, "the password is empty. Write it as one line on standard input.")
-            : PasswordHash.Of(Encoding.UTF8.GetBytes(password)).ToString();
+            : PasswordHash.Of(Encoding.UTF8.GetBytes(password), iterations).ToString();
         session.Answer(hash);
         session.Event("password", fields => fields.WriteString("hash", hash));
     }

@@ -1,104 +1,118 @@
-using System.Threading.Channels;
-using System.Threading.RateLimiting;
 using Bft.Client;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Reads from the witnesses what a reader has missed. It runs for one turn, so that slow readers cannot take the pool.</summary>
+/// <summary>Reads from the witnesses what a reader has missed. Callers must hold the state's lock.</summary>
+/// <remarks>It holds messages only while it has a slot, and gives that up to others if its reader is slow or has had a turn.</remarks>
 #pragma warning disable CA1001 // End disposes the token source.
 internal sealed class CatchUp
 #pragma warning restore CA1001
 {
     private const int BufferBytes = 256 * 1024;
-    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(10);
+    private const int TurnMs = 10_000;
+    private const int StallMs = 500;
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
-    private readonly Channel<Queue<Entry>> _parts = Channel.CreateBounded<Queue<Entry>>(1);
+    private readonly Hub _hub;
+    private readonly Action _wake;
+    private readonly Queue<Entry> _entries = new(); // bound: twice BufferBytes
+    private readonly Signal _taken = new();
     private readonly CancellationTokenSource _over;
-    private Queue<Entry> _part = new();
+    private long _beganAt = long.MaxValue;
+    private long _movedAt;
 
     public CatchUp(Hub hub, Cursor from, Cursor until, Action wake)
     {
-        Until = until;
+        (_hub, Until, _wake) = (hub, until, wake);
         _over = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopping);
         CancellationToken token = _over.Token;
-        _ = Task.Run(() => RunAsync(hub, from, wake, token), CancellationToken.None);
+        _ = Task.Run(() => RunAsync(from, token), CancellationToken.None);
     }
 
     public Cursor Until { get; }
 
-    public bool IsOver => _part.Count == 0 && _parts.Reader.Completion.IsCompleted;
+    public bool IsOver { get; private set; }
 
-    /// <summary>Whether the witnesses gave all that they keep before <see cref="Until"/>.</summary>
+    /// <summary>Whether the reader has taken all that the witnesses keep before <see cref="Until"/>.</summary>
     public bool IsComplete { get; private set; }
 
     public Entry? TryRead()
     {
-        if (_part.Count == 0 && _parts.Reader.TryRead(out Queue<Entry>? next))
+        if (_entries.TryDequeue(out Entry? entry))
         {
-            _part = next;
+            _movedAt = Environment.TickCount64;
+            (_entries.Count == 0 ? _taken : null)?.Set();
         }
 
-        return _part.TryDequeue(out Entry? entry) ? entry : null;
+        return entry;
     }
 
-    public void End()
+    /// <summary>The cancelled task must not go on under the caller's lock.</summary>
+    public void End() => _ = _over.CancelAsync().ContinueWith(_ => _over.Dispose(), TaskScheduler.Default);
+
+    private bool MayLeave()
     {
-        // The caller may hold a lock, under which the cancelled task must not go on.
-        _ = _over.CancelAsync().ContinueWith(_ => _over.Dispose(), TaskScheduler.Default);
+        using (_hub.State.Enter())
+        {
+            long now = Environment.TickCount64;
+            return _beganAt < now - TurnMs || (_entries.Count > 0 && _movedAt < now - StallMs);
+        }
     }
 
-    private async Task RunAsync(Hub hub, Cursor from, Action wake, CancellationToken cancellationToken)
+    private async Task RunAsync(Cursor from, CancellationToken cancellationToken)
     {
+        bool isComplete = false;
         try
         {
-            using RateLimitLease permit = await hub.CatchUps.AcquireAsync(1, cancellationToken);
-            await ReadAsync(hub, from, wake, cancellationToken);
-            IsComplete = true;
+            isComplete = await _hub.CatchUps.RunAsync(token => ReadAsync(from, token), MayLeave, cancellationToken);
         }
         catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException)
         {
-            // The turn is over, or the reader has gone.
+            return; // The reader has gone, or the gateway is stopping.
         }
         catch (BftException error)
         {
-            hub.Monitoring.Log.ReadFailed(from.Topic.Name, error.Message);
+            _hub.Monitoring.OnReadFailed(from.Topic, error.Message);
             await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        finally
+
+        using (_hub.State.Enter())
         {
-            _parts.Writer.Complete();
-            wake();
+            _entries.Clear();
+            _entries.TrimExcess();
+            (IsComplete, IsOver) = (isComplete, true);
+            _wake();
         }
     }
 
-    private async Task ReadAsync(Hub hub, Cursor from, Action wake, CancellationToken cancellationToken)
+    private async Task ReadAsync(Cursor from, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         SubscriptionOptions options = new() { StartAt = from, Until = Until, KnownEnd = Until, QueueBytesMax = 2 << 20 };
-        await using Subscription subscription = await hub.Client.SubscribeAsync(from.Topic, options, cancellationToken);
-        bool hasBegun = false;
+        await using Subscription subscription = await _hub.Client.SubscribeAsync(from.Topic, options, cancellationToken);
+        List<Entry> part = [];
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
         {
-            for (int next = batch.FirstPosition; next < batch.Count;)
+            for (int next = batch.FirstPosition; next < batch.Count; part.Clear())
             {
-                Queue<Entry> part = new();
-                for (int bytes = 0; next < batch.Count && bytes < BufferBytes; next++)
+                for (int bytes = 0; next < batch.Count && bytes < BufferBytes; bytes += part[^1].Bytes)
                 {
-                    Entry entry = Entry.Of(batch[next], hub.Bus, hub.Names);
-                    part.Enqueue(entry);
-                    bytes += entry.Bytes;
+                    part.Add(Entry.Of(batch[next++], _hub.Bus, _hub.Names));
                 }
 
-                await _parts.Writer.WriteAsync(part, turn.Token);
-                wake();
-                if (!hasBegun)
+                await TakenAsync(cancellationToken);
+                using (_hub.State.Enter())
                 {
-                    hasBegun = true;
-                    turn.CancelAfter(Turn);
+                    part.ForEach(_entries.Enqueue);
+                    _beganAt = Math.Min(_beganAt, _movedAt = Environment.TickCount64);
+                    _wake();
                 }
             }
         }
+
+        await TakenAsync(cancellationToken);
     }
+
+    private Task TakenAsync(CancellationToken cancellationToken) =>
+        _hub.State.WaitUntilAsync(_taken, () => _entries.Count == 0, cancellationToken);
 }

@@ -13,6 +13,18 @@ internal sealed class Entry : IRetainedMessage
     public const string RetainHeader = "mqtt-retain";
     private const string SealHeader = "bft-seal";
 
+    /// <summary>Grows with each message that a feed reads. It is 0 for others.</summary>
+    public long Number { get; init; }
+
+    /// <summary>Names it in the saved state, while deliveries that are saved hold it.</summary>
+    public long SavedAs { get; set; }
+
+    /// <summary>How many deliveries hold it in memory. The properties with setters change under the state's lock.</summary>
+    public int Holders { get; set; }
+
+    /// <summary>How many of those are saved.</summary>
+    public int SavedHolders { get; set; }
+
     public required Topic Topic { get; init; }
 
     public required PublicKey Publisher { get; init; }
@@ -46,7 +58,7 @@ internal sealed class Entry : IRetainedMessage
         + (2 * (message.Subject.Length + message.ContentType.Length))
         + (message.Headers?.Sum(header => 64 + (2 * header.Name.Length) + header.Value.Length) ?? 0);
 
-    public static Entry Of(in Delivery delivery, MessageBus bus, NameMap names)
+    public static Entry Of(in Delivery delivery, MessageBus bus, NameMap names, long number = 0)
     {
         ReceivedMessage? received = bus.Decode(delivery);
         string? error = delivery.Error != DecodeError.None ? delivery.Error.ToString()
@@ -56,6 +68,7 @@ internal sealed class Entry : IRetainedMessage
         Message message = isReadable ? PlainOf(received!, delivery.Message) : new Message { Subject = delivery.Message.Subject };
         return new Entry
         {
+            Number = number,
             Topic = delivery.Topic,
             Publisher = delivery.Publisher,
             Message = message,
@@ -69,11 +82,18 @@ internal sealed class Entry : IRetainedMessage
         };
     }
 
-    /// <summary>Makes the entry of a retained message that was saved. It has no position.</summary>
+    /// <summary>Makes the entry of a message that was saved. It has no position.</summary>
     public static Entry Restore(Topic topic, PublicKey publisher, Message message, NameMap names)
     {
         _ = Envelope.Read(message, out Envelope envelope);
-        return new Entry { Topic = topic, Publisher = publisher, Message = message, Envelope = envelope, Name = names.NameOf(topic, message.Subject) };
+        return new Entry
+        {
+            Topic = topic,
+            Publisher = publisher,
+            Message = message,
+            Envelope = envelope,
+            Name = names.NameOf(topic, message.Subject),
+        };
     }
 
     /// <summary>Returns the first header's value with this name, which is empty if there is none.</summary>

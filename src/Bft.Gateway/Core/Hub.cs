@@ -5,28 +5,30 @@ using Bft.Protocol.Model;
 
 namespace Bft.Gateway;
 
-/// <summary>What all protocols of a gateway share: the feeds and writers of its topics, the saved state and the users.</summary>
+/// <summary>What all protocols of a gateway share: its topics, the retained messages, the saved state and the users.</summary>
 /// <remarks>
-/// The gateway's threading rule: a type that several tasks use is marked as thread-safe, and keeps its lock private. Any other
-/// object has one owner, which is a single task or such a type. Locks are taken from the outside in: a protocol's, then a
-/// feed's, then the state folder's. Code under a lock never waits for the disk or the network, and only signals outwards.
+/// The gateway's threading rule: all that is saved, and all that decides who gets a message, changes under the one lock of
+/// <see cref="State"/>. Each type says whether it takes that lock or expects it. Code under the lock never waits for the
+/// disk or the network, does a bounded amount of work, and only signals outwards.
 /// </remarks>
-internal sealed class Hub
+internal sealed class Hub : IDisposable
 {
-    private readonly Dictionary<Topic, TopicFeed> _feeds;
-    private readonly Dictionary<Topic, TopicWriter> _writers;
-    private long _publishBytes;
+    private const int CallsByDefault = 128;
 
-    public Hub(MessageBus bus, PublisherPool publishers, GatewayOptions options, Monitoring monitoring, string folder, CancellationToken stopping)
+    private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly ConcurrencyLimiter _uploads = new(new() { PermitLimit = Limits.UploadBytes / 1024, QueueLimit = int.MaxValue });
+    private long _publishBytes;
+    private long _lastNumber;
+
+    public Hub(MessageBus bus, GatewayOptions options, Monitoring monitoring, string folder)
     {
-        (Bus, Options, Monitoring, Stopping) = (bus, options, monitoring, stopping);
-        State = new StateFolder(folder, monitoring.Log);
+        (Bus, Options, Monitoring, Access) = (bus, options, monitoring, new Access(options, monitoring.Log));
+        State = new StateStore(folder, monitoring.Log);
         Names = new NameMap(options.Topics, options.Root);
-        _feeds = options.AllTopics.Where(topic => Client.Cluster.MayRead(topic, Client.Identity))
-            .ToDictionary(topic => topic, topic => new TopicFeed(this, topic));
-        _writers = options.AllTopics.Where(topic => Client.Cluster.MayPublish(topic, Client.Identity))
-            .ToDictionary(topic => topic, topic => new TopicWriter(this, publishers, topic));
-        TopicFeed.Load(this);
+        CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
+        CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
+        Publishers = new PublisherPool(Client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, CallsForTopics);
+        (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
     }
 
     public BftClient Client => Bus.Client;
@@ -35,33 +37,83 @@ internal sealed class Hub
 
     public GatewayOptions Options { get; }
 
+    public Limits Limits => Options.Limits;
+
     public Monitoring Monitoring { get; }
 
-    public StateFolder State { get; }
+    public Access Access { get; }
+
+    public StateStore State { get; }
 
     public NameMap Names { get; }
 
-    public IReadOnlyCollection<TopicFeed> Feeds => _feeds.Values;
+    public TopicSet Topics { get; }
 
-    public IEnumerable<Topic> WrittenTopics => _writers.Keys;
+    public RetainedStore Retained { get; }
 
-    /// <summary>Is shown each new message of each feed once. Set it before the feeds run.</summary>
-    public Action<Entry> OnRead { get; set; } = _ => { };
+    public PublisherPool Publishers { get; }
 
-    public ConcurrencyLimiter CatchUps { get; } = new(new() { PermitLimit = Limits.CatchUps, QueueLimit = int.MaxValue }); // bound: the readers
+    public TopicWriter Writer { get; }
 
-    public CancellationToken Stopping { get; }
+    public RecentMessages.Budget RecentBudget { get; } = new();
 
-    /// <summary>Returns null if the gateway does not serve the topic, or its key may not read it.</summary>
-    public TopicFeed? FeedOf(Topic topic) => _feeds.GetValueOrDefault(topic);
+    /// <summary>The publishers get a quarter of the key's calls at a witness, and so do the feeds.</summary>
+    public int CallsForTopics { get; }
 
-    /// <summary>Returns null if the gateway does not serve the topic, or its key may not publish in it.</summary>
-    public TopicWriter? WriterOf(Topic topic) => _writers.GetValueOrDefault(topic);
+    public CallSlots CatchUps { get; }
+
+    /// <summary>Is shown each new message once, under the lock, before its feed moves past it.</summary>
+    public Action<TopicFeed, Entry> OnRead { get; set; } = (_, _) => { };
+
+    /// <summary>Is called under the lock when retention has deleted messages that a feed had not read.</summary>
+    public Action<Topic> OnGap { get; set; } = _ => { };
+
+    /// <summary>Is cancelled when clients must leave.</summary>
+    public required CancellationToken Stopping { get; init; }
+
+    /// <summary>Is cancelled when their last messages have had their time.</summary>
+    public required CancellationToken Stopped { get; init; }
+
+    /// <summary>Fails when a task of <see cref="Run"/> does, which stops the gateway.</summary>
+    public Task Failed => _failed.Task;
+
+    public Task Run(Func<Task> work) => Task.Run(
+        async () =>
+        {
+            try
+            {
+                await work();
+            }
+            catch (Exception error)
+            {
+                _failed.TrySetException(error);
+            }
+        },
+        CancellationToken.None);
 
     /// <summary>Counts the bytes of all clients that wait for a certificate, and returns their sum.</summary>
     public long CountPublishBytes(long change) => Interlocked.Add(ref _publishBytes, change);
 
-    /// <summary>Returns null if the name or the password is wrong.</summary>
-    public async Task<User?> AuthenticateAsync(string? name, byte[]? password, CancellationToken cancellationToken) =>
-        Options.Users is { } users ? await users.AuthenticateAsync(name, password, cancellationToken) : User.Anonymous;
+    /// <summary>Returns a number that is higher than all before, and than all that were restored.</summary>
+    public long NextNumber() => Interlocked.Increment(ref _lastNumber);
+
+    /// <summary>Reads a number from a key of the saved state.</summary>
+    public long RestoreNumber(string key)
+    {
+        long number = long.Parse(key, System.Globalization.CultureInfo.InvariantCulture);
+        _lastNumber = Math.Max(_lastNumber, number);
+        return number;
+    }
+
+    /// <summary>Waits until a packet or body of this size may be received.</summary>
+    public ValueTask<RateLimitLease> AdmitUploadAsync(long bytes, CancellationToken cancellationToken) =>
+        _uploads.AcquireAsync((int)(bytes / 1024), cancellationToken);
+
+    public void Dispose()
+    {
+        State.Dispose();
+        Topics.Dispose();
+        CatchUps.Dispose();
+        _uploads.Dispose();
+    }
 }

@@ -13,24 +13,27 @@ internal sealed class PublishPipeline<TAck>
     private long _bytes;
 
     /// <param name="hub">Counts the bytes of all connections.</param>
+    /// <param name="predecessor">Completes when what must come before the first message has been handed to its publisher.</param>
     /// <param name="onDone">Acknowledges a message.</param>
     /// <param name="onFailed">Ends the connection. Nothing is acknowledged after it.</param>
     /// <param name="cancellationToken">Gives up what is not certified.</param>
-    public PublishPipeline(Hub hub, Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
+    public PublishPipeline(Hub hub, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
     {
         _hub = hub;
-        Submitted = SubmitAsync(cancellationToken);
-        Completion = ReportAsync(onDone, onFailed, cancellationToken);
+        Completion = Task.WhenAll(SubmitAsync(predecessor, cancellationToken), ReportAsync(onDone, onFailed, cancellationToken));
     }
 
-    /// <summary>Completes after <see cref="Complete"/>, when the publishers have taken every message.</summary>
-    public Task Submitted { get; }
-
+    /// <summary>Completes after <see cref="Complete"/>, when every message is certified or given up.</summary>
     public Task Completion { get; }
 
-    /// <summary>A connection may always have one message, so that others cannot stop it.</summary>
-    public bool HasRoom => Volatile.Read(ref _bytes) is var own
-        && (own == 0 || (own < Limits.PublishBytesPerConnection && _hub.CountPublishBytes(0) < Limits.PublishBytes));
+    /// <summary>The names of the topics in which messages were certified. Read it after <see cref="Completion"/>.</summary>
+    public HashSet<string> Topics { get; } = new(StringComparer.Ordinal); // bound: the limit on topics
+
+    public bool IsIdle => Volatile.Read(ref _bytes) == 0;
+
+    /// <summary>A connection's share shrinks with the free memory, so that some is always left for the others.</summary>
+    public bool HasRoom => Volatile.Read(ref _bytes)
+        < Math.Clamp((Limits.PublishBytes - _hub.CountPublishBytes(0)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
 
     public void Add(Item item)
     {
@@ -40,7 +43,8 @@ internal sealed class PublishPipeline<TAck>
 
     public void Complete() => _accepted.Writer.TryComplete();
 
-    private static bool IsFailure(Exception error) => error is BftException or OperationCanceledException or ObjectDisposedException or IOException;
+    private static bool IsFailure(Exception error) =>
+        error is BftException or OperationCanceledException or ObjectDisposedException or IOException or TooManyTopicsException;
 
     private void Count(long bytes)
     {
@@ -48,20 +52,26 @@ internal sealed class PublishPipeline<TAck>
         _hub.CountPublishBytes(bytes);
     }
 
-    private async Task SubmitAsync(CancellationToken cancellationToken)
+    private async Task SubmitAsync(Task predecessor, CancellationToken cancellationToken)
     {
         Task<CertifiedBatch>? failed = null;
         await foreach (Item item in _accepted.Reader.ReadAllAsync(CancellationToken.None))
         {
             try
             {
-                item.Certified = failed ?? (item.Publication is { } one ? (await one.Writer.SendAsync(one.Message, cancellationToken)).Certified : null);
+                if (failed is null && item.Publication is { } publication)
+                {
+                    await predecessor.WaitAsync(cancellationToken);
+                    await item.Prepared.WaitAsync(cancellationToken);
+                    item.Certified = (await _hub.Writer.SendAsync(publication, cancellationToken)).Certified;
+                }
             }
             catch (Exception error) when (IsFailure(error))
             {
-                item.Certified = failed = Task.FromException<CertifiedBatch>(error);
+                failed = Task.FromException<CertifiedBatch>(error);
             }
 
+            item.Certified ??= failed;
             _sent.Writer.TryWrite(item);
         }
 
@@ -92,22 +102,29 @@ internal sealed class PublishPipeline<TAck>
             {
                 onDone(item.Ack);
             }
+            else if (item.Publication is { } lost && item.Certified?.IsCompletedSuccessfully != true)
+            {
+                _hub.Monitoring.OnDropped(lost.Topic, "its connection ended before it was certified, and it may never be.");
+            }
         }
     }
 
-    private static async ValueTask WaitAsync(Item item, CancellationToken cancellationToken)
+    private async ValueTask WaitAsync(Item item, CancellationToken cancellationToken)
     {
         await (item.Original?.WaitAsync(cancellationToken) ?? Task.CompletedTask);
         if (item.Certified is { } certified)
         {
-            CertifiedBatch batch = await certified.WaitAsync(cancellationToken);
-            await (item.Publication?.Writer.OnCertifiedAsync(batch, item.Publication.IsRetained) ?? Task.CompletedTask);
+            _hub.Writer.OnCertified(await certified.WaitAsync(cancellationToken));
+            Topics.Add(item.Publication!.Topic.Name);
         }
     }
 
     /// <summary>A client's message. One without a publication is refused or a repeat, and only keeps its place in the order.</summary>
     internal sealed record Item(TAck Ack, Publication? Publication)
     {
+        /// <summary>What <see cref="TopicWriter.Prepare"/> has returned.</summary>
+        public Task Prepared { get; init; } = Task.CompletedTask;
+
         /// <summary>The certificate of the message that this one repeats.</summary>
         public Task? Original { get; init; }
 

@@ -1,223 +1,155 @@
-using System.Collections.Concurrent;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using Bft.Client;
-using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>The one subscription to a topic that all readers share, with its recent and retained messages. Thread-safe.</summary>
-internal sealed class TopicFeed(Hub hub, Topic topic)
+/// <summary>How far the gateway has read a topic. Each message passes here once. Callers must hold the state's lock.</summary>
+internal sealed class TopicFeed : ISaved
 {
-    private const string Kind = "topic";
+    public const string Kind = "topic";
 
-    /// <summary>The witnesses still have what came after the last save, so a restart reads that again.</summary>
-    private const int SaveIntervalMs = 10_000;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(5);
-
-    private readonly Lock _lock = new();
-    private readonly Dictionary<long, Entry> _recent = []; // bound: this topic's part of Limits.RecentBytes, and one batch
-    private readonly ConcurrentDictionary<FeedReader, Action> _readers = []; // bound: connections and shared groups
-    private readonly RetainedMessages<Entry> _retained =
-        new(Limits.RetainedBytesPerTopic, (publisher, message) => Entry.Restore(topic, publisher, message, hub.Names));
-    private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Hub _hub;
+    private readonly Dictionary<FeedReader, Action> _readers = []; // bound: the connections
+    private readonly TaskCompletionSource _positioned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Signal _advanced = new();
-    private Cursor _tail = new(topic); // before the oldest recent message
-    private Cursor _head = new(topic); // after the newest message; only the feed's own task changes it
-    private long _firstIndex;
-    private long _bytes;
-    private long _savedAt;
-    private bool _hasPosition;
+    private CertifiedBatch? _published;
 
-    public Topic Topic => topic;
-
-    /// <summary>Completes when the feed has reached the end that the topic had at the start.</summary>
-    public Task Ready => _ready.Task;
-
-    private long EndIndex => _firstIndex + _recent.Count;
-
-    private StateFolder.Item File => field ??= new(hub.State, Kind, topic.Name, Snapshot);
-
-    public static void Load(Hub hub) => hub.State.Load<JsonObject>(Kind, file =>
+    /// <param name="hub">The gateway.</param>
+    /// <param name="topic">The topic.</param>
+    /// <param name="start">Where reading goes on, or null for the topic's present end.</param>
+    public TopicFeed(Hub hub, Topic topic, Cursor? start)
     {
-        Saved saved = file.Deserialize<Saved>(StateFolder.Json)!;
-        if (hub.FeedOf(new Topic(saved.Topic)) is { } feed)
+        (_hub, Head, Recent) = (hub, start ?? new Cursor(topic), new RecentMessages(topic, hub.RecentBudget));
+        Recent.Reset(Head);
+        Loop = new FeedLoop(hub, this);
+        if (start is not null)
         {
-            feed._retained.Restore(file);
-            (feed._head, feed._tail, feed._hasPosition) = (Cursors.Parse(saved.Cursor), Cursors.Parse(saved.Cursor), true);
+            _positioned.SetResult();
         }
-    });
+    }
+
+    public Topic Topic => Head.Topic;
+
+    public FeedLoop Loop { get; }
+
+    /// <summary>The position after the newest message. Only the feed's loop changes it.</summary>
+    public Cursor Head { get; }
+
+    public RecentMessages Recent { get; }
+
+    /// <summary>Completes when the feed knows where it begins. It would miss a message that is published before that.</summary>
+    public Task Positioned => _positioned.Task;
+
+    public bool HasPosition => Positioned.IsCompleted;
+
+    /// <summary>Whether the feed has reached the end that the topic had when the gateway started.</summary>
+    public bool IsReady { get; set; }
+
+    /// <summary>Whether a client was told of a certificate for a batch that the feed has not read yet.</summary>
+    public bool IsLagging => _published is not null;
+
+    public bool IsUnused => Head.Positions.Count == 0 && _readers.Count == 0 && !IsLagging && !Loop.IsRunning;
 
     /// <summary>Where a reader begins that wants what is published from now on.</summary>
     public Cursor Now()
     {
-        lock (_lock)
+        Cursor now = Head.Copy();
+        if (_published is { } last)
         {
-            Cursor now = _head.Copy();
-            if (hub.WriterOf(topic)?.LastCertified is { } last && now.PositionOf(last.Header.Id).Next <= last.Sequence)
-            {
-                now.Set(last.Header.Id, new CursorPosition(last.Sequence.Following));
-            }
-
-            return now;
+            now.Set(last.Header.Id, new CursorPosition(last.Sequence.Following));
         }
-    }
 
-    /// <summary>Returns retained messages with the position that they have reached, so that a new reader misses and repeats none.</summary>
-    public (Entry[] Retained, Cursor Head) Retained(Func<Entry, bool> isWanted)
-    {
-        lock (_lock)
-        {
-            return ([.. _retained.Values.Where(isWanted)], _head.Copy());
-        }
-    }
-
-    public DateTimeOffset RetainTimeFor(string name)
-    {
-        lock (_lock)
-        {
-            return _retained.TimeFor(name);
-        }
+        return now;
     }
 
     public void Watch(FeedReader reader, Action wake) => _readers[reader] = wake;
 
-    public void Unwatch(FeedReader reader) => _readers.TryRemove(reader, out _);
+    public void Unwatch(FeedReader reader) => _readers.Remove(reader);
 
-    /// <summary>Returns the recent message at a reader's index, if any, or starts a catch-up if the reader is before them all.</summary>
-    public Entry? TryRead(ref long index, Cursor position, Action wake, out CatchUp? catchUp)
+    public CatchUp CatchUp(Cursor from, Action wake) => new(_hub, from.Copy(), Head.Copy(), wake);
+
+    /// <summary>Notes a batch of the gateway's own, before any client is told of it.</summary>
+    public void OnPublished(CertifiedBatch batch)
     {
-        lock (_lock)
+        if (!HasPassed(batch) && !(_published?.Header.Id == batch.Header.Id && _published.Sequence >= batch.Sequence))
         {
-            catchUp = index < _firstIndex && !position.Covers(_tail) ? new CatchUp(hub, position.Copy(), _head.Copy(), wake) : null;
-            if (index < _firstIndex && catchUp is null)
+            _published = batch;
+            _hub.Topics.Lagging.Add(this);
+            Loop.Wake();
+        }
+    }
+
+    /// <summary>Completes when the feed has read what the gateway has published so far.</summary>
+    public Task WhenCurrentAsync(CancellationToken cancellationToken) =>
+        _published is { } last ? _hub.State.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
+
+    /// <summary>Takes the next messages of a batch.</summary>
+    public void Add(DeliveredBatch batch, ReadOnlySpan<Entry> entries)
+    {
+        if (Head.PositionOf(batch.Header.Id).Next < entries[0].Position.Sequence)
+        {
+            Cursor start = new(Topic);
+            start.Set(batch.Header.Id, new CursorPosition(entries[0].Position.Sequence));
+            MoveTo(start);
+        }
+
+        if (entries[0].Position.Index == batch.FirstPosition)
+        {
+            _hub.Retained.OnBatch(Topic, batch);
+        }
+
+        foreach (Entry entry in entries)
+        {
+            if (entry.IsRetained)
             {
-                index = position.Covers(_head) ? EndIndex : _firstIndex;
+                _hub.Retained.Add(batch[entry.Position.Index], entry);
             }
 
-            return catchUp is null && index < EndIndex ? _recent[index++] : null;
+            _hub.OnRead(this, entry);
+            Head.Set(entry.Position.Stream, entry.After);
+            Recent.Add(entry);
         }
+
+        OnAdvanced();
     }
 
-    public async Task WhenPassedAsync(CertifiedBatch batch, TimeSpan timeout)
+    /// <summary>Moves to the first position, or past what the witnesses no longer have.</summary>
+    public void MoveTo(Cursor end)
     {
-        using CancellationTokenSource limit = new(timeout);
-        await _advanced.WaitUntilAsync(_lock, () => _head.PositionOf(batch.Header.Id).Next > batch.Sequence, limit.Token)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
-
-    public async Task RunAsync()
-    {
-        while (!hub.Stopping.IsCancellationRequested)
+        if (HasPosition && Head.Covers(end))
         {
-            try
-            {
-                await (Ready.IsCompleted ? Task.CompletedTask : StartAsync());
-                await ReadAsync(new SubscriptionOptions { StartAt = _head.Copy() });
-            }
-            catch (Exception error) when (error is BftException or IOException or OperationCanceledException)
-            {
-                if (!hub.Stopping.IsCancellationRequested)
-                {
-                    hub.Monitoring.Log.ReadFailed(topic.Name, error.Message);
-                }
-
-                await Task.Delay(RetryDelay, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
+            return;
         }
+
+        long batches = end.Positions.Sum(stream => Math.Max(0, (long)stream.Value.Next.Value - (long)Head.PositionOf(stream.Key).Next.Value));
+        Recent.Reset(Head.Raise(end));
+        if (!_positioned.TrySetResult())
+        {
+            _hub.Monitoring.OnSkipped(Topic, batches);
+            _hub.OnGap(Topic);
+        }
+
+        OnAdvanced();
     }
 
-    private async Task StartAsync()
+    public void Save() => _hub.State.Put(Kind, Topic.Name, Head.Encode());
+
+    private bool HasPassed(CertifiedBatch batch) => Head.PositionOf(batch.Header.Id).Next > batch.Sequence;
+
+    private void OnAdvanced()
     {
-        Cursor end = await hub.Client.GetHeadAsync(topic, hub.Stopping);
-        if (_hasPosition)
+        if (_published is { } last && HasPassed(last))
         {
-            // Retained messages may have been published while the gateway was down.
-            await ReadAsync(new SubscriptionOptions { StartAt = _head.Copy(), Until = end, KnownEnd = end });
+            _published = null;
+            _hub.Topics.Lagging.Remove(this);
         }
 
-        lock (_lock)
-        {
-            Evict(bytesMax: 0);
-            (_tail, _hasPosition) = (_head.Raise(end).Copy(), true);
-        }
-
-        await File.SaveAsync();
-        _ready.SetResult();
-        Wake();
-    }
-
-    private async Task ReadAsync(SubscriptionOptions options)
-    {
-        await using Subscription subscription = await hub.Client.SubscribeAsync(topic, options with { QueueBytesMax = 8 << 20 }, hub.Stopping);
-        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(hub.Stopping))
-        {
-            Entry[] entries = [.. Enumerable.Range(batch.FirstPosition, batch.Count - batch.FirstPosition).Select(i => Entry.Of(batch[i], hub.Bus, hub.Names))];
-            Array.ForEach(entries, hub.OnRead);
-            Add(batch, entries);
-            Wake();
-            if (Environment.TickCount64 - _savedAt > SaveIntervalMs)
-            {
-                _savedAt = Environment.TickCount64;
-                File.SaveSoon();
-            }
-        }
-    }
-
-    private void Add(DeliveredBatch batch, Entry[] entries)
-    {
-        lock (_lock)
-        {
-            Evict(Limits.RecentBytes / hub.Feeds.Count);
-            _retained.OnBatch(batch);
-            foreach (Entry entry in entries)
-            {
-                _recent[EndIndex] = entry;
-                _bytes += entry.Bytes;
-                if (entry.IsRetained && !_retained.Add(batch[entry.Position.Index], entry))
-                {
-                    hub.Monitoring.OnDropped(topic, $"'{entry.Name}' is delivered but not retained, because the topic's retained messages are at their limit.");
-                }
-            }
-
-            _head.Set(batch.Header.Id, entries[^1].After);
-        }
-    }
-
-    private void Evict(long bytesMax)
-    {
-        while (_bytes > bytesMax && _recent.Remove(_firstIndex, out Entry? oldest))
-        {
-            _firstIndex++;
-            _bytes -= oldest.Bytes;
-            _tail.Set(oldest.Position.Stream, oldest.After);
-        }
-    }
-
-    private void Wake()
-    {
+        _hub.State.SaveLater(this);
         _advanced.Set();
-        foreach ((_, Action wake) in _readers)
+        foreach (Action wake in _readers.Values)
         {
             wake();
         }
     }
-
-    private JsonObject Snapshot()
-    {
-        (byte[] Cursor, Lazy<JsonObject> Retained) state;
-        lock (_lock)
-        {
-            state = (_head.Encode(), _retained.Snapshot());
-        }
-
-        JsonObject file = state.Retained.Value;
-        file.Insert(0, "topic", topic.Name);
-        file.Insert(1, "cursor", Convert.ToBase64String(state.Cursor));
-        return file;
-    }
-
-    private sealed record Saved(string Topic, byte[] Cursor);
 }

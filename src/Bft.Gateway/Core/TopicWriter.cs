@@ -6,44 +6,58 @@ using Bft.Protocol.Model;
 namespace Bft.Gateway;
 
 /// <summary>A client's message that has passed all checks.</summary>
-internal sealed record Publication(TopicWriter Writer, Message Message, bool IsRetained);
+internal sealed record Publication(Topic Topic, Message Message);
 
-/// <summary>Publishes in one topic for all clients, and sees to it that they can read what they wrote. Thread-safe.</summary>
-internal sealed class TopicWriter(Hub hub, PublisherPool publishers, Topic topic)
+/// <summary>Publishes for all clients, and sees to it that they can read what they wrote. Thread-safe.</summary>
+internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
 {
-    private static readonly TimeSpan RetainWaitMax = TimeSpan.FromSeconds(2);
-
     private volatile CertifiedBatch? _last;
 
-    public Topic Topic => topic;
-
-    /// <summary>The last batch that clients were told is certified. The feed may not have reached it yet.</summary>
-    public CertifiedBatch? LastCertified => _last;
+    /// <summary>Tells whether the gateway serves a topic, and its key may publish in it.</summary>
+    public bool MayPublish(Topic topic) => hub.Names.Serves(topic) && hub.Client.Cluster.MayPublish(topic, hub.Client.Identity);
 
     /// <summary>Returns the time with which a message is published.</summary>
-    public DateTimeOffset TimeFor(string subject, bool isRetained) =>
-        isRetained && hub.FeedOf(topic) is { } feed && hub.Names.NameOf(topic, subject) is { } name ? feed.RetainTimeFor(name) : DateTimeOffset.UtcNow;
+    public DateTimeOffset TimeFor(Topic topic, string subject, bool isRetained)
+    {
+        if (!isRetained || hub.Names.NameOf(topic, subject) is not { } name)
+        {
+            return DateTimeOffset.UtcNow;
+        }
 
-    public ValueTask<PublishTicket> SendAsync(Message message, CancellationToken cancellationToken) =>
-        publishers.EnqueueAsync(topic, message, cancellationToken);
+        using (hub.State.Enter())
+        {
+            return hub.Retained.TimeFor(topic, name);
+        }
+    }
+
+    /// <summary>Returns a task that completes when the topic's feed will see what is published.</summary>
+    /// <exception cref="TooManyTopicsException">The topic is new, and the gateway is at its limit.</exception>
+    public Task Prepare(Topic topic) => hub.State.Locked(() => hub.Topics.Open(topic)?.Positioned ?? Task.CompletedTask);
+
+    /// <summary>Hands a message to the publisher. Call <see cref="Prepare"/> before, and <see cref="OnCertified"/> after.</summary>
+    public ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken) =>
+        publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
 
     /// <summary>Waits for the certificate, and keeps what a receipt needs.</summary>
-    public async Task<PublishedMessage> PublishAsync(Message message, bool isRetained, CancellationToken cancellationToken)
+    public async Task<PublishedMessage> PublishAsync(Publication publication, CancellationToken cancellationToken)
     {
-        PublishedMessage published = await publishers.PublishAsync(topic, message, cancellationToken);
-        await OnCertifiedAsync(published.Batch, isRetained);
+        await Prepare(publication.Topic).WaitAsync(cancellationToken);
+        PublishedMessage published = await publishers.PublishAsync(publication.Topic, publication.Message, cancellationToken);
+        OnCertified(published.Batch);
         return published;
     }
 
-    /// <summary>Call it before the acknowledgement. A client that subscribes after that must find a retained message.</summary>
-    public Task OnCertifiedAsync(CertifiedBatch batch, bool isRetained)
+    /// <summary>Call it before the acknowledgement, so that a client that subscribes after that starts behind the message.</summary>
+    public void OnCertified(CertifiedBatch batch)
     {
         hub.Monitoring.OnPublished();
-        if (_last is not { } last || last.Header.Id != batch.Header.Id || last.Sequence < batch.Sequence)
+        if (_last != batch)
         {
-            _last = batch;
+            using (hub.State.Enter())
+            {
+                hub.Topics.Find(batch.Header.Topic)?.OnPublished(batch);
+                _last = batch;
+            }
         }
-
-        return isRetained && hub.FeedOf(topic) is { } feed ? feed.WhenPassedAsync(batch, RetainWaitMax) : Task.CompletedTask;
     }
 }

@@ -8,14 +8,32 @@ internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnl
     /// <summary>Everybody, on a gateway without a users file.</summary>
     public static User Anonymous { get; } = new("", ["*"], ["*"]);
 
+    /// <summary>The hash of the password with which this user logs in.</summary>
+    public string Password { get; init; } = "";
+
     public bool MayPublish(Topic topic) => Covers(Publish, topic.Name);
 
     public bool MayRead(Topic topic) => Covers(Read, topic.Name);
 
-    /// <summary>Returns the patterns that match none of these topics.</summary>
+    /// <summary>Returns the patterns that have no topic in common with these topics and patterns.</summary>
     public static List<string> Unmatched(IReadOnlyList<string> patterns, IReadOnlyList<string> topics) =>
-        [.. patterns.Where(pattern => !topics.Any(topic => Covers([pattern], topic)))];
+        [.. patterns.Where(pattern => !topics.Any(topic => Intersect([pattern], topic).Any()))];
 
-    private static bool Covers(IReadOnlyList<string> patterns, string name) => patterns.Any(
-        pattern => pattern.EndsWith('*') ? name.AsSpan().StartsWith(pattern.AsSpan(..^1), StringComparison.Ordinal) : pattern == name);
+    /// <summary>Returns the part of a topic or pattern that the patterns cover.</summary>
+    public static IEnumerable<string> Intersect(IReadOnlyList<string> patterns, string topic) =>
+        Covers(patterns, topic) ? [topic] : patterns.Where(pattern => Covers([topic], pattern));
+
+    /// <summary>Tells whether the patterns cover a topic, or all topics of another pattern.</summary>
+    public static bool Covers(IReadOnlyList<string> patterns, string name)
+    {
+        for (int i = 0; i < patterns.Count; i++)
+        {
+            if (patterns[i].EndsWith('*') ? name.AsSpan().StartsWith(patterns[i].AsSpan(..^1), StringComparison.Ordinal) : patterns[i] == name)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Threading.RateLimiting;
 using Bft.Configuration;
@@ -9,14 +8,29 @@ namespace Bft.Gateway;
 /// <summary>The users of a gateway, with their password hashes. Thread-safe.</summary>
 internal sealed class UserFile
 {
-    /// <summary>A hash is slow on purpose, so wrong passwords get one processor at most.</summary>
-    private static readonly ConcurrencyLimiter Hashing = new(new() { PermitLimit = 1, QueueLimit = int.MaxValue }); // bound: the connections
+    /// <summary>A hash is slow on purpose, so passwords get half of the processors at most.</summary>
+    private static readonly ConcurrencyLimiter Hashing =
+        new(new() { PermitLimit = Math.Max(1, Environment.ProcessorCount / 2), QueueLimit = int.MaxValue }); // bound: the users
 
-    private readonly Dictionary<string, (User User, PasswordHash Hash)> _users = new(StringComparer.Ordinal);
-    private readonly ConcurrentDictionary<string, byte[]> _proven = new(StringComparer.Ordinal); // bound: the users
-    private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
+    private static readonly byte[] Key = RandomNumberGenerator.GetBytes(32);
 
-    public IEnumerable<User> All => _users.Values.Select(entry => entry.User);
+    private readonly Dictionary<string, Account> _users = new(StringComparer.Ordinal);
+    private readonly Account _unknown = new(null, PasswordHash.Decoy);
+
+    public IEnumerable<User> All => _users.Values.Select(account => account.User!);
+
+    public User? Find(string name) => _users.GetValueOrDefault(name)?.User;
+
+    /// <summary>Keeps what an earlier file has proven, so that a reload does not cost a slow hash for each user.</summary>
+    public UserFile After(UserFile earlier)
+    {
+        foreach ((string name, Account account) in _users)
+        {
+            account.Proven = earlier.Find(name)?.Password == account.User!.Password ? earlier._users[name].Proven : null;
+        }
+
+        return this;
+    }
 
     /// <exception cref="ClusterFileException">The file is missing or invalid.</exception>
     public static UserFile Load(string path) => Parse(SettingsFile.Read(path, "docs/gateway.md shows how to write a users file."), path);
@@ -33,7 +47,7 @@ internal sealed class UserFile
             User user = new(yaml.Text(fields.Required("name")), Patterns(fields["publish"], "publish"), Patterns(fields["read"], "read"));
             PasswordHash hash = PasswordHash.Parse(yaml.Text(fields.Required("password")))
                 ?? throw yaml.Fault(fields.Required("password"), "the password must be a hash. Make one with `bft gateway password`.");
-            if (user.Name.Contains(':', StringComparison.Ordinal) || !file._users.TryAdd(user.Name, (user, hash)))
+            if (user.Name.Contains(':', StringComparison.Ordinal) || !file._users.TryAdd(user.Name, new(user with { Password = hash.ToString() }, hash)))
             {
                 throw yaml.Fault(node, $"the name '{user.Name}' appears twice, or contains a colon.");
             }
@@ -55,22 +69,38 @@ internal sealed class UserFile
             return null;
         }
 
-        (User? user, PasswordHash hash) = _users.TryGetValue(name, out (User, PasswordHash) found) ? found : (null!, PasswordHash.Decoy);
-        byte[] quick = HMACSHA256.HashData(_key, password);
+        Account account = _users.GetValueOrDefault(name) ?? _unknown;
+        byte[] quick = HMACSHA256.HashData(Key, password);
         if (IsProven())
         {
-            return user;
+            return account.User;
         }
 
-        using RateLimitLease permit = await Hashing.AcquireAsync(1, cancellationToken);
-        if (!IsProven() && !await Task.Run(() => hash.Matches(password), CancellationToken.None))
+        // Each name has one place in the queue, so that devices with a wrong password do not keep other users waiting.
+        await account.Turn.WaitAsync(cancellationToken);
+        try
         {
-            return null;
+            using RateLimitLease? permit = IsProven() ? null : await Hashing.AcquireAsync(1, cancellationToken);
+            if (permit is not null && await Task.Run(() => account.Hash.Matches(password), CancellationToken.None))
+            {
+                account.Proven = quick;
+            }
+
+            return IsProven() ? account.User : null;
+        }
+        finally
+        {
+            account.Turn.Release();
         }
 
-        _proven[name] = quick;
-        return user;
+        bool IsProven() => account.Proven is { } known && CryptographicOperations.FixedTimeEquals(known, quick);
+    }
 
-        bool IsProven() => _proven.TryGetValue(name, out byte[]? known) && CryptographicOperations.FixedTimeEquals(known, quick);
+    private sealed record Account(User? User, PasswordHash Hash)
+    {
+        public SemaphoreSlim Turn { get; } = new(1);
+
+        /// <summary>A quick hash of the password, once the slow one has matched.</summary>
+        public byte[]? Proven { get; set; }
     }
 }

@@ -21,6 +21,22 @@ internal static partial class GatewayLog
         "'{Pattern}' under '{List}' of the user {User} has no effect, because it matches no topic or inbox in which this gateway can do that.")]
     public static partial void PatternUnused(this ILogger log, string pattern, string list, string user);
 
+    [LoggerMessage(704, LogLevel.Warning, "Listening on {Addresses}, but the gateway cannot serve yet: {Reason}.")]
+    public static partial void NotReady(this ILogger log, string addresses, string reason);
+
+    [LoggerMessage(705, LogLevel.Information, "Reloaded {File}.")]
+    public static partial void Reloaded(this ILogger log, string file);
+
+    [LoggerMessage(706, LogLevel.Error, "Could not reload {File}, so its earlier content still applies: {Reason}")]
+    public static partial void ReloadFailed(this ILogger log, string file, string reason);
+
+    [LoggerMessage(707, LogLevel.Information,
+        "The process may open {Descriptors} files, so it takes {Mqtt} MQTT and {Http} HTTP connections. Raise `ulimit -n` for more.")]
+    public static partial void ConnectionsLowered(this ILogger log, long descriptors, int mqtt, int http);
+
+    [LoggerMessage(708, LogLevel.Warning, "Left {Count} further lines about {Subject} out of the log.")]
+    public static partial void Omitted(this ILogger log, long count, string subject);
+
     [LoggerMessage(710, LogLevel.Warning, "Refused the client {Client}: {Reason}")]
     public static partial void Refused(this ILogger log, string client, string reason);
 
@@ -29,6 +45,19 @@ internal static partial class GatewayLog
 
     [LoggerMessage(712, LogLevel.Warning, "Ended the session {Client}, because retention has deleted messages that it had not read.")]
     public static partial void SessionLost(this ILogger log, string client);
+
+    [LoggerMessage(713, LogLevel.Warning, "MQTT clients get the message {Position} of topic {Topic} without its {Part}, which is no valid text.")]
+    public static partial void LeftOut(this ILogger log, string position, string topic, string part);
+
+    [LoggerMessage(714, LogLevel.Information, "Ignoring {Name}, the state of a bridge. To keep it, use --root and let the bridge publish there.")]
+    public static partial void Ignored(this ILogger log, string name);
+
+    [LoggerMessage(715, LogLevel.Warning,
+        "Retention deleted {Count} batches of topic {Topic} before the gateway had read them. Its retained messages may be out of date.")]
+    public static partial void Skipped(this ILogger log, long count, string topic);
+
+    [LoggerMessage(716, LogLevel.Warning, "{Notice}")]
+    public static partial void Notice(this ILogger log, string notice);
 
     [LoggerMessage(720, LogLevel.Warning, "Topic {Topic} cannot be read yet, so subscriptions to it are refused. Check the witnesses with bft status.")]
     public static partial void TopicNotReady(this ILogger log, string topic);
@@ -41,6 +70,18 @@ internal static partial class GatewayLog
 
     [LoggerMessage(723, LogLevel.Error, "Ignoring the damaged file {File}. What it held starts anew.")]
     public static partial void Damaged(this ILogger log, string file);
+
+    [LoggerMessage(724, LogLevel.Error, "Ignoring {Count} damaged lines of {File}, and keeping a copy as .damaged. What they held is lost.")]
+    public static partial void DamagedLines(this ILogger log, int count, string file);
+
+    [LoggerMessage(725, LogLevel.Error, "Ignoring the saved value {Key}: {Reason}")]
+    public static partial void DamagedValue(this ILogger log, string key, string reason);
+
+    [LoggerMessage(726, LogLevel.Error, "Looking for news in the topics failed, and will be tried again: {Reason}")]
+    public static partial void ListFailed(this ILogger log, string reason);
+
+    [LoggerMessage(727, LogLevel.Error, "The last progress of the group {Group} was not saved: {Reason}")]
+    public static partial void ProgressNotSaved(this ILogger log, string group, string reason);
 
     [LoggerMessage(730, LogLevel.Error, "Internal error. Please report it.")]
     public static partial void Defect(this ILogger log, Exception error);

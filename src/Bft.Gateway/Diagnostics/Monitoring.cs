@@ -1,5 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Threading.RateLimiting;
+using Bft.Client;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.ServiceDefaults;
 using Microsoft.Extensions.Logging;
@@ -9,7 +11,11 @@ namespace Bft.Gateway;
 /// <summary>Counts what a gateway does, and logs what clients cause at a limited rate. Thread-safe.</summary>
 internal sealed class Monitoring : IDisposable
 {
-    private readonly FixedWindowRateLimiter _lines = new(new() { PermitLimit = 60, Window = TimeSpan.FromMinutes(1) });
+    private readonly Lines _refusals = new("refused clients");
+    private readonly Lines _losses = new("messages");
+    private readonly Lines _gaps = new("deleted messages");
+    private readonly Lines _failures = new("reading from the witnesses");
+    private long _skipped;
     private long _published;
     private long _delivered;
     private long _refused;
@@ -24,6 +30,7 @@ internal sealed class Monitoring : IDisposable
         Meter.CreateObservableCounter("bft_gateway_delivered_total", () => _delivered, description: "Messages sent to clients.");
         Meter.CreateObservableCounter("bft_gateway_refused_total", () => _refused, description: "Connections, packets and requests that were refused.");
         Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that MQTT could not carry or retain.");
+        Meter.CreateObservableCounter("bft_gateway_skipped_total", () => _skipped, description: "Batches that were deleted before it read them.");
         Meter.CreateObservableGauge("bft_gateway_connections", () => _connections, description: "Open MQTT connections and event streams.");
     }
 
@@ -40,24 +47,76 @@ internal sealed class Monitoring : IDisposable
     public void OnRefused(string client, string reason)
     {
         Interlocked.Increment(ref _refused);
-        if (_lines.AttemptAcquire().IsAcquired)
-        {
-            Log.Refused(client, reason);
-        }
+        Within(_refusals)?.Refused(client, reason);
     }
 
     public void OnDropped(Topic topic, string reason)
     {
         Interlocked.Increment(ref _dropped);
-        if (_lines.AttemptAcquire().IsAcquired)
+        Within(_losses)?.Dropped(topic.Name, reason);
+    }
+
+    public void OnSkipped(Topic topic, long batches)
+    {
+        Interlocked.Add(ref _skipped, batches);
+        Within(_gaps)?.Skipped(batches, topic.Name);
+    }
+
+    public void OnLeftOut(Topic topic, MessagePosition position, string part) => Within(_losses)?.LeftOut($"{position}", topic.Name, part);
+
+    public void OnIgnored(string name) => Within(_losses)?.Ignored(name);
+
+    public void OnNotice(BusNotice notice) => Within(_losses)?.Notice(notice.Description);
+
+    public void OnSessionLost(string client) => Within(_gaps)?.SessionLost(client);
+
+    public void OnReadFailed(Topic topic, string reason) => Within(_failures)?.ReadFailed(topic.Name, reason);
+
+    public void OnListFailed(string reason) => Within(_failures)?.ListFailed(reason);
+
+    /// <summary>Logs how many lines were over the rate since the last call.</summary>
+    public void ReportOmitted()
+    {
+        foreach (Lines lines in (Lines[])[_refusals, _losses, _gaps, _failures])
         {
-            Log.Dropped(topic.Name, reason);
+            if (lines.TakeOmitted() is > 0 and var count)
+            {
+                Log.Omitted(count, lines.Subject);
+            }
         }
     }
 
     public void Dispose()
     {
-        _lines.Dispose();
+        _refusals.Dispose();
+        _losses.Dispose();
+        _gaps.Dispose();
+        _failures.Dispose();
         Meter.Dispose();
+    }
+
+    private ILogger? Within(Lines lines) => lines.TryAdd() ? Log : null;
+
+    /// <summary>Each kind of line has a rate of its own, so that one client's errors do not hide a loss.</summary>
+    private sealed class Lines(string subject) : IDisposable
+    {
+        private readonly FixedWindowRateLimiter _rate =
+            new(new() { PermitLimit = 60, Window = TimeSpan.FromMinutes(1), AutoReplenishment = false });
+
+        private long _omitted;
+
+        public string Subject => subject;
+
+        public bool TryAdd()
+        {
+            _rate.TryReplenish();
+            bool isWithin = _rate.AttemptAcquire().IsAcquired;
+            Interlocked.Add(ref _omitted, isWithin ? 0 : 1);
+            return isWithin;
+        }
+
+        public long TakeOmitted() => Interlocked.Exchange(ref _omitted, 0);
+
+        public void Dispose() => _rate.Dispose();
     }
 }

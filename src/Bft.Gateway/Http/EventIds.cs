@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
 using Bft.Protocol.Model;
@@ -7,22 +6,31 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Turns positions into short event ids and back. Thread-safe.</summary>
+/// <summary>Turns positions into short event ids and back. Callers must hold the state's lock.</summary>
 /// <remarks>
-/// A position has one part for each stream. An id lists up to eight of them, and so survives a restart. For more, it
-/// names a snapshot in memory and lists the streams that have moved since.
+/// A position has one part for each stream. An id lists up to eight of them. For more, it names a snapshot in the saved
+/// state and lists the streams that have moved since. A snapshot's name is that of its event stream, and a number.
 /// </remarks>
 internal sealed class EventIds
 {
+    private const string Kind = "event-id";
     private const int ListedMax = 8;
     private const int SnapshotPositionsMax = 250_000;
     private const int SnapshotIntervalMs = 250;
     private const string NoSnapshot = "0";
 
-    private readonly Lock _lock = new();
-    private readonly ConcurrentDictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: SnapshotPositionsMax
+    private readonly StateStore _state;
+    private readonly Dictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: SnapshotPositionsMax
     private readonly Queue<string> _oldestFirst = new();
     private long _positions;
+
+    public EventIds(StateStore state)
+    {
+        _state = state;
+        List<(string Name, Cursor Position, DateTimeOffset Time)> saved = [];
+        state.Load<Saved>(Kind, (name, snapshot) => saved.Add((name, Cursors.Parse(snapshot.Cursor), snapshot.Time)));
+        saved.OrderBy(snapshot => snapshot.Time).ToList().ForEach(snapshot => Keep(snapshot.Name, snapshot.Position));
+    }
 
     /// <summary>Returns null if the id is malformed, belongs to another topic, or names a snapshot that is gone.</summary>
     /// <param name="id">What a client sent.</param>
@@ -30,7 +38,7 @@ internal sealed class EventIds
     public Cursor? Resolve(string id, Cursor known)
     {
         string[] parts = id.Split('~');
-        Cursor? cursor = parts[0] == NoSnapshot ? new Cursor(known.Topic) : _snapshots.GetValueOrDefault(parts[0])?.Copy();
+        Cursor? cursor = parts[0] == NoSnapshot ? new Cursor(known.Topic) : Find(parts[0])?.Copy();
         if (cursor?.Topic != known.Topic || parts.Length > 1 + ListedMax)
         {
             return null;
@@ -59,43 +67,52 @@ internal sealed class EventIds
         return Base64Url.EncodeToString(bytes[..12]);
     }
 
-    private string Snapshot(Cursor position)
-    {
-        string name = RandomNumberGenerator.GetHexString(16, lowercase: true);
-        lock (_lock)
-        {
-            _snapshots[name] = position.Copy();
-            _oldestFirst.Enqueue(name);
-            for (_positions += position.Positions.Count; _positions > SnapshotPositionsMax && _oldestFirst.Count > 1;)
-            {
-                _snapshots.Remove(_oldestFirst.Dequeue(), out Cursor? oldest);
-                _positions -= oldest!.Positions.Count;
-            }
-        }
+    /// <summary>A crash loses the last snapshots. An earlier one of the same event stream repeats messages, but skips none.</summary>
+    private Cursor? Find(string name) =>
+        name.Split('-') is [var source, var text] && int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int number)
+            ? Enumerable.Range(0, 100).Select(back => _snapshots.GetValueOrDefault(NameOf(source, number - back))).OfType<Cursor>().FirstOrDefault()
+            : null;
 
-        return name;
+    private static string NameOf(string source, int number) => FormattableString.Invariant($"{source}-{number}");
+
+    private void Keep(string name, Cursor position)
+    {
+        _snapshots[name] = position;
+        _oldestFirst.Enqueue(name);
+        for (_positions += position.Positions.Count; _positions > SnapshotPositionsMax && _oldestFirst.Count > 1;)
+        {
+            _state.Put(Kind, _oldestFirst.Peek(), null);
+            _snapshots.Remove(_oldestFirst.Dequeue(), out Cursor? oldest);
+            _positions -= oldest!.Positions.Count;
+        }
     }
+
+    private sealed record Saved(byte[] Cursor, DateTimeOffset Time);
 
     /// <summary>Makes the ids of one event stream from its reader's position.</summary>
     internal sealed class Source(EventIds ids, Cursor position)
     {
         private readonly HashSet<StreamId> _moved = [.. position.Positions.Keys]; // bound: the topic's streams
+        private readonly string _name = RandomNumberGenerator.GetHexString(16, lowercase: true);
         private string _snapshot = NoSnapshot;
+        private int _snapshots;
         private long _snapshotAt;
 
         public void OnMoved(StreamId stream) => _moved.Add(stream);
 
         /// <summary>Returns null while a new snapshot would come too soon. The client then keeps its earlier id.</summary>
-        public string? Current()
+        public string? Current(bool isLast = false)
         {
             if (_moved.Count > ListedMax || (_snapshot != NoSnapshot && !ids._snapshots.ContainsKey(_snapshot)))
             {
-                if (Environment.TickCount64 - _snapshotAt < SnapshotIntervalMs)
+                if (!isLast && Environment.TickCount64 - _snapshotAt < SnapshotIntervalMs)
                 {
                     return null;
                 }
 
-                (_snapshot, _snapshotAt) = (ids.Snapshot(position), Environment.TickCount64);
+                (_snapshot, _snapshotAt) = (NameOf(_name, _snapshots++), Environment.TickCount64);
+                ids._state.Put(Kind, _snapshot, new Saved(position.Encode(), DateTimeOffset.UtcNow));
+                ids.Keep(_snapshot, position.Copy());
                 _moved.Clear();
             }
 

@@ -13,12 +13,15 @@ using Microsoft.AspNetCore.WebUtilities;
 namespace Bft.Gateway;
 
 /// <summary>Routes HTTP requests, and turns failures into problem details (RFC 9457). openapi.json describes the routes.</summary>
-internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task> serveMqtt) : IDisposable
+internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task> serveMqtt)
 {
+    private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(2);
+
     private readonly RequestGuard _guard = new(hub);
     private readonly Mailboxes _mailboxes = new(hub);
-    private readonly SemaphoreSlim _calls = new(Limits.HttpCalls);
     private readonly EventStreams _events = new(hub);
+
+    public Queues Queues { get; } = new(hub);
 
     public async Task ServeAsync(HttpContext http)
     {
@@ -50,8 +53,6 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         }
     }
 
-    public void Dispose() => _calls.Dispose();
-
     private static string AddressOf(HttpContext http) => $"{http.Connection.RemoteIpAddress}:{http.Connection.RemotePort}";
 
     private static async Task DescribeAsync(HttpContext http)
@@ -68,6 +69,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         ArgumentException => (400, error.Message.Split(" (Parameter")[0]),
         PublishRefusedException => (403, $"{error.Message} It may still be delivered later, so repeat it with the same Idempotency-Key."),
         PolicyException or SubscriptionRefusedException => (403, error.Message),
+        TooManyTopicsException => (429, error.Message),
         ReplyTimeoutException => (504, error.Message),
         OperationCanceledException => (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key."),
         BftException or IOException or ObjectDisposedException => (503, error.Message),
@@ -88,18 +90,21 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         await ((http.Request.Method, route, name) switch
         {
             ("GET", "openapi.json", null) => DescribeAsync(http),
-            ("GET", "topics", { }) => _events.ServeAsync(http, user, Find(hub.FeedOf, name, user.MayRead, "read")),
-            ("POST", "topics", { }) => LimitedAsync(http, token => PublishAsync(http, Find(hub.WriterOf, name, user.MayPublish, "publish in"), token)),
-            ("POST", "cursors", { }) => LimitedAsync(http, _ => _events.CommitAsync(http, user, name)),
+            ("GET", "topics", { }) => _events.ServeAsync(http, user, Readable(name, user)),
+            ("POST", "topics", { }) when Find(name, user.MayPublish, hub.Writer.MayPublish, "publish in") is var topic =>
+                CallAsync(http, (body, token) => PublishAsync(http, topic, body, token)),
+            ("POST", "cursors", { }) => CallAsync(http, (body, _) => _events.CommitAsync(http, user, name, body)),
             ("DELETE", "cursors", { }) => _events.DeleteAsync(http, user, name),
-            ("POST", "mailboxes", { }) => LimitedAsync(http, token => _mailboxes.SendAsync(http, user, name, token)),
-            ("POST", "requests", { }) => LimitedAsync(http, token => _mailboxes.RequestAsync(http, user, name, token), slackMs: 1000),
-            ("GET", "inbox", null) => LimitedAsync(http, token => _mailboxes.ReadAsync(http, user, token)),
-            ("POST", "inbox", { }) => LimitedAsync(http, token => _mailboxes.AckAsync(http, user, name, token)),
-            ("POST", "verify", null) => LimitedAsync(http, _ => VerifyAsync(http)),
+            ("POST", "queues", { }) => Queues.FetchAsync(http, user, Readable(name, user)),
+            ("POST", "jobs", { }) => Queues.EndAsync(http, user, name),
+            ("POST", "mailboxes", { }) => CallAsync(http, (body, token) => _mailboxes.SendAsync(http, user, name, body, token)),
+            ("POST", "requests", { }) => CallAsync(http, (body, token) => _mailboxes.RequestAsync(http, user, name, body, token), slackMs: 1000),
+            ("GET", "inbox", null) => CallAsync(http, (_, token) => _mailboxes.ReadAsync(http, user, token)),
+            ("POST", "inbox", { }) => CallAsync(http, (body, token) => _mailboxes.AckAsync(http, user, name, body, token)),
+            ("POST", "verify", null) => VerifyAsync(http),
             (_, "topics", { }) => throw NotAllowed("GET, POST"),
             (_, "cursors", { }) => throw NotAllowed("POST, DELETE"),
-            (_, "mailboxes" or "requests" or "inbox", { }) or (_, "verify", null) => throw NotAllowed("POST"),
+            (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs", { }) or (_, "verify", null) => throw NotAllowed("POST"),
             (_, "inbox" or "openapi.json", null) => throw NotAllowed("GET"),
             _ => throw new Problem(404, "There is no such route. GET /openapi.json lists them."),
         });
@@ -107,43 +112,45 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         Problem NotAllowed(string methods) => new(405, $"This route takes {http.Response.Headers.Allow = methods}.");
     }
 
-    /// <summary>Runs a call that holds a body in memory. Further calls wait without being read, until their time is over.</summary>
-    private async Task LimitedAsync(HttpContext http, Func<CancellationToken, Task> call, int slackMs = 0)
+    /// <summary>Runs a call whose time begins when its body has arrived.</summary>
+    private async Task CallAsync(HttpContext http, Func<byte[], CancellationToken, Task> call, int slackMs = 0)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
-        TimeSpan timeout = http.Request.Timeout();
-        limit.CancelAfter(timeout + (http.Request.Time("wait") ?? default) + TimeSpan.FromMilliseconds(slackMs));
-        if (!await _calls.WaitAsync(timeout * 0.9, limit.Token))
-        {
-            throw new Problem(503, $"The gateway has {Limits.HttpCalls} calls in progress, so this one was not begun. Try again later.");
-        }
+        TimeSpan timeout = http.Request.Timeout() + (http.Request.Time("wait") ?? default) + TimeSpan.FromMilliseconds(slackMs);
+        byte[] body = await http.Request.BodyAsync(hub);
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        limit.CancelAfter(timeout);
 
-        try
+        // A message that is on its way at the stop is usually certified a moment later.
+        await using (hub.Stopping.Register(() => limit.CancelAfter(HttpMethods.IsGet(http.Request.Method) ? TimeSpan.Zero : StopWait)))
         {
-            await call(limit.Token);
-        }
-        finally
-        {
-            _calls.Release();
+            await call(body, limit.Token);
         }
     }
 
-    private T Find<T>(Func<Topic, T?> find, string name, Func<Topic, bool> userMay, string what) =>
-        new Topic(name) is var topic && userMay(topic) && find(topic) is { } found ? found
-        : userMay(topic) && !hub.Options.AllTopics.Contains(topic) ? throw new Problem(404, $"The gateway does not serve the topic '{topic}'. Start it with --topic for that.")
+    private Topic Readable(string name, User user) => Find(name, user.MayRead, hub.Topics.MayRead, "read");
+
+    private Topic Find(string name, Func<Topic, bool> userMay, Func<Topic, bool> keyMay, string what) =>
+        new Topic(name) is var topic && userMay(topic) && keyMay(topic) ? topic
+        : userMay(topic) && !hub.Names.Serves(topic)
+            ? throw new Problem(404, $"The gateway does not serve the topic '{topic}'. Start it with --topic for that.")
         : throw new Problem(403, $"The user or the gateway's key may not {what} the topic '{topic}'.");
 
-    private static async Task PublishAsync(HttpContext http, TopicWriter writer, CancellationToken cancellationToken)
+    private async Task PublishAsync(HttpContext http, Topic topic, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "receipt", "retain", "timeout");
         (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
-        Message message = await http.Request.MessageAsync();
+        Message message = http.Request.Message(body);
+        if (isRetained && hub.Names.NameOf(topic, message.Subject) is null)
+        {
+            throw new Problem(400, "The message cannot be retained, because its subject makes no MQTT name of this topic.");
+        }
+
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
-        message = new Envelope { Id = http.Request.Id(), Time = writer.TimeFor(message.Subject, isRetained) }.Wrap(message);
-        PublishedMessage published = await writer.PublishAsync(message, isRetained, cancellationToken);
+        message = new Envelope { Id = http.Request.Id(), Time = hub.Writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
+        PublishedMessage published = await hub.Writer.PublishAsync(new(topic, message), cancellationToken);
         await http.AnswerAsync(fields =>
         {
-            fields.WriteString("topic", writer.Topic.Name);
+            fields.WriteString("topic", topic.Name);
             MessageJson.WritePosition(fields, published.MessagePosition);
             if (wantsReceipt)
             {
@@ -154,8 +161,8 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
 
     private async Task VerifyAsync(HttpContext http)
     {
-        http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize = 2 * Limits.PacketBytes;
-        byte[] body = await http.Request.BodyAsync();
+        http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize = 2 * hub.Limits.PacketBytes;
+        byte[] body = await http.Request.BodyAsync(hub);
         body = System.Buffers.Text.Base64.IsValid(body) ? Convert.FromBase64String(System.Text.Encoding.ASCII.GetString(body)) : body;
         if (!new ReceiptVerifier(hub.Client.Cluster.Committee, Ed25519.Instance).TryVerify(body, out VerifiedReceipt? receipt, out RejectReason reason))
         {

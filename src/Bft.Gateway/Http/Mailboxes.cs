@@ -12,13 +12,13 @@ internal sealed class Mailboxes(Hub hub)
     private readonly Lock _gate = new();
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
 
-    public async Task SendAsync(HttpContext http, User user, string recipient, CancellationToken cancellationToken)
+    public async Task SendAsync(HttpContext http, User user, string recipient, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "wait", "receipt", "timeout");
         Demand(user.MayPublish(InboxOf(recipient)), recipient);
         bool wantsReceipt = http.Request.Flag("receipt");
         SendOptions options = new() { MsgId = http.Request.Id(), WaitForAck = http.Request.Time("wait") };
-        SendResult sent = await hub.Bus.SendAsync(recipient, await http.Request.MessageAsync(), options, cancellationToken);
+        SendResult sent = await hub.Bus.SendAsync(recipient, http.Request.Message(body), options, cancellationToken);
         await http.AnswerAsync(fields =>
         {
             MessageJson.WritePosition(fields, sent.Published.MessagePosition);
@@ -30,11 +30,11 @@ internal sealed class Mailboxes(Hub hub)
         });
     }
 
-    public async Task RequestAsync(HttpContext http, User user, string responder, CancellationToken cancellationToken)
+    public async Task RequestAsync(HttpContext http, User user, string responder, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "timeout");
         Demand(user.MayPublish(InboxOf(responder)), responder);
-        Message request = await http.Request.MessageAsync();
+        Message request = http.Request.Message(body);
         ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), cancellationToken: cancellationToken);
         await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
     }
@@ -65,7 +65,7 @@ internal sealed class Mailboxes(Hub hub)
     }
 
     /// <summary>Acknowledges the oldest message, after answering it with the request's body if that is asked for.</summary>
-    public async Task AckAsync(HttpContext http, User user, string position, CancellationToken cancellationToken)
+    public async Task AckAsync(HttpContext http, User user, string position, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("reply", "timeout");
         ChannelReader<ReceivedMessage> inbox = Open(user);
@@ -75,7 +75,7 @@ internal sealed class Mailboxes(Hub hub)
         }
 
         await (!http.Request.Flag("reply") ? message.AckAsync(cancellationToken)
-            : message.Envelope is { Type: MessageType.Request, Id: not null } ? message.ReplyAsync(await http.Request.MessageAsync(), cancellationToken)
+            : message.Envelope is { Type: MessageType.Request, Id: not null } ? message.ReplyAsync(http.Request.Message(body), cancellationToken)
             : throw new Problem(409, "The message is not a request, so it cannot be answered."));
         lock (_gate)
         {

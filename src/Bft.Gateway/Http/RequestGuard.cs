@@ -12,7 +12,7 @@ internal sealed class RequestGuard(Hub hub)
     {
         string host = http.Request.Host.Host.Trim('[', ']');
         bool isLocal = host.Equals("localhost", StringComparison.OrdinalIgnoreCase) || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address));
-        if (!isLocal && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Options.Certificates?[0].MatchesHostname(host) == true))
+        if (!isLocal && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
         {
             throw new Problem(403, "The Host header must name a loopback address, localhost, or a name in the gateway's certificate.");
         }
@@ -41,7 +41,7 @@ internal sealed class RequestGuard(Hub hub)
         byte[] pair = http.Request.Headers.Authorization.ToString().Split(' ') is [var scheme, var text]
             && scheme.Equals("Basic", StringComparison.OrdinalIgnoreCase) && System.Buffers.Text.Base64.IsValid(text) ? Convert.FromBase64String(text) : [];
         int colon = Array.IndexOf(pair, (byte)':');
-        if (await hub.AuthenticateAsync(colon < 0 ? null : Encoding.UTF8.GetString(pair, 0, colon), pair[(colon + 1)..], http.RequestAborted) is { } user)
+        if (await hub.Access.AuthenticateAsync(colon < 0 ? null : Encoding.UTF8.GetString(pair, 0, colon), pair[(colon + 1)..], http.RequestAborted) is { } user)
         {
             return user;
         }

@@ -4,6 +4,7 @@ using System.Text.Json;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.WebUtilities;
 
 namespace Bft.Gateway;
 
@@ -11,6 +12,7 @@ namespace Bft.Gateway;
 internal static class Requests
 {
     private static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>A misspelled parameter would otherwise be ignored in silence.</summary>
     public static void Allow(this HttpRequest request, params string[] parameters)
@@ -31,23 +33,64 @@ internal static class Requests
         _ => throw new Problem(400, $"The parameter '{name}' must be true or false."),
     };
 
-    public static TimeSpan? Time(this HttpRequest request, string name) => request.Text(name) is not { } text ? null
-        : Quantity.Duration(text.Any(char.IsLetter) ? text : text + "s") is { } time && time > TimeSpan.Zero && time <= TimeMax ? time
-        : throw new Problem(400, $"The parameter '{name}' must be a duration such as 5s, and at most 10m.");
+    public static TimeSpan? Time(this HttpRequest request, string name, TimeSpan? max = null) => request.Text(name) is not { } text ? null
+        : Quantity.Duration(text.Any(char.IsLetter) ? text : text + "s") is { } time && time > TimeSpan.Zero && time <= (max ?? TimeMax) ? time
+        : throw new Problem(400, $"The parameter '{name}' must be a duration such as 5s, and at most {(int)(max ?? TimeMax).TotalMinutes}m.");
+
+    public static int? Number(this HttpRequest request, string name, int max) => request.Text(name) is not { } text ? null
+        : Quantity.Count(text) is { } number && number >= 1 && number <= max ? (int)number
+        : throw new Problem(400, $"The parameter '{name}' must be a number from 1 to {max}.");
+
+    /// <summary>Returns the subject filters. A plus sign is a space in a query, but as a whole level it is meant as the wildcard.</summary>
+    public static string[] Filters(this HttpRequest request)
+    {
+        List<string> filters = [];
+        foreach (QueryStringEnumerable.EncodedNameValuePair pair in new QueryStringEnumerable(request.QueryString.Value))
+        {
+            if (pair.DecodeName().Span is "subject")
+            {
+                string[] levels = pair.EncodedValue.ToString().Replace("%2F", "/", StringComparison.OrdinalIgnoreCase).Split('/');
+                filters.Add(string.Join('/', levels.Select(level => level == "+" ? level : Uri.UnescapeDataString(level.Replace('+', ' ')))));
+            }
+        }
+
+        return [.. filters];
+    }
 
     public static TimeSpan Timeout(this HttpRequest request) => request.Time("timeout") ?? TimeSpan.FromSeconds(30);
 
     public static string? Id(this HttpRequest request) => request.Headers["Idempotency-Key"].ToString().Trim('"') is { Length: > 0 } id ? id : null;
 
-    /// <summary>The server refuses a body above its limit, by the declared length if there is one.</summary>
-    public static async Task<byte[]> BodyAsync(this HttpRequest request)
+    /// <summary>Receives the body for as long as it makes progress. A large one waits for memory, which it keeps until the answer.</summary>
+    /// <remarks>The server refuses a body above its limit, by the declared length if there is one.</remarks>
+    public static async Task<byte[]> BodyAsync(this HttpRequest request, Hub hub)
     {
+        HttpContext http = request.HttpContext;
+        using CancellationTokenSource stall = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
         using MemoryStream body = new();
-        await request.Body.CopyToAsync(body, request.HttpContext.RequestAborted);
+        byte[] part = new byte[Math.Clamp(request.ContentLength ?? int.MaxValue, 1, Limits.GuaranteedBytes)];
+        try
+        {
+            stall.CancelAfter(StallTimeout);
+            for (int read; (read = await request.Body.ReadAsync(part, stall.Token)) > 0; stall.CancelAfter(StallTimeout))
+            {
+                if (body.Length <= Limits.GuaranteedBytes && body.Length + read > Limits.GuaranteedBytes)
+                {
+                    http.Response.RegisterForDispose(await hub.AdmitUploadAsync(request.ContentLength ?? hub.Limits.PacketBytes, stall.Token));
+                }
+
+                await body.WriteAsync(part.AsMemory(0, read), CancellationToken.None);
+            }
+        }
+        catch (OperationCanceledException) when (!http.RequestAborted.IsCancellationRequested)
+        {
+            throw new Problem(503, "The body made no progress for 30 s, or the gateway is stopping. Nothing was done, so try again.");
+        }
+
         return body.ToArray();
     }
 
-    public static async Task<Message> MessageAsync(this HttpRequest request) => new(await request.BodyAsync())
+    public static Message Message(this HttpRequest request, byte[] body) => new(body)
     {
         Subject = request.Text("subject") ?? "",
         Key = Encoding.UTF8.GetBytes(request.Text("key") ?? ""),

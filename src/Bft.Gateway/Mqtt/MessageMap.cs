@@ -2,6 +2,8 @@ using System.Buffers;
 using System.Text;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Microsoft.Net.Http.Headers;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -15,12 +17,16 @@ internal sealed class MessageMap(Hub hub)
     private const string Utf8Header = "mqtt-utf8";
     private const string ResponseHeader = "mqtt-response-topic";
     private const string CorrelationHeader = "mqtt-correlation";
+    private const string CloudEventPrefix = "ce-";
     private const string IdHeader = "bft-id";
     private const string PublisherProperty = "bft-publisher";
 
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
     private readonly Dictionary<Crypto.PublicKey, MqttUserProperty> _publishers = hub.Client.Cluster.Clients.ToDictionary(
         client => client.Key, client => PublisherOf(client.Name));
+
+    /// <summary>Whether there are MQTT clients to whom a loss would matter.</summary>
+    public bool IsInUse { get; set; } = hub.Options.Mqtt is not null;
 
     /// <summary>A message that does not say otherwise, such as one from the library, counts as QoS 1.</summary>
     public static int QosOf(Entry entry) => entry.Header(QosHeader).Span is [(byte)'0' or (byte)'2'] digit ? digit[0] - '0' : 1;
@@ -29,14 +35,24 @@ internal sealed class MessageMap(Hub hub)
     /// <param name="user">Who sent it.</param>
     /// <param name="expires">Whether its expiry interval applies.</param>
     /// <param name="origin">Marks the message for a session that does not want its own.</param>
+    /// <returns>Null for the state of a bridge, if that has no place here.</returns>
     /// <exception cref="MqttRefusal">The message cannot be published.</exception>
-    public Publication ToPublication(MqttPublishPacket packet, User user, bool expires, byte[]? origin)
+    public Publication? ToPublication(MqttPublishPacket packet, User user, bool expires, byte[]? origin)
     {
-        (Protocol.Model.Topic topic, string subject) = hub.Names.Resolve(packet.Topic) ?? throw new MqttRefusal(
-            Reason.InvalidName, $"The name '{packet.Topic}' belongs to no topic of this gateway. Start the gateway with --topic or --root for it.");
-        if (!user.MayPublish(topic) || hub.WriterOf(topic) is not { } writer)
+        (Topic Topic, string Subject)? target = hub.Names.Resolve(packet.Topic);
+        if (target is not var (topic, subject) || !user.MayPublish(topic) || !hub.Writer.MayPublish(topic))
         {
-            throw new MqttRefusal(Reason.NotAuthorized, $"The user or the gateway's key may not publish in the topic '{topic}'.");
+            // Mosquitto's bridges report here unless they are told not to, and do not connect if that is refused.
+            if (packet.Topic.Split('/') is ["$SYS", "broker", "connection", _, .., "state"])
+            {
+                hub.Monitoring.OnIgnored(packet.Topic);
+                return null;
+            }
+
+            throw target is var (refused, _)
+                ? new MqttRefusal(Reason.NotAuthorized, $"The user or the gateway's key may not publish in the topic '{refused}'.")
+                : new MqttRefusal(Reason.InvalidName, $"The name '{packet.Topic}' belongs to no topic of this gateway. "
+                    + "Start the gateway with --topic or --root for it.");
         }
 
         List<MessageHeader>? headers = null;
@@ -64,12 +80,12 @@ internal sealed class MessageMap(Hub hub)
             DateTimeOffset? end = expires ? DateTimeOffset.UtcNow.AddSeconds(packet.MessageExpiryInterval) : null;
             message = id is not null && Encoding.UTF8.GetByteCount(id) is 0 or > Envelope.IdBytesMax
                 ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes.")
-                : new Envelope { Id = id, Time = writer.TimeFor(subject, packet.Retain), Expires = end }.Wrap(message);
+                : new Envelope { Id = id, Time = hub.Writer.TimeFor(topic, subject, packet.Retain), Expires = end }.Wrap(message);
         }
 
         return _judge.WhyIllegal(message) is { } problem
             ? throw new MqttRefusal(Reason.ImplementationSpecific, problem)
-            : new Publication(writer, message, packet.Retain);
+            : new Publication(topic, message);
 
         void Add(string name, byte[]? value)
         {
@@ -80,7 +96,30 @@ internal sealed class MessageMap(Hub hub)
         }
     }
 
-    public MqttPublishPacket ToPacket(Outgoing outgoing, bool isV5, bool mayNamePublisher = true)
+    /// <summary>Logs what MQTT cannot carry of a new message.</summary>
+    public void ReportLosses(TopicFeed feed, Entry entry)
+    {
+        if (entry.IsHidden || !IsInUse)
+        {
+            return;
+        }
+
+        if (entry.Name is null)
+        {
+            string why = entry.Error ?? "its subject has a wildcard or a control character, or makes a name of another topic";
+            hub.Monitoring.OnDropped(feed.Topic, $"MQTT cannot carry {entry.Position} ({why}).");
+        }
+        else if (entry.Message.Headers?.FirstOrDefault(header => !IsReserved(header.Name) && !IsCarried(header)) is { Name: { } name })
+        {
+            hub.Monitoring.OnLeftOut(feed.Topic, entry.Position, $"header '{name}'");
+        }
+        else if (!NameMap.IsText(entry.Message.ContentType))
+        {
+            hub.Monitoring.OnLeftOut(feed.Topic, entry.Position, "content type");
+        }
+    }
+
+    public MqttPublishPacket ToPacket(Sending outgoing, bool isV5, bool mayNamePublisher = true)
     {
         Entry entry = outgoing.Entry;
         MqttPublishPacket packet = new()
@@ -99,13 +138,15 @@ internal sealed class MessageMap(Hub hub)
 
         // Other publishers choose these bytes, and a client disconnects on a string that MQTT forbids.
         packet.SubscriptionIdentifiers = outgoing.SubscriptionIds;
-        packet.ContentType = entry.Message.ContentType is { Length: > 0 } type && IsText(Encoding.UTF8.GetBytes(type)) ? type : null;
+        packet.ContentType = entry.Message.ContentType is { Length: > 0 } type && NameMap.IsText(type) ? type : null;
         packet.ResponseTopic = entry.Header(ResponseHeader).Span is var to && IsText(to) && Encoding.UTF8.GetString(to) is var name && NameMap.IsName(name) ? name : null;
         packet.CorrelationData = entry.Header(CorrelationHeader) is { Length: > 0 and <= ushort.MaxValue } data ? data.ToArray() : null;
         packet.PayloadFormatIndicator = entry.Header(Utf8Header).IsEmpty ? MqttPayloadFormatIndicator.Unspecified : MqttPayloadFormatIndicator.CharacterData;
         packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - DateTimeOffset.UtcNow).TotalSeconds), 1, uint.MaxValue) : 0;
+        bool isCloudEvent = !entry.Header($"{CloudEventPrefix}specversion").IsEmpty;
         packet.UserProperties = [.. (entry.Message.Headers ?? [])
-            .Where(header => (header.Name == IdHeader || !IsReserved(header.Name)) && IsText(Encoding.UTF8.GetBytes(header.Name)) && IsText(header.Value.Span))
+            .Where(header => (header.Name == IdHeader || !IsReserved(header.Name)) && IsCarried(header))
+            .Select(header => isCloudEvent ? FromHttpBinding(header) : header)
             .Select(header => new MqttUserProperty(header.Name, header.Value))];
         if (mayNamePublisher && hub.Options.HasPublisherProperty)
         {
@@ -117,10 +158,23 @@ internal sealed class MessageMap(Hub hub)
 
     private static MqttUserProperty PublisherOf(string name) => new(PublisherProperty, Encoding.UTF8.GetBytes(name).AsMemory());
 
-    /// <summary>Mosquitto's clients also refuse control characters and the code points that are no characters.</summary>
-    private static bool IsText(ReadOnlySpan<byte> bytes) => bytes.Length <= ushort.MaxValue && PropertyScan.IsText(bytes)
-        && (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') || !Encoding.UTF8.GetString(bytes).EnumerateRunes()
-            .Any(letter => Rune.IsControl(letter) || letter.Value is >= 0xFDD0 and <= 0xFDEF || (letter.Value & 0xFFFE) == 0xFFFE));
+    /// <summary>In MQTT, the attributes of a CloudEvent have no prefix, and their values are not percent-encoded.</summary>
+    private static MessageHeader FromHttpBinding(MessageHeader header)
+    {
+        if (!header.Name.StartsWith(CloudEventPrefix, StringComparison.Ordinal) || IsReserved(header.Name[CloudEventPrefix.Length..]))
+        {
+            return header;
+        }
+
+        string text = Encoding.UTF8.GetString(header.Value.Span);
+        string decoded = Uri.UnescapeDataString(text is ['"', .., '"'] ? HeaderUtilities.UnescapeAsQuotedString(text).ToString() : text);
+        return new(header.Name[CloudEventPrefix.Length..], NameMap.IsText(decoded) ? Encoding.UTF8.GetBytes(decoded) : header.Value);
+    }
+
+    private static bool IsCarried(MessageHeader header) => NameMap.IsText(header.Name) && IsText(header.Value.Span);
+
+    private static bool IsText(ReadOnlySpan<byte> bytes) => bytes.Length <= ushort.MaxValue
+        && (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') || (PropertyScan.IsText(bytes) && NameMap.IsText(Encoding.UTF8.GetString(bytes))));
 
     private static bool IsReserved(string name) =>
         name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase);

@@ -27,5 +27,7 @@ internal enum Reason : byte
 /// <summary>The gateway refuses a packet or a connection. MQTT 5 clients get the code and the message.</summary>
 internal sealed class MqttRefusal(Reason reason, string message) : Exception(message)
 {
+    public static MqttRefusal TakenOver => new(Reason.TakenOver, "Another connection has used the same client identifier.");
+
     public Reason Reason => reason;
 }

@@ -97,7 +97,7 @@ public sealed record NodeOptions
     internal int OpenSegmentsMax { get; init; } = JournalOptions.OpenSegmentsByDefault;
 
     /// <summary>Reads what the system grants the process. Tests replace it.</summary>
-    internal Func<SystemLimits> SystemLimits { get; init; } = Node.SystemLimits.Read;
+    internal Func<SystemLimits> SystemLimits { get; init; } = ServiceDefaults.SystemLimits.Read;
 
     /// <summary>Receives the log, one line per event. The log never contains secrets.</summary>
     /// <remarks>It is called on a thread of its own. While it blocks or throws, the witness drops lines and runs on.</remarks>

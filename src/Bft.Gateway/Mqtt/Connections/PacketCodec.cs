@@ -9,13 +9,19 @@ namespace Bft.Gateway;
 
 /// <summary>Cuts one connection's bytes into packets, checks them strictly, and lets MQTTnet decode and encode them.</summary>
 /// <remarks>One task may read while another encodes.</remarks>
-internal sealed class PacketCodec
+internal sealed class PacketCodec(int packetBytesMax)
 {
+    /// <summary>Mosquitto marks a bridge of MQTT 3.1.1 by the highest bit of the level.</summary>
+    private const byte BridgeLevel = 0x84;
+
     private MqttPacketFormatterAdapter _formatter = FormatterOf(MqttProtocolVersion.V311);
     private ulong _properties;
 
     /// <summary>Whether a CONNECT has shown that the client speaks MQTT.</summary>
     public bool HasVersion { get; private set; }
+
+    /// <summary>The size of the packet that is not complete yet, or 0 if that is not known.</summary>
+    public int AwaitedBytes { get; private set; }
 
     public bool IsV5 => _formatter.ProtocolVersion == MqttProtocolVersion.V500;
 
@@ -49,13 +55,13 @@ internal sealed class PacketCodec
             length |= (digit & 0x7F) << shift;
         }
 
-        int total = (int)reader.Consumed + length, max = HasVersion ? Limits.PacketBytes : Limits.ConnectBytes;
+        int total = (int)reader.Consumed + length, max = HasVersion ? packetBytesMax : Limits.ConnectBytes;
         if (total > max)
         {
-            throw new MqttRefusal(Reason.PacketTooLarge, $"The packet has {total} bytes, but the limit is {max}.");
+            throw new MqttRefusal(Reason.PacketTooLarge, $"The packet has {total} bytes, but the limit is {max}. --limit packet-bytes sets it.");
         }
 
-        if (reader.Remaining < length)
+        if ((AwaitedBytes = reader.Remaining < length ? total : 0) > 0)
         {
             return null;
         }
@@ -148,6 +154,7 @@ internal sealed class PacketCodec
         Require(isMqtt || protocol.SequenceEqual("MQIsdp"u8), "The protocol name is not MQTT.");
         HasVersion = true;
         byte level = PropertyScan.Take(ref rest, 1)[0];
+        level = level == BridgeLevel ? (byte)4 : level;
         Require(isMqtt && level is 4 or 5, "The gateway speaks MQTT 3.1.1 and 5.", Reason.UnsupportedVersion);
         _formatter = FormatterOf((MqttProtocolVersion)level);
         byte flags = PropertyScan.Take(ref rest, 3)[0];

@@ -6,27 +6,35 @@ using MQTTnet.Packets;
 
 namespace Bft.Gateway;
 
+/// <summary>A delivery as it was when it was taken. It is written without the lock, while a takeover may change the delivery.</summary>
+internal readonly record struct Sending(
+    Entry Entry, int Qos, ushort PacketId = 0, bool IsRetained = false, bool IsRepeat = false, List<uint>? SubscriptionIds = null);
+
 /// <summary>Writes one connection's answers and messages. It takes messages only as fast as the client reads them.</summary>
 internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter output, Action onDrained)
 {
     private const int BytesPerFlush = 64 * 1024;
 
     private readonly ConcurrentQueue<MqttPacket> _answers = new(); // bound: HasRoom, and the publishes in flight
-    private readonly List<Outgoing> _messages = []; // bound: BytesPerFlush
+    private readonly List<Sending> _messages = []; // bound: BytesPerFlush
     private readonly Signal _signal = new();
     private volatile bool _isCompleted;
+    private volatile bool _isOver;
 
     /// <summary>The largest packet that the client takes.</summary>
     public long PacketBytesMax { get; set; } = long.MaxValue;
 
-    public bool HasRoom => _answers.Count < Limits.InFlight;
+    public bool HasRoom => _isOver || _answers.Count < Limits.InFlight;
 
     public void Wake() => _signal.Set();
 
     public void Send(MqttPacket answer)
     {
-        _answers.Enqueue(answer);
-        _signal.Set();
+        if (!_isOver)
+        {
+            _answers.Enqueue(answer);
+            _signal.Set();
+        }
     }
 
     /// <summary>Ends the loop after the answers that wait.</summary>
@@ -38,19 +46,33 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
 
     public async Task RunAsync(Attachment client, CancellationToken cancellationToken)
     {
+        try
+        {
+            await WriteAsync(client, cancellationToken);
+        }
+        finally
+        {
+            _isOver = true;
+            onDrained();
+        }
+    }
+
+    private async Task WriteAsync(Attachment client, CancellationToken cancellationToken)
+    {
         for (bool isLast = false; !isLast;)
         {
             await _signal.WaitAsync(cancellationToken);
             isLast = _isCompleted;
             broker.Take(client, _messages, BytesPerFlush);
 
-            // Answers go first, because a SUBACK was queued before its messages could be taken.
-            while (_answers.TryDequeue(out MqttPacket? answer))
+            // Answers go first, because a SUBACK was queued before its messages could be taken. A DISCONNECT goes last.
+            while (_answers.TryPeek(out MqttPacket? answer) && !(answer is MqttDisconnectPacket && _messages.Count > 0)
+                && _answers.TryDequeue(out _))
             {
                 _ = TryWrite(answer) || TryWrite(WithoutText(answer));
             }
 
-            foreach (Outgoing message in _messages)
+            foreach (Sending message in _messages)
             {
                 Write(client, message);
                 _signal.Set();
@@ -70,7 +92,7 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
         _ => answer,
     };
 
-    private void Write(Attachment client, Outgoing message)
+    private void Write(Attachment client, Sending message)
     {
         if (TryWrite(broker.Messages.ToPacket(message, codec.IsV5)) || TryWrite(broker.Messages.ToPacket(message, codec.IsV5, mayNamePublisher: false)))
         {
@@ -79,7 +101,7 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
         }
 
         broker.Hub.Monitoring.OnDropped(message.Entry.Topic, $"'{message.Entry.Name}' exceeds the maximum packet size of a client, which does not get it.");
-        broker.Handle(client, User.Anonymous, new MqttPubAckPacket { PacketIdentifier = message.PacketId }); // This frees its place.
+        broker.Acknowledge(client, new MqttPubAckPacket { PacketIdentifier = message.PacketId }); // This frees its place.
     }
 
     private bool TryWrite(MqttPacket packet)

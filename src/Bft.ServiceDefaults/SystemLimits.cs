@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Bft.Node;
+namespace Bft.ServiceDefaults;
 
 /// <summary>What the operating system grants this process.</summary>
 /// <param name="Descriptors">The most files and sockets that it may have open (RLIMIT_NOFILE).</param>

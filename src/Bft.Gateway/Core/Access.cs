@@ -1,0 +1,84 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Bft.Configuration;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Gateway;
+
+/// <summary>The present users and TLS certificate, which a reload replaces. Thread-safe.</summary>
+internal sealed class Access
+{
+    private readonly GatewayOptions _options;
+    private readonly ILogger _log;
+    private volatile UserFile? _users;
+    private volatile SslStreamCertificateContext? _certificate;
+
+    public Access(GatewayOptions options, ILogger log) =>
+        (_options, _log, _users, _certificate) = (options, log, options.Users, ContextOf(options.Certificates));
+
+    /// <summary>Is called after the users were replaced.</summary>
+    public Action Changed { get; set; } = () => { };
+
+    public UserFile? Users => _users;
+
+    public SslStreamCertificateContext? Certificate => _certificate;
+
+    /// <summary>Reads a certificate with its key, followed by its chain.</summary>
+    /// <exception cref="FormatException">The files cannot be used.</exception>
+    public static X509Certificate2Collection LoadCertificates(string certificate, string key)
+    {
+        try
+        {
+            X509Certificate2Collection chain = [];
+            chain.ImportFromPemFile(certificate);
+            return [X509Certificate2.CreateFromPemFile(certificate, key), .. chain.Skip(1)];
+        }
+        catch (Exception error) when (error is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new FormatException($"cannot use the certificate {certificate} with the key {key}: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Returns null if the name or the password is wrong.</summary>
+    public async Task<User?> AuthenticateAsync(string? name, byte[]? password, CancellationToken cancellationToken) =>
+        _users is { } users ? await users.AuthenticateAsync(name, password, cancellationToken) : User.Anonymous;
+
+    /// <summary>Returns a user's present rights, or null if there is no such user.</summary>
+    public User? Find(string name) => _users is { } users ? users.Find(name) : User.Anonymous;
+
+    /// <summary>Returns the present rights of one who has logged in, or null if that login is no longer valid.</summary>
+    public User? Renew(User user) => Find(user.Name) is { } now && now.Password == user.Password ? now : null;
+
+    /// <summary>Reads the files again. What cannot be used stays as it was. Only one task may call it.</summary>
+    public void Reload()
+    {
+        if (_options.UsersPath is { } path && Try(path, () => _users = UserFile.Load(path).After(_users!)))
+        {
+            Changed();
+        }
+
+        if (_options.CertificatePaths is var (certificate, key))
+        {
+            Try(certificate, () => _certificate = ContextOf(LoadCertificates(certificate, key)));
+        }
+    }
+
+    private static SslStreamCertificateContext? ContextOf(X509Certificate2Collection? chain) =>
+        chain is null ? null : SslStreamCertificateContext.Create(chain[0], chain, offline: true);
+
+    private bool Try(string path, Action load)
+    {
+        try
+        {
+            load();
+            _log.Reloaded(path);
+            return true;
+        }
+        catch (Exception error) when (error is ClusterFileException or FormatException or CryptographicException)
+        {
+            _log.ReloadFailed(path, error.Message);
+            return false;
+        }
+    }
+}

@@ -1,0 +1,174 @@
+using System.Threading.RateLimiting;
+using Bft.Client;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>Reads a topic from the witnesses while it has news. Callers must hold the state's lock.</summary>
+/// <remarks>A key has few calls, so a quiet topic gives up its subscription. <see cref="TopicWatch"/> wakes it again.</remarks>
+internal sealed class FeedLoop(Hub hub, TopicFeed feed)
+{
+    /// <summary>The lock is free between so many messages, because one message may go to every session.</summary>
+    private const int EntriesPerLock = 32;
+    private const int TurnMs = 2000;
+    private const int QuietMs = 15;
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+
+    private bool _needsCheck;
+    private bool _isFollowing;
+    private long _openedAt;
+    private long _readAt;
+
+    /// <summary>Whether the subscription stays open while no other topic needs its slot.</summary>
+    public bool StaysOpen { get; set; }
+
+    public bool IsRunning { get; private set; }
+
+    public Task Running { get; private set; } = Task.CompletedTask;
+
+    /// <summary>Asks the witnesses for the topic's end, and reads up to there.</summary>
+    public void Check()
+    {
+        _needsCheck = true;
+        Wake();
+    }
+
+    public void Wake()
+    {
+        if (!IsRunning && !hub.Stopped.IsCancellationRequested)
+        {
+            (IsRunning, Running) = (true, hub.Run(RunAsync));
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        while (true)
+        {
+            bool needsCheck;
+            using (hub.State.Enter())
+            {
+                (needsCheck, _needsCheck) = (_needsCheck, false);
+                if (!(IsRunning = (needsCheck || feed.IsLagging) && !hub.Stopped.IsCancellationRequested))
+                {
+                    return;
+                }
+            }
+
+            try
+            {
+                await TakeTurnAsync(needsCheck ? await FindEndAsync() : null);
+            }
+            catch (Exception error) when (error is BftException or IOException or OperationCanceledException)
+            {
+                if (!hub.Stopped.IsCancellationRequested)
+                {
+                    hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
+                }
+
+                await Task.Delay(RetryDelay, hub.Stopped).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                NeedCheck();
+            }
+        }
+    }
+
+    private void NeedCheck()
+    {
+        using (hub.State.Enter())
+        {
+            _needsCheck = true;
+        }
+    }
+
+    /// <summary>Returns the topic's end, or null if the feed is there already.</summary>
+    private async Task<Cursor?> FindEndAsync()
+    {
+        using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, hub.Stopped);
+        Cursor end = await hub.Client.GetHeadAsync(feed.Topic, hub.Stopped);
+        return !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end;
+    }
+
+    private Cursor? Reach(Cursor end)
+    {
+        using (hub.State.Enter())
+        {
+            feed.MoveTo(end);
+            hub.Topics.OnReady(feed);
+            return null;
+        }
+    }
+
+    private async Task TakeTurnAsync(Cursor? end)
+    {
+        if (end is null && !StaysOpen && !feed.IsLagging)
+        {
+            return;
+        }
+
+        await hub.Topics.Slots.RunAsync(
+            async turn =>
+            {
+                (_openedAt, _readAt, _isFollowing) = (Environment.TickCount64, 0, false);
+                if (end is not null)
+                {
+                    await ReadAsync(new SubscriptionOptions { Until = end, KnownEnd = end }, idle: null, turn);
+                    end = Reach(end);
+                }
+
+                _isFollowing = true;
+                await (hub.Topics.Slots.IsShort && !feed.IsLagging ? Task.CompletedTask : FollowAsync(turn));
+            },
+            MayLeave,
+            hub.Stopped);
+        if (end is not null)
+        {
+            NeedCheck();
+        }
+    }
+
+    /// <summary>A turn counts only with a batch, so that each one makes progress even on a slow line.</summary>
+    private bool MayLeave() => Environment.TickCount64 is var now
+        && ((_readAt > 0 && _openedAt < now - TurnMs) || (_isFollowing && !feed.IsLagging && _readAt < now - QuietMs));
+
+    private async Task FollowAsync(CancellationToken turn)
+    {
+        turn.ThrowIfCancellationRequested();
+        using CancellationTokenSource idle = CancellationTokenSource.CreateLinkedTokenSource(turn);
+        idle.CancelAfter(StaysOpen ? Timeout.InfiniteTimeSpan : hub.Options.IdleTime);
+        try
+        {
+            // A deleted end of a stream brings no batch, so only a check moves the feed past it.
+            SubscriptionOptions options = new() { OnSkipped = _ => (_readAt, _needsCheck) = (Environment.TickCount64, true) };
+            await ReadAsync(options, StaysOpen ? null : idle, idle.Token);
+        }
+        catch (OperationCanceledException) when (!turn.IsCancellationRequested)
+        {
+            // The topic has been idle.
+        }
+    }
+
+    private async Task ReadAsync(SubscriptionOptions options, CancellationTokenSource? idle, CancellationToken cancellationToken)
+    {
+        options = options with { StartAt = feed.Head.Copy(), QueueBytesMax = 4 << 20 };
+        await using Subscription subscription = await hub.Client.SubscribeAsync(feed.Topic, options, cancellationToken);
+        Entry[] entries = new Entry[EntriesPerLock];
+        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
+        {
+            for (int next = batch.FirstPosition, count; next < batch.Count; Array.Clear(entries))
+            {
+                for (count = 0; count < entries.Length && next < batch.Count; count++)
+                {
+                    entries[count] = Entry.Of(batch[next++], hub.Bus, hub.Names, hub.NextNumber());
+                }
+
+                using (hub.State.Enter())
+                {
+                    feed.Add(batch, entries.AsSpan(0, count));
+                }
+            }
+
+            _readAt = Environment.TickCount64;
+            idle?.CancelAfter(hub.Options.IdleTime);
+        }
+    }
+}

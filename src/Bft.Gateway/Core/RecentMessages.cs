@@ -1,0 +1,79 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>The last messages of one topic, as a list that readers follow. Callers must hold the state's lock.</summary>
+internal sealed class RecentMessages
+{
+    private readonly Budget _budget;
+    private Node _first = new(); // It holds no message, and comes before the oldest.
+    private Node _last;
+    private Cursor _tail; // before the oldest message
+
+    public RecentMessages(Topic topic, Budget budget) => (_budget, _tail, _last) = (budget, new Cursor(topic), _first);
+
+    public void Add(Entry entry)
+    {
+        _last = _last.Next = new Node { Entry = entry };
+        _budget.Add(this, _last);
+    }
+
+    /// <summary>Begins again at a position. Readers that are before it must ask the witnesses.</summary>
+    public void Reset(Cursor head)
+    {
+        for (Node? node = _first; node is not null; node = node.Evict())
+        {
+            node.Entry = null;
+        }
+
+        (_last, _tail) = (_first = new Node(), head.Copy());
+    }
+
+    /// <summary>Returns the node after which a reader goes on, or null if it needs older messages.</summary>
+    public Node? Before(Cursor position, Cursor head) => position.Covers(head) ? _last : position.Covers(_tail) ? _first : null;
+
+    private void Evict(Node oldest)
+    {
+        if (oldest.Entry is { } entry)
+        {
+            _tail.Set(entry.Position.Stream, entry.After);
+            _first.Evict();
+            (_first, oldest.Entry) = (oldest, null);
+        }
+    }
+
+    internal sealed class Node
+    {
+        public Entry? Entry { get; set; }
+
+        public Node? Next { get; set; }
+
+        public bool IsEvicted { get; private set; }
+
+        /// <summary>Cuts the link, or a reader that has stopped here would keep all later messages in memory.</summary>
+        public Node? Evict()
+        {
+            (Node? next, Next, IsEvicted) = (Next, null, true);
+            return next;
+        }
+    }
+
+    /// <summary>Evicts the oldest messages of all topics.</summary>
+    internal sealed class Budget
+    {
+        private readonly Queue<(RecentMessages Topic, Node Node, int Bytes)> _oldestFirst = new(); // bound: Limits.RecentBytes
+        private long _bytes;
+
+        public void Add(RecentMessages topic, Node node)
+        {
+            _oldestFirst.Enqueue((topic, node, node.Entry!.Bytes));
+            for (_bytes += node.Entry.Bytes; _bytes > Limits.RecentBytes;)
+            {
+                (RecentMessages owner, Node oldest, int bytes) = _oldestFirst.Dequeue();
+                owner.Evict(oldest);
+                _bytes -= bytes;
+            }
+        }
+    }
+}

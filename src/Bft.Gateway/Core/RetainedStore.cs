@@ -1,0 +1,121 @@
+using System.Text.Json.Nodes;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway;
+
+/// <summary>The retained messages of all topics, each saved on its own. Callers must hold the state's lock.</summary>
+internal sealed class RetainedStore(Hub hub) : ISaved
+{
+    private const string Kind = "retained";
+    private const string LinksKind = "links";
+
+    private readonly Dictionary<Topic, RetainedMessages<Entry>> _topics = []; // bound: the limit on topics
+    private readonly NameTree<string> _names = new(); // bound: twice the limit on retained bytes
+    private HashSet<(Topic Topic, string Name)> _changed = []; // bound: the messages between two commits
+    private long _bytes;
+
+    /// <summary>Restores the messages of the topics that are served. The others stay on disk.</summary>
+    public void Load()
+    {
+        hub.State.Load<JsonObject>(LinksKind, (key, saved) => Restore(new Topic(key), saved));
+        hub.State.Load<JsonObject>(Kind, (key, saved) =>
+        {
+            Topic topic = new(key.Split('\n')[0]);
+            string name = key[(topic.Name.Length + 1)..];
+
+            // The name is made anew from the subject, and differs if the gateway maps this topic in another way now.
+            if (Restore(topic, saved) && !(_topics[topic].Contains(name) && _changed.Remove((topic, name))))
+            {
+                hub.State.Put(Kind, key, null);
+            }
+        });
+    }
+
+    /// <summary>Takes a topic's whole snapshot from the first version of the state.</summary>
+    public void Migrate(Topic topic, JsonObject saved)
+    {
+        Restore(topic, saved);
+        OnChanged(topic, "");
+    }
+
+    public void OnBatch(Topic topic, DeliveredBatch batch) => _topics.GetValueOrDefault(topic)?.OnBatch(batch);
+
+    public void Add(in Delivery delivery, Entry entry)
+    {
+        RetainedMessages<Entry> messages = WithRoom(entry.Topic);
+        long before = messages.Bytes;
+        if (!messages.Add(delivery, entry))
+        {
+            hub.Monitoring.OnDropped(entry.Topic, $"'{entry.Name}' is delivered but not retained. Raise --limit retained-bytes.");
+        }
+
+        _bytes += messages.Bytes - before;
+    }
+
+    /// <summary>Returns the names that match a filter. Some of them may have no message.</summary>
+    public List<string> NamesOf(string filter)
+    {
+        List<string> names = [];
+        _names.Find(filter, names);
+        return names;
+    }
+
+    public Entry? Find(string name) => hub.Names.Resolve(name) is var (topic, _) ? _topics.GetValueOrDefault(topic)?.Find(name) : null;
+
+    public DateTimeOffset TimeFor(Topic topic, string name) => _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? DateTimeOffset.UtcNow;
+
+    public void FreeExpired()
+    {
+        _topics.Values.ToList().ForEach(messages => messages.FreeExpired());
+        _bytes = _topics.Values.Sum(messages => messages.Bytes);
+    }
+
+    public void Save()
+    {
+        foreach ((Topic topic, string name) in Interlocked.Exchange(ref _changed, []))
+        {
+            hub.State.Put(name is "" ? LinksKind : Kind, name is "" ? topic.Name : $"{topic}\n{name}", _topics[topic].Snapshot(name));
+        }
+    }
+
+    private bool Restore(Topic topic, JsonObject saved)
+    {
+        if (!hub.Topics.MayRead(topic))
+        {
+            return false;
+        }
+
+        // What was retained stays, even if the limit is lower now.
+        RetainedMessages<Entry> messages = WithRoom(topic);
+        (long before, messages.BytesMax) = (messages.Bytes, long.MaxValue / 2);
+        messages.Restore(saved);
+        _bytes += messages.Bytes - before;
+        return true;
+    }
+
+    /// <summary>A topic may take all that is free, and has its equal share even if the others have taken all.</summary>
+    private RetainedMessages<Entry> WithRoom(Topic topic)
+    {
+        if (!_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
+        {
+            messages = _topics[topic] = new(0, (publisher, message) => Entry.Restore(topic, publisher, message, hub.Names));
+            messages.Changed = name => OnChanged(topic, name);
+        }
+
+        long limit = hub.Limits.RetainedBytes;
+        messages.BytesMax = Math.Max(messages.Bytes + Math.Max(0, limit - _bytes), _bytes < 2 * limit ? limit / _topics.Count : 0);
+        return messages;
+    }
+
+    private void OnChanged(Topic topic, string name)
+    {
+        _changed.Add((topic, name));
+        hub.State.SaveLater(this);
+        if (name is not "")
+        {
+            _names[name] = _topics[topic].Contains(name) ? name : null;
+        }
+    }
+}

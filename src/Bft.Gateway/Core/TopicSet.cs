@@ -1,0 +1,163 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Threading.RateLimiting;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>The feeds of all topics that a gateway serves. Callers must hold the state's lock, except to wait.</summary>
+internal sealed class TopicSet : IDisposable
+{
+    private const string ServedKind = "served";
+
+    private readonly Hub _hub;
+    private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: the limit on topics
+    private readonly HashSet<TopicFeed> _starting = []; // bound: the feeds
+    private readonly Signal _changed = new();
+
+    /// <summary>A topic of these patterns that has no feed was empty so far, so all of its messages are news.</summary>
+    private NameMap _known = new([], null);
+
+    public TopicSet(Hub hub)
+    {
+        _hub = hub;
+        Slots = new CallSlots(hub.CallsForTopics);
+        Searches = new(new() { PermitLimit = Math.Max(1, hub.CallsForTopics / 4), QueueLimit = int.MaxValue }); // bound: the feeds
+        IsListed = !hub.Options.Patterns.Any();
+    }
+
+    public CallSlots Slots { get; }
+
+    public ConcurrencyLimiter Searches { get; }
+
+    public IReadOnlyCollection<TopicFeed> Feeds => _feeds.Values;
+
+    /// <summary>The feeds that have not read all that the gateway has published.</summary>
+    public HashSet<TopicFeed> Lagging { get; } = [];
+
+    /// <summary>The feeds that have not reached their topics' ends since the start.</summary>
+    public IReadOnlyCollection<TopicFeed> Starting => _starting;
+
+    /// <summary>Whether the witnesses have named the topics that match the patterns.</summary>
+    public bool IsListed { get; private set; }
+
+    public bool IsReady => IsListed && _starting.Count == 0;
+
+    public bool MayRead(Topic topic) => _hub.Names.Serves(topic) && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
+
+    public void Load()
+    {
+        _hub.State.Load<string[]>(ServedKind, (_, saved) => _known = new(saved.Select(name => new Topic(name)), null));
+        _hub.State.Load<byte[]>(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
+        _hub.State.Old.Load<JsonObject>(
+            TopicFeed.Kind,
+            file =>
+            {
+                Cursor head = Cursors.Parse(file.Deserialize<Version1>(StateLog.Json)!.Cursor);
+                if (!_feeds.ContainsKey(head.Topic))
+                {
+                    _hub.Retained.Migrate(head.Topic, file);
+                    _hub.State.SaveLater(Restore(head) ?? throw new FormatException("The cursor belongs to another topic."));
+                }
+            },
+            isWanted: file => file["topic"]?.GetValue<string>() is not { } name || MayRead(new Topic(name)));
+        foreach (Topic topic in _hub.Options.NamedTopics.Where(MayRead))
+        {
+            (_feeds.GetValueOrDefault(topic) ?? Add(topic, start: null, isReady: false)).Loop.StaysOpen = true;
+        }
+    }
+
+    public void Start() => _starting.ToList().ForEach(feed => feed.Loop.Check());
+
+    public TopicFeed? Find(Topic topic) => _feeds.GetValueOrDefault(topic);
+
+    /// <summary>Returns null if the gateway does not serve the topic, or its key may not read it.</summary>
+    /// <exception cref="TooManyTopicsException">The topic is new, and the gateway is at its limit.</exception>
+    public TopicFeed? Open(Topic topic)
+    {
+        if (_feeds.TryGetValue(topic, out TopicFeed? feed) || !MayRead(topic))
+        {
+            return feed;
+        }
+
+        if (_feeds.Count >= _hub.Limits.Topics)
+        {
+            throw new TooManyTopicsException($"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
+        }
+
+        feed = Add(topic, _known.Serves(topic) ? new Cursor(topic) : null, isReady: IsListed);
+        if (!feed.IsReady)
+        {
+            feed.Loop.Check();
+        }
+
+        return feed;
+    }
+
+    /// <summary>Forgets a topic that a client has named, but that has no message.</summary>
+    public void Forget(TopicFeed feed)
+    {
+        _feeds.Remove(feed.Topic);
+        _hub.State.CancelSave(feed);
+        _hub.State.Put(TopicFeed.Kind, feed.Topic.Name, null);
+    }
+
+    public void OnListed()
+    {
+        (IsListed, _known) = (true, _hub.Names);
+        OnChanged();
+    }
+
+    public void OnReady(TopicFeed feed)
+    {
+        feed.IsReady = true;
+        if (_starting.Remove(feed))
+        {
+            OnChanged();
+        }
+    }
+
+    public Task WaitUntilAsync(Func<bool> isMet, CancellationToken cancellationToken) =>
+        _hub.State.WaitUntilAsync(_changed, isMet, cancellationToken);
+
+    /// <summary>Tells whether new subscribers of these topics and patterns would get only new messages.</summary>
+    public bool AreReady(IReadOnlyList<string> topics) => IsReady || (IsListed && !_starting.Any(feed => User.Covers(topics, feed.Topic.Name)));
+
+    /// <summary>Completes when the feeds of these topics and patterns have read what the gateway has published so far.</summary>
+    public Task WhenCurrentAsync(IReadOnlyList<string> topics, CancellationToken cancellationToken) =>
+        _hub.State.Locked(() => Task.WhenAll(
+        [.. Lagging.Where(feed => User.Covers(topics, feed.Topic.Name)).Select(feed => feed.WhenCurrentAsync(cancellationToken))]));
+
+    public Task WhenStoppedAsync() =>
+        _hub.State.Locked(() => Task.WhenAll([.. _feeds.Values.Select(feed => feed.Loop.Running)]));
+
+    public void Dispose()
+    {
+        Slots.Dispose();
+        Searches.Dispose();
+    }
+
+    private void OnChanged()
+    {
+        if (IsReady)
+        {
+            _hub.State.Put(ServedKind, "", _hub.Options.Patterns.Select(pattern => pattern.Name).ToArray());
+        }
+
+        _changed.Set();
+    }
+
+    private TopicFeed? Restore(Cursor head) => MayRead(head.Topic) ? Add(head.Topic, head, isReady: false) : null;
+
+    private TopicFeed Add(Topic topic, Cursor? start, bool isReady)
+    {
+        TopicFeed feed = _feeds[topic] = new TopicFeed(_hub, topic, start) { IsReady = isReady };
+        _ = isReady || _starting.Add(feed);
+        return feed;
+    }
+
+    private sealed record Version1(string Topic, byte[] Cursor);
+}
+
+internal sealed class TooManyTopicsException(string message) : Exception(message);

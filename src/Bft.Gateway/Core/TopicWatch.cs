@@ -1,0 +1,118 @@
+using System.Diagnostics;
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway;
+
+/// <summary>Finds new topics and wakes closed ones, by asking the witnesses for their list of topics.</summary>
+/// <remarks>The list only says where to look. Messages are read and verified as always.</remarks>
+internal sealed class TopicWatch(Hub hub)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The time of a topic's last batch is rounded, and varies with the witnesses that answer.</summary>
+    private static readonly TimeSpan TimeTolerance = TimeSpan.FromSeconds(2);
+
+    private readonly Dictionary<Topic, TopicInfo> _seen = []; // bound: the limit on topics
+    private readonly Dictionary<Topic, long> _unusedSince = []; // bound: the limit on topics
+    private int _rounds;
+
+    public async Task RunAsync()
+    {
+        if (!hub.Options.Patterns.Any() && hub.Options.NamedTopics.Count() <= hub.CallsForTopics)
+        {
+            return; // No subscription is ever closed.
+        }
+
+        string prefix = hub.Options.AllTopics.Select(topic => topic.Name.TrimEnd('*'))
+            .Aggregate((common, name) => common[..common.AsSpan().CommonPrefixLength(name)]);
+        prefix = prefix is [.., var last] && char.IsHighSurrogate(last) ? prefix[..^1] : prefix;
+        for (string? failure = null; !hub.Stopping.IsCancellationRequested;)
+        {
+            long began = Stopwatch.GetTimestamp();
+            try
+            {
+                await ListAsync(prefix);
+                failure = null;
+            }
+            catch (BftException error) when (failure != error.Message)
+            {
+                hub.Monitoring.OnListFailed(failure = error.Message);
+            }
+            catch (Exception error) when (error is BftException or OperationCanceledException)
+            {
+                // The cause is in the log already, or the gateway is stopping.
+            }
+
+            // A long list is asked for less often, so that the witnesses spend little of their time on it.
+            double pauseMs = Math.Clamp(3 * Stopwatch.GetElapsedTime(began).TotalMilliseconds, Interval.TotalMilliseconds, 5000);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private static bool Differ(TopicInfo before, TopicInfo now) =>
+        (before.Streams, before.Messages, before.Bytes) != (now.Streams, now.Messages, now.Bytes)
+        || (now.LastActivity - before.LastActivity).Duration() > TimeTolerance;
+
+    private async Task ListAsync(string prefix)
+    {
+        string? after = null;
+        do
+        {
+            TopicPage page = await hub.Client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, hub.Stopping);
+            using (hub.State.Enter())
+            {
+                page.Topics.ToList().ForEach(OnListed);
+            }
+
+            after = page.Next;
+        }
+        while (after is not null);
+
+        using (hub.State.Enter())
+        {
+            if (!hub.Topics.IsListed)
+            {
+                hub.Topics.OnListed();
+            }
+
+            Sweep();
+        }
+    }
+
+    private void OnListed(TopicInfo topic)
+    {
+        try
+        {
+            if (hub.Topics.Open(topic.Topic) is { } feed && (!_seen.TryGetValue(topic.Topic, out TopicInfo? before) || Differ(before, topic)))
+            {
+                _seen[topic.Topic] = topic;
+                feed.Loop.Check();
+            }
+        }
+        catch (TooManyTopicsException error)
+        {
+            hub.Monitoring.OnListFailed(error.Message);
+        }
+    }
+
+    /// <summary>Checks the topics in turn, in case that a faulty witness has hidden a change, and forgets the unused ones.</summary>
+    private void Sweep()
+    {
+        TopicFeed[] feeds = [.. hub.Topics.Feeds];
+        feeds.ElementAtOrDefault(_rounds = (_rounds + 1) % Math.Max(feeds.Length, 120))?.Loop.Check();
+        foreach (TopicFeed feed in feeds)
+        {
+            if (!feed.IsUnused || !feed.IsReady || feed.Loop.StaysOpen || _seen.ContainsKey(feed.Topic))
+            {
+                _unusedSince.Remove(feed.Topic);
+            }
+            else if (!_unusedSince.TryAdd(feed.Topic, Environment.TickCount64)
+                && Environment.TickCount64 - _unusedSince[feed.Topic] > hub.Options.IdleTime.TotalMilliseconds)
+            {
+                _unusedSince.Remove(feed.Topic);
+                hub.Topics.Forget(feed);
+            }
+        }
+    }
+}

@@ -1,0 +1,95 @@
+using Bft.Client;
+using Bft.ServiceDefaults;
+using Bft.Wire.Frames;
+
+namespace Bft.Gateway;
+
+/// <summary>Decides whether the gateway can serve, for /readyz and for the line in the log that scripts wait for. Thread-safe.</summary>
+internal sealed class Readiness(Hub hub)
+{
+    /// <summary>The listeners open without being ready when the start makes no progress for this long.</summary>
+    private const int StartWaitMs = 15_000;
+    private static readonly TimeSpan StartInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan HealthInterval = TimeSpan.FromSeconds(2);
+
+    private volatile string? _addresses;
+    private volatile bool _hasQuorum;
+    private int _announced;
+
+    public Probe Probe() => WhyNotReady() is { } why ? new(true, false, why) : new(true, true, "serving");
+
+    /// <summary>Completes when the listeners should open.</summary>
+    public async Task WhenStartedAsync()
+    {
+        (int left, long progressAt) = (-1, 0);
+        while (!hub.Stopping.IsCancellationRequested && !(_hasQuorum && AreTopicsReady()))
+        {
+            using (hub.State.Enter())
+            {
+                (progressAt, left) = (hub.Topics.Starting.Count == left ? progressAt : Environment.TickCount64, hub.Topics.Starting.Count);
+                if (Environment.TickCount64 - progressAt > StartWaitMs)
+                {
+                    hub.Topics.Starting.Take(10).ToList().ForEach(late => hub.Monitoring.Log.TopicNotReady(late.Topic.Name));
+                    return;
+                }
+            }
+
+            await Task.Delay(StartInterval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    public void OnListening(string addresses)
+    {
+        _addresses = addresses;
+        if (Announce() is { } why)
+        {
+            hub.Monitoring.Log.NotReady(addresses, why);
+        }
+    }
+
+    /// <summary>Asks the witnesses until the gateway stops. Without /readyz, it asks only until the gateway is ready.</summary>
+    public async Task RunAsync()
+    {
+        while (!hub.Stopping.IsCancellationRequested)
+        {
+            if (_announced == 0 || hub.Options.Metrics is not null)
+            {
+                _hasQuorum = await HasQuorumAsync();
+                Announce();
+            }
+
+            await Task.Delay(_announced == 0 && !_hasQuorum ? RetryInterval : HealthInterval, hub.Stopping)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<bool> HasQuorumAsync()
+    {
+        Task<WitnessHealth[]> asking = hub.Client.GetBriefStatusAsync(hub.Stopping);
+        await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return asking.IsCompletedSuccessfully
+            && (await asking).Count(witness => witness.Status?.State == WitnessState.Serving) >= hub.Client.Cluster.Committee.Size.Quorum;
+    }
+
+    private bool AreTopicsReady() => hub.State.Locked(() => hub.Topics.IsReady);
+
+    private string? WhyNotReady() =>
+        hub.Stopping.IsCancellationRequested ? "stopping"
+        : !_hasQuorum ? "no quorum"
+        : !AreTopicsReady() ? "reading its topics"
+        : hub.State.Failure is not null ? "cannot save its state"
+        : _addresses is null ? "starting"
+        : null;
+
+    private string? Announce()
+    {
+        string? why = WhyNotReady();
+        if (why is null && Interlocked.Exchange(ref _announced, 1) == 0)
+        {
+            hub.Monitoring.Log.Ready(_addresses!);
+        }
+
+        return why;
+    }
+}

@@ -1,0 +1,182 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Text;
+using System.Text.Json;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>Writes one stream of Server-Sent Events. It takes messages only as fast as the client reads them.</summary>
+internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User user, SubjectFilter? filter)
+{
+    private const int BytesPerFlush = 64 * 1024;
+
+    /// <summary>One pass looks at this many messages at most, because it holds the lock.</summary>
+    private const int StepsPerPass = 1000;
+    private const int HeartbeatMs = 15_000;
+    private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
+
+    private readonly Signal _signal = new();
+    private readonly List<(Entry? Entry, string? Id, SlotsSkipped? Gap)> _events = []; // bound: StepsPerPass, and the topic's streams
+    private bool _hasMovedSinceId;
+
+    /// <summary>Runs until the client leaves or loses its right, or the gateway stops.</summary>
+    public async Task RunAsync(Start start, CancellationToken cancellationToken)
+    {
+        EventIds.Source source = new(ids, start.Position);
+        FeedReader reader = new(start.Feed, start.Position, _signal.Set, gap =>
+        {
+            source.OnMoved(gap.Stream);
+            _events.Add((null, null, gap));
+        });
+        await using Timer timer = new(_ => _signal.Set(), null, Tick, Tick);
+        hub.Monitoring.CountConnection(1);
+        try
+        {
+            output.Write("retry: 1000\n"u8);
+            WriteId(source, isLast: true);
+            if (start.IsReset)
+            {
+                WriteEvent("event: reset\n", fields => fields.WriteString("event", "reset"));
+            }
+
+            long flushedAt = 0, idAt = 0;
+            while (hub.Access.Renew(user)?.MayRead(start.Feed.Topic) == true)
+            {
+                Take(reader, source);
+                WriteEvents();
+
+                // A reader whose filter hides all messages must move on too, or it would miss a deleted part of them.
+                long now = Environment.TickCount64;
+                if (_hasMovedSinceId && now - idAt >= Tick.TotalMilliseconds / 2)
+                {
+                    WriteId(source, isLast: false);
+                    idAt = now;
+                }
+
+                if (output.UnflushedBytes > 0 || now - flushedAt >= HeartbeatMs)
+                {
+                    output.Write(output.UnflushedBytes > 0 ? [] : ":\n\n"u8);
+                    flushedAt = (await output.FlushAsync(cancellationToken)).IsCompleted ? throw new OperationCanceledException() : now;
+                }
+
+                await _signal.WaitAsync(cancellationToken);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // After the gateway's restart, the client goes on exactly here.
+            if (_hasMovedSinceId && hub.Stopping.IsCancellationRequested)
+            {
+                WriteId(source, isLast: true);
+            }
+        }
+        finally
+        {
+            hub.Monitoring.CountConnection(-1);
+            using (hub.State.Enter())
+            {
+                reader.Stop();
+            }
+        }
+    }
+
+    private void Take(FeedReader reader, EventIds.Source source)
+    {
+        using (hub.State.Enter())
+        {
+            for (int steps = 0, bytes = 0; steps < StepsPerPass && bytes < BytesPerFlush; steps++)
+            {
+                if (reader.TryRead() is not { } entry)
+                {
+                    return;
+                }
+
+                source.OnMoved(entry.Position.Stream);
+                _hasMovedSinceId = true;
+                if (!entry.IsHidden && filter?.Matches(entry.Message.Subject) != false)
+                {
+                    _events.Add((entry, source.Current(), null));
+                    (bytes, _hasMovedSinceId) = (bytes + entry.Bytes, _events[^1].Id is null);
+                }
+            }
+
+            _signal.Set();
+        }
+    }
+
+    private void WriteId(EventIds.Source source, bool isLast)
+    {
+        using (hub.State.Enter())
+        {
+            if (source.Current(isLast) is { } id)
+            {
+                Encoding.UTF8.GetBytes($"id: {id}\n\n", output);
+                _hasMovedSinceId = false;
+            }
+        }
+    }
+
+    private void WriteEvents()
+    {
+        foreach ((Entry? entry, string? id, SlotsSkipped? gap) in _events)
+        {
+            if (gap is not null)
+            {
+                WriteGap(gap);
+            }
+            else
+            {
+                WriteMessage(entry!, id);
+            }
+        }
+
+        _hasMovedSinceId |= _events is [.., { Gap: not null }];
+        _events.Clear();
+    }
+
+    private void WriteEvent(string head, Action<Utf8JsonWriter> fields)
+    {
+        // JSON has no raw line ends, so a payload cannot end its event or begin another.
+        Encoding.UTF8.GetBytes($"{head}data: ", output);
+        output.WriteObject(fields);
+        output.Write("\n\n"u8);
+    }
+
+    private void WriteGap(SlotsSkipped gap) => WriteEvent("event: skipped\n", fields =>
+    {
+        fields.WriteString("event", "skipped");
+        fields.WriteString("stream", gap.Stream.ToString());
+        fields.WriteNumber("first", gap.First.Value);
+        fields.WriteNumber("floor", gap.Floor.Value);
+    });
+
+    private void WriteMessage(Entry entry, string? id)
+    {
+        hub.Monitoring.OnDelivered();
+        WriteEvent(id is null ? "" : $"id: {id}\n", fields =>
+        {
+            fields.WriteString("event", "message");
+            MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.ClientOf(entry.Publisher)?.Name);
+            MessageJson.WritePosition(fields, entry.Position);
+            fields.WriteBoolean("redelivery", false);
+            fields.WriteBoolean("possibleRepeat", entry.IsPossibleRepeat);
+            if (entry.Error is null)
+            {
+                MessageJson.Write(fields, entry.Message);
+            }
+            else
+            {
+                fields.WriteString("error", entry.Error);
+            }
+        });
+    }
+
+    /// <param name="Feed">The topic.</param>
+    /// <param name="Position">Where the stream begins.</param>
+    /// <param name="IsReset">Whether the client's last id is unknown, so that messages may be missed or repeated.</param>
+    internal sealed record Start(TopicFeed Feed, Cursor Position, bool IsReset);
+}

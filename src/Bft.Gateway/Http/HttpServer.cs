@@ -1,0 +1,42 @@
+using System.Net;
+using System.Net.Security;
+using Bft.ServiceDefaults;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+
+namespace Bft.Gateway;
+
+/// <summary>Sets up the web server.</summary>
+internal static class HttpServer
+{
+    public static WebApplication Build(Hub hub, HttpApi api, IPEndPoint address, int connectionsMax)
+    {
+        WebApplicationBuilder builder = WebHosts.CreateBuilder();
+        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
+        {
+            kestrel.AddServerHeader = false;
+            kestrel.Limits.MaxRequestBodySize = hub.Limits.PacketBytes;
+            kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
+            kestrel.Limits.MinResponseDataRate = null; // A slow reader is slowed, and not cut off.
+            kestrel.Listen(address, listen =>
+            {
+                listen.Protocols = HttpProtocols.Http1;
+                if (hub.Access.Certificate is not null)
+                {
+                    listen.UseHttps(new TlsHandshakeCallbackOptions
+                    {
+                        OnConnection = _ => new(new SslServerAuthenticationOptions { ServerCertificateContext = hub.Access.Certificate }),
+                    });
+                }
+            });
+        });
+        builder.WebHost.UseSockets(sockets => (sockets.MaxReadBufferSize, sockets.Backlog) = (64 * 1024, int.MaxValue));
+        BoundedTransport.AddTo(builder.Services, connectionsMax);
+        WebApplication server = builder.Build();
+        server.UseWebSockets();
+        server.Run(api.ServeAsync);
+        return server;
+    }
+}

@@ -1,0 +1,256 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+using Microsoft.AspNetCore.Http;
+
+namespace Bft.Gateway;
+
+/// <summary>The routes for work queues. The gateway is one member of each group, and all its callers share that. Thread-safe.</summary>
+internal sealed class Queues(Hub hub)
+{
+    private const int JobsMax = 4096;
+    private const int FetchMax = 256;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(Topic Topic, string Group), Member> _members = []; // bound: the limit on queues
+    private readonly Dictionary<string, Lease> _leases = new(StringComparer.Ordinal); // bound: JobsMax for each member
+    private readonly Dictionary<(Topic Topic, string Group), Task> _closing = []; // bound: the calls that made room, which wait for them
+
+    public async Task FetchAsync(HttpContext http, User user, Topic topic)
+    {
+        HttpRequest request = http.Request;
+        request.Allow("group", "count", "timeout", "ackWait", "maxDeliver");
+        string group = request.Text("group") is { Length: > 0 } name ? name : throw new Problem(400, "The parameter 'group' is missing.");
+        if (!user.MayRead(new Topic($"group/{group}")))
+        {
+            throw new Problem(403, $"The user's list 'read' does not include 'group/{group}'.");
+        }
+
+        int count = request.Number("count", FetchMax) ?? 1;
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
+        limit.CancelAfter(request.Timeout());
+        Member member = Rent(topic, group, request.Time("ackWait"), request.Number("maxDeliver", 1_000_000));
+        (string Id, Job Job)[] jobs = [];
+        try
+        {
+            Consumer consumer = await member.Opened.WaitAsync(limit.Token);
+            jobs = [.. (await consumer.FetchAsync(count, limit.Token)).Select(job => (Lend(member, user, job), job))];
+        }
+        catch (OperationCanceledException) when (limit.IsCancellationRequested)
+        {
+            // No job has come in time.
+        }
+        catch (Exception error) when (error is BftException or ArgumentException or IOException)
+        {
+            Close(member);
+            throw;
+        }
+        finally
+        {
+            Return(member);
+        }
+
+        await AnswerAsync(http, jobs);
+    }
+
+    /// <param name="http">The request.</param>
+    /// <param name="user">Must be the one who fetched the job.</param>
+    /// <param name="path">The job's id, a slash, and what to do with it.</param>
+    public async Task EndAsync(HttpContext http, User user, string path)
+    {
+        (string id, string action) = path.Split('/') is [var first, ("ack" or "nak" or "term" or "progress") and var second]
+            ? (first, second)
+            : throw new Problem(404, "There is no such route. A job takes ack, nak, term and progress.");
+        http.Request.Allow(action == "nak" ? ["delay", "reason"] : action == "term" ? ["reason"] : []);
+        (TimeSpan delay, string? reason) = (http.Request.Time("delay", max: TimeSpan.FromDays(1)) ?? default, http.Request.Text("reason"));
+        Job job;
+        lock (_lock)
+        {
+            job = _leases.GetValueOrDefault(id) is { } lease && lease.User == user.Name ? lease.Job : throw new Problem(
+                410, "This delivery is over: it was ended, its time has passed, or the gateway has restarted. The job may come again.");
+            if (action != "progress")
+            {
+                Forget(id);
+            }
+        }
+
+        switch (action)
+        {
+            case "ack":
+                await job.AckAsync(CancellationToken.None);
+                break;
+            case "nak":
+                await job.NakAsync(delay, reason ?? "The consumer gave the job back.");
+                break;
+            case "term":
+                await job.TermAsync(reason ?? "The consumer refused the job.");
+                break;
+            default:
+                job.ReportProgress();
+                break;
+        }
+
+        http.Response.StatusCode = StatusCodes.Status204NoContent;
+    }
+
+    /// <summary>Leaves the groups that nobody uses, so that their other members get all jobs.</summary>
+    public void CloseIdle()
+    {
+        lock (_lock)
+        {
+            long usedBefore = Environment.TickCount64 - (long)hub.Options.IdleTime.TotalMilliseconds;
+            _members.Values.Where(member => member.Users == 0 && member.UsedAt < usedBefore).ToList().ForEach(Close);
+        }
+    }
+
+    /// <summary>Saves the progress of all groups, and leaves them.</summary>
+    public Task CloseAsync()
+    {
+        lock (_lock)
+        {
+            _members.Values.ToList().ForEach(Close);
+            return Task.WhenAll([.. _closing.Values]);
+        }
+    }
+
+    private async Task AnswerAsync(HttpContext http, (string Id, Job Job)[] jobs)
+    {
+        http.Response.StatusCode = jobs.Length == 0 ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
+        await (jobs.Length == 0 ? Task.CompletedTask : http.AnswerAsync(fields =>
+        {
+            fields.WriteStartArray("jobs");
+            foreach ((string id, Job job) in jobs)
+            {
+                hub.Monitoring.OnDelivered();
+                fields.WriteStartObject();
+                fields.WriteString("ack", $"/jobs/{id}/ack");
+                fields.WriteString("nak", $"/jobs/{id}/nak");
+                fields.WriteString("job", id);
+                MessageJson.WriteReceived(fields, job);
+                fields.WriteEndObject();
+            }
+
+            fields.WriteEndArray();
+        }));
+    }
+
+    private Member Rent(Topic topic, string group, TimeSpan? ackWait, int? maxDeliver)
+    {
+        lock (_lock)
+        {
+            if (!_members.TryGetValue((topic, group), out Member? member))
+            {
+                ConsumeOptions usual = new() { Group = group, MaxAckPending = JobsMax };
+                ConsumeOptions options = usual with { AckWait = ackWait ?? usual.AckWait, MaxDeliver = maxDeliver ?? usual.MaxDeliver };
+                member = _members[(topic, group)] = new Member(topic, options, OpenAsync(topic, options, MakeRoom((topic, group))));
+            }
+
+            ConsumeOptions open = member.Options;
+            if ((ackWait ?? open.AckWait) != open.AckWait || (maxDeliver ?? open.MaxDeliver) != open.MaxDeliver)
+            {
+                throw new Problem(409, string.Create(CultureInfo.InvariantCulture,
+                    $"The group is in use with ackWait={open.AckWait.TotalSeconds}s and maxDeliver={open.MaxDeliver}. All callers need the same."));
+            }
+
+            member.Users++;
+            return member;
+        }
+    }
+
+    /// <summary>Returns what must have closed before a member opens.</summary>
+    private Task MakeRoom((Topic, string) key)
+    {
+        Member? idle = _members.Count < hub.Limits.Queues ? null
+            : _members.Values.Where(member => member.Users == 0).MinBy(member => member.UsedAt)
+                ?? throw new Problem(429, $"The gateway has {_members.Count} queues in use. Raise --limit queues.");
+        if (idle is not null)
+        {
+            Close(idle);
+        }
+
+        return Task.WhenAll(_closing.Where(closing => closing.Key == key || closing.Key == idle?.Key).Select(closing => closing.Value).ToArray());
+    }
+
+    private async Task<Consumer> OpenAsync(Topic topic, ConsumeOptions options, Task room)
+    {
+        await room.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        return await hub.Bus.OpenConsumerAsync(topic.Name, options);
+    }
+
+    private void Return(Member member)
+    {
+        lock (_lock)
+        {
+            (member.Users, member.UsedAt) = (member.Users - 1, Environment.TickCount64);
+        }
+    }
+
+    private string Lend(Member member, User user, Job job)
+    {
+        string id = RandomNumberGenerator.GetHexString(32, lowercase: true);
+        lock (_lock)
+        {
+            _leases[id] = new Lease(member, user.Name, job);
+            member.Users++;
+        }
+
+        // The token is cancelled when the delivery's time is over, and when the member stops.
+        job.CancellationToken.Register(() => Forget(id));
+        return id;
+    }
+
+    private void Forget(string id)
+    {
+        lock (_lock)
+        {
+            if (_leases.Remove(id, out Lease? lease))
+            {
+                Return(lease.Member);
+            }
+        }
+    }
+
+    private void Close(Member member)
+    {
+        lock (_lock)
+        {
+            if (_members.GetValueOrDefault(member.Key) == member)
+            {
+                _members.Remove(member.Key);
+                _closing.Where(closing => closing.Value.IsCompleted).ToList().ForEach(closed => _closing.Remove(closed.Key));
+                _closing[member.Key] = hub.Run(() => CloseAsync(member));
+            }
+        }
+    }
+
+    private async Task CloseAsync(Member member)
+    {
+        await ((Task)member.Opened).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        try
+        {
+            await (member.Opened.IsCompletedSuccessfully ? (await member.Opened).DisposeAsync() : ValueTask.CompletedTask);
+        }
+        catch (Exception error) when (error is BftException or IOException)
+        {
+            hub.Monitoring.Log.ProgressNotSaved(member.Key.Group, error.Message);
+        }
+    }
+
+    private sealed record Lease(Member Member, string User, Job Job);
+
+    private sealed class Member(Topic topic, ConsumeOptions options, Task<Consumer> opened)
+    {
+        public (Topic Topic, string Group) Key => (topic, options.Group!);
+
+        public ConsumeOptions Options => options;
+
+        public Task<Consumer> Opened => opened;
+
+        /// <summary>The calls that wait, and the jobs that are out.</summary>
+        public int Users { get; set; }
+
+        public long UsedAt { get; set; }
+    }
+}

@@ -1,0 +1,71 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>The part of a topic that a queue had no room for, and reads later. Callers must hold the state's lock.</summary>
+internal sealed class Backlog : ISaved
+{
+    public const string Kind = "backlog";
+
+    private readonly DeliveryQueue _queue;
+    private readonly TopicFeed _feed;
+    private readonly Dictionary<string, Cursor> _starts = new(StringComparer.Ordinal); // bound: Router.Positions
+
+    public Backlog(DeliveryQueue queue, TopicFeed feed, Cursor position)
+    {
+        (_queue, _feed) = (queue, feed);
+        Reader = new FeedReader(feed, position, queue.Wake, _ => HasGap = true);
+        queue.Router.Positions++;
+        OnChanged();
+    }
+
+    public Topic Topic => _feed.Topic;
+
+    public FeedReader Reader { get; }
+
+    public bool HasGap { get; private set; }
+
+    /// <summary>The messages that it has read in its present turn.</summary>
+    public int Steps { get; set; }
+
+    private StateStore State => _queue.Router.Hub.State;
+
+    private string Key => $"{_queue.Key}\0{Topic}";
+
+    /// <summary>Keeps a new filter from matching what was published before it.</summary>
+    public void Begin(string filter, Cursor? start = null)
+    {
+        _queue.Router.Positions += _starts.ContainsKey(filter) ? 0 : 1;
+        _starts[filter] = start ?? _feed.Head.Copy();
+        OnChanged();
+    }
+
+    public void End(string filter) => _queue.Router.Positions -= _starts.Remove(filter) ? 1 : 0;
+
+    public bool IsBefore(Filter filter, Entry entry) => _starts.GetValueOrDefault(filter.Text)?.Covers(entry.Position.Stream, entry.After) == true;
+
+    public void OnChanged()
+    {
+        if (_queue.IsSaved)
+        {
+            State.SaveLater(this);
+        }
+    }
+
+    public void Remove()
+    {
+        Reader.Stop();
+        _queue.Router.Positions -= 1 + _starts.Count;
+        if (_queue.IsSaved)
+        {
+            State.CancelSave(this);
+            State.Put(Kind, Key, null);
+        }
+    }
+
+    public void Save() => State.Put(Kind, Key, new Saved(
+        _queue.Key, Reader.Position.Encode(), _starts.ToDictionary(start => start.Key, start => start.Value.Encode(), StringComparer.Ordinal)));
+
+    internal sealed record Saved(string Queue, byte[] Cursor, Dictionary<string, byte[]> Starts);
+}

@@ -1,0 +1,321 @@
+using MQTTnet.Packets;
+using MQTTnet.Protocol;
+
+namespace Bft.Gateway;
+
+/// <summary>Owns all MQTT sessions with their subscriptions, groups and wills. Connections reach them through it. Thread-safe.</summary>
+internal sealed class Broker
+{
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
+
+    private readonly Dictionary<string, MqttSession> _sessions; // bound: the limit on sessions
+    private readonly HashSet<MqttSession> _expiring; // bound: the sessions
+    private readonly Router _router;
+    private readonly Subscriptions _subscriptions;
+    private readonly Wills _wills;
+    private readonly Signal _due = new();
+
+    /// <summary>The caller must hold the state's lock, because this restores the sessions.</summary>
+    public Broker(Hub hub)
+    {
+        (Hub, Messages, _router) = (hub, new MessageMap(hub), new Router(hub));
+        (_wills, _subscriptions) = (new Wills(hub, Messages), new Subscriptions(_router, _due.Set));
+        _sessions = new SavedSessions(_router, _subscriptions).Load();
+        _expiring = [.. _sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue)];
+        _wills.Load(_sessions.ContainsKey);
+        Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
+        Gauge("bft_gateway_subscriptions", () => _subscriptions.Count, "The filters of all MQTT sessions.");
+        Gauge("bft_gateway_queued_bytes", () => _router.QueuedBytes, "The memory of the messages that wait for MQTT sessions.");
+        hub.OnRead += Messages.ReportLosses;
+        hub.OnRead += _router.Route;
+        hub.OnGap += _router.OnGap;
+        hub.Access.Changed += OnUsersChanged;
+
+        void Gauge(string name, Func<long> read, string text) => hub.Monitoring.Meter.CreateObservableGauge(name, read, description: text);
+    }
+
+    public Hub Hub { get; }
+
+    public MessageMap Messages { get; }
+
+    public async Task RunAsync()
+    {
+        await using Timer timer = new(_ => _due.Set(), null, Tick, Tick);
+        for (long tickAt = 0; !Hub.Stopping.IsCancellationRequested;)
+        {
+            await _due.WaitAsync(Hub.Stopping).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using (Hub.State.Enter())
+            {
+                _subscriptions.Distribute();
+                if (Environment.TickCount64 >= tickAt)
+                {
+                    tickAt = Environment.TickCount64 + ((long)Tick.TotalMilliseconds / 2);
+                    _wills.SendDue();
+                    Array.ForEach([.. _expiring.Where(session => session.IsExpired)], Remove);
+                }
+            }
+        }
+    }
+
+    /// <summary>Completes when the wills that are due have been published.</summary>
+    public Task WhenWillsSentAsync() => Hub.State.Locked(() => _wills.Sent);
+
+    /// <summary>Lets a client's earlier connection read what it has received, and end. Call it before <see cref="Connect"/>.</summary>
+    public Task TakeOverAsync(string clientId, User user) => Hub.State.Locked(() =>
+    {
+        Attachment? old = _sessions.GetValueOrDefault(clientId) is { } session && MayTake(session, user) ? session.Client : null;
+        old?.Leave(MqttRefusal.TakenOver);
+        return old?.Ended.Task ?? Task.CompletedTask;
+    });
+
+    /// <summary>Gives a connection its session. The task completes when the disk agrees with the answer.</summary>
+    /// <exception cref="MqttRefusal">The session belongs to another user, or there are too many.</exception>
+    public (bool IsPresent, Task Saved) Connect(Attachment client, string clientId, bool isClean, uint expiry, int window)
+    {
+        using (Hub.State.Enter())
+        {
+            User user = client.User = Hub.Access.Renew(client.User) ?? throw new MqttRefusal(Reason.BadPassword, "The user has just been changed.");
+            MqttSession? old = client.IsEnded ? throw new OperationCanceledException() : _sessions.GetValueOrDefault(clientId);
+            if (old is null ? _sessions.Count >= Hub.Limits.Sessions : !MayTake(old, user))
+            {
+                throw old is null
+                    ? new MqttRefusal(Reason.QuotaExceeded, $"The gateway has {_sessions.Count} sessions. Raise --limit sessions.")
+                    : new MqttRefusal(Reason.NotAuthorized, "The client identifier belongs to another user.");
+            }
+
+            Messages.IsInUse = true;
+            End(old?.Client, MqttRefusal.TakenOver);
+            bool isPresent = !isClean && old is { IsRemoved: false, IsExpired: false, IsLost: false } && old.User.Name == user.Name
+                && _subscriptions.Allows(old, user);
+            if (!isPresent && old is not null)
+            {
+                Remove(old);
+            }
+
+            MqttSession session = client.Session = _sessions[clientId] = isPresent ? old! : new(_router, clientId, user, isDurable: expiry > 0);
+            bool isUnchanged = isPresent ? session.ExpirySeconds == expiry : old?.Queue.IsSaved != true && expiry == 0;
+            _wills.Cancel(clientId);
+            _expiring.Remove(session);
+            (session.ExpirySeconds, client.Predecessor) = (expiry, _wills.Predecessor(clientId));
+            session.SetUser(user);
+            session.Attach(client, window);
+            return (isPresent, isUnchanged ? Task.CompletedTask : Hub.State.SaveAsync());
+        }
+    }
+
+    /// <summary>Sends an answer that has waited for the disk, and lets messages follow it. A will counts from its CONNACK on.</summary>
+    public void Resume(Attachment client, MqttPacket answer, Will? will = null)
+    {
+        using (Hub.State.Enter())
+        {
+            if (!client.IsEnded)
+            {
+                (client.IsAccepted, client.IsDelivering) = (true, true);
+                client.Writer.Send(answer);
+                if (will is not null)
+                {
+                    _wills.Register(client.Will = will with { Origin = client.Session!.Queue is { IsSaved: true } queue ? queue.Origin : null });
+                }
+            }
+        }
+    }
+
+    /// <summary>Adds a filter. No message is sent from now until <see cref="Resume"/>, or it would overtake the answer.</summary>
+    public MqttSubscribeReasonCode Subscribe(Attachment client, MqttTopicFilter filter, uint id)
+    {
+        using (Hub.State.Enter())
+        {
+            client.IsDelivering = false;
+            return _subscriptions.Subscribe(client.Session ?? throw new OperationCanceledException(), filter, id);
+        }
+    }
+
+    public bool Unsubscribe(Attachment client, string filter) =>
+        Hub.State.Locked(() => _subscriptions.Unsubscribe(client.Session ?? throw new OperationCanceledException(), filter));
+
+    /// <summary>Completes when the changes of a durable session would survive a crash.</summary>
+    public Task SaveAsync(Attachment client) =>
+        Hub.State.Locked(() => client.Session is { Queue.IsSaved: true } ? Hub.State.SaveAsync() : Task.CompletedTask);
+
+    /// <summary>Applies an acknowledgement or a release, and answers it.</summary>
+    public void Acknowledge(Attachment client, MqttPacketWithIdentifier packet)
+    {
+        using (Hub.State.Enter())
+        {
+            if (client.Session is { } session && AnswerTo(packet, session) is { } answer)
+            {
+                client.Writer.Send(answer);
+            }
+        }
+    }
+
+    /// <summary>Returns the mark for No Local, the wait of the unreleased message with this identifier, and how many are unreleased.</summary>
+    public (byte[]? Origin, Task? Original, int Unreleased)? BeforePublish(Attachment client, ushort packetId)
+    {
+        using (Hub.State.Enter())
+        {
+            return client.Session is not { } session ? null : (
+                client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
+                session.Unreleased.GetValueOrDefault(packetId) is { IsFaulted: false, IsCanceled: false } known ? known : null,
+                session.Unreleased.Count);
+        }
+    }
+
+    /// <summary>Notes a message at QoS 2, and returns its session, which must be saved when the message is certified.</summary>
+    public MqttSession? AddUnreleased(Attachment client, ushort packetId, Task certified)
+    {
+        using (Hub.State.Enter())
+        {
+            client.Session?.Unreleased[packetId] = certified;
+            return client.Session;
+        }
+    }
+
+    public void OnCertified(MqttSession session)
+    {
+        using (Hub.State.Enter())
+        {
+            session.OnChanged();
+        }
+    }
+
+    /// <summary>Adds the client's next messages to a list, until they have this many bytes.</summary>
+    public void Take(Attachment client, List<Sending> messages, int bytes)
+    {
+        using (Hub.State.Enter())
+        {
+            if (client is not { IsDelivering: true, Session: { } session })
+            {
+                return;
+            }
+
+            foreach (SharedGroup group in session.Groups.Values)
+            {
+                group.Offer(session);
+            }
+
+            for (; bytes > 0 && session.TryTake() is { } next; bytes -= next.Entry.Bytes)
+            {
+                messages.Add(new(next.Entry, next.Qos, next.PacketId, next.IsRetained, next.IsRepeat, next.SubscriptionIds));
+            }
+
+            if (messages.Count == 0 && session.IsLost)
+            {
+                End(client, new MqttRefusal(Reason.UnspecifiedError, "Messages were deleted before this session had read them, so it has ended."));
+            }
+        }
+    }
+
+    /// <summary>Applies a DISCONNECT packet, which may change the session's expiry.</summary>
+    public void Disconnect(Attachment client, uint? expiry, bool keepsWill)
+    {
+        using (Hub.State.Enter())
+        {
+            if (client.Session is { } session)
+            {
+                session.ExpirySeconds = expiry > 0 && session.ExpirySeconds == 0
+                    ? throw new MqttRefusal(Reason.ProtocolError, "A session that began without an expiry interval cannot get one.")
+                    : expiry ?? session.ExpirySeconds;
+                _wills.Discard(keepsWill ? null : client.Will);
+                client.Will = keepsWill ? client.Will : null;
+                End(client, null);
+            }
+        }
+    }
+
+    /// <summary>Ends a connection, unless it has ended already.</summary>
+    public void End(Attachment? client, MqttRefusal? refusal)
+    {
+        using (Hub.State.Enter())
+        {
+            if (client is not { IsEnded: false })
+            {
+                return;
+            }
+
+            client.Ended.SetResult();
+            if (client.Session is { } session)
+            {
+                client.Session = null;
+                session.Detach();
+                _wills.OnEnded(session.ClientId, client.Drained.Task, client.Will);
+                _ = session.ExpirySeconds != uint.MaxValue && _expiring.Add(session);
+                if (session.ExpirySeconds == 0 || session.IsLost)
+                {
+                    Remove(session);
+                }
+            }
+
+            client.OnEnded(refusal);
+        }
+    }
+
+    private static MqttPacket? AnswerTo(MqttPacketWithIdentifier packet, MqttSession session)
+    {
+        ushort id = packet.PacketIdentifier;
+        switch (packet)
+        {
+            case MqttPubRecPacket { ReasonCode: < MqttPubRecReasonCode.UnspecifiedError }:
+                bool isKnown = session.OnAcknowledged(id, isComplete: false);
+                return new MqttPubRelPacket { PacketIdentifier = id, ReasonCode = isKnown ? default : MqttPubRelReasonCode.PacketIdentifierNotFound };
+            case MqttPubRelPacket:
+                // An identifier from before a crash may be unknown, but its message was certified before the PUBREC.
+                if (session.Unreleased.GetValueOrDefault(id) is { IsCompletedSuccessfully: false })
+                {
+                    throw new MqttRefusal(Reason.ProtocolError, "The client sent PUBREL before it got PUBREC.");
+                }
+
+                session.Unreleased.Remove(id);
+                session.OnChanged();
+                return new MqttPubCompPacket { PacketIdentifier = id };
+            default:
+                session.OnAcknowledged(id, isComplete: true);
+                return null;
+        }
+    }
+
+    private bool MayTake(MqttSession session, User user) => session.User.Name == user.Name || Hub.Access.Users is null || session.User.Name is "";
+
+    private void OnUsersChanged()
+    {
+        Attachment[] clients;
+        using (Hub.State.Enter())
+        {
+            clients = [.. _sessions.Values.Select(session => session.Client).OfType<Attachment>()];
+        }
+
+        foreach (Attachment client in clients)
+        {
+            using (Hub.State.Enter())
+            {
+                if (client.Session is { } session && Hub.Access.Renew(client.User) is { } user && _subscriptions.Allows(session, user))
+                {
+                    session.SetUser(client.User = user);
+                }
+                else
+                {
+                    End(client, new MqttRefusal(Reason.NotAuthorized, "The user was removed, has a new password, or has lost a right."));
+                }
+            }
+        }
+    }
+
+    private void Remove(MqttSession session)
+    {
+        if (session.IsRemoved)
+        {
+            return;
+        }
+
+        if (session.Queue.HasGap)
+        {
+            Hub.Monitoring.OnSessionLost(session.ClientId);
+        }
+
+        _sessions.Remove(session.ClientId);
+        _expiring.Remove(session);
+        Array.ForEach([.. session.Filters.Keys], filter => _subscriptions.Unsubscribe(session, filter));
+        session.Remove();
+        _wills.Send(session.ClientId);
+    }
+}

@@ -1,0 +1,306 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>What a session or a shared group has still to get. Callers must hold the state's lock.</summary>
+/// <remarks>
+/// New messages wait here while there is room. Beyond that, the queue keeps only its position in the topic, and reads on
+/// from there when its client does. So a client that is slow or away loses nothing, and holds little memory.
+/// </remarks>
+/// <param name="router">The filters, and the memory of all queues.</param>
+/// <param name="key">Names the queue in the saved state.</param>
+/// <param name="wake">Is called when there may be more to take. It must only signal.</param>
+internal sealed class DeliveryQueue(Router router, string key, Action wake)
+{
+    public const string GapKind = "gap";
+    public const string RetainedKind = "retained-due";
+
+    private const int OnlineBytesMax = 16 * 1024 * 1024;
+    private const int OfflineBytesMax = 1024 * 1024;
+
+    /// <summary>One call looks at this many messages at most, because it holds the lock.</summary>
+    private const int StepsPerCall = 1000;
+
+    /// <summary>Each backlog that is being read may want a call at the witnesses, so the others wait for their turn.</summary>
+    private const int BacklogsAtOnce = 4;
+    private const int StepsPerTurn = 100_000;
+
+    private readonly Queue<Outgoing> _waiting = new(); // bound: Allowance
+    private PriorityQueue<Outgoing, long>? _returned; // bound: what was in flight
+    private OrderedDictionary<Topic, Backlog>? _backlogs; // bound: Router.Positions
+    private OrderedDictionary<string, RetainedRun>? _retained; // bound: the filters
+    private long _bytes;
+    private int _turn;
+
+    public Router Router => router;
+
+    public string Key => key;
+
+    public Action Wake => wake;
+
+    public required bool IsSaved { get; init; }
+
+    public bool IsShared { get; init; }
+
+    /// <summary>Marks the session's own messages, for No Local.</summary>
+    public byte[] Origin { get; init; } = [];
+
+    /// <summary>The topics and patterns whose messages it may get.</summary>
+    public required IReadOnlyList<string> Read { get; set; }
+
+    public long LastRouted { get; set; }
+
+    public bool IsOnline { get; private set; }
+
+    /// <summary>Whether messages are lost. The queue then takes no more, and its session ends when it is empty.</summary>
+    public bool HasGap { get; private set; }
+
+    public bool IsEmpty => _waiting.Count == 0 && !HasReturned && !(_backlogs?.Count > 0);
+
+    public bool HasReturned => _returned?.Count > 0;
+
+    /// <summary>A queue's share shrinks with the free memory. Those whose clients are away leave half of it to the others.</summary>
+    public long Allowance => router.Hub.Limits.QueuedBytes is var limit && IsOnline
+        ? Math.Clamp((limit - router.QueuedBytes) / 8, Math.Min(Limits.GuaranteedBytes, limit / 8), OnlineBytesMax)
+        : Math.Min(((limit / 2) - router.QueuedBytes) / 8, OfflineBytesMax);
+
+    /// <summary>The topics of all that it holds.</summary>
+    public IEnumerable<Topic> Topics => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? [])
+        .Select(outgoing => outgoing.Entry.Topic).Concat(Backlogs.Select(backlog => backlog.Topic));
+
+    private Backlog[] Backlogs => _backlogs is null ? [] : [.. _backlogs.Values];
+
+    private StateStore State => router.Hub.State;
+
+    /// <summary>Tells whether a new message of a topic belongs here now.</summary>
+    public bool Takes(Topic topic) => !HasGap && _backlogs?.ContainsKey(topic) != true && User.Covers(Read, topic.Name);
+
+    public void Offer(TopicFeed feed, Outgoing outgoing)
+    {
+        if (_bytes < Allowance)
+        {
+            Add(outgoing);
+        }
+        else if (router.Positions < router.Hub.Limits.Subscriptions)
+        {
+            FallBehind(feed, feed.Head.Copy());
+        }
+        else
+        {
+            router.Hub.Monitoring.OnDropped(feed.Topic, "too many sessions are behind in too many topics. Raise --limit subscriptions.");
+            OnGap();
+        }
+
+        wake();
+    }
+
+    public Backlog FallBehind(TopicFeed feed, Cursor position) => (_backlogs ??= [])[feed.Topic] = new Backlog(this, feed, position);
+
+    /// <summary>Takes a message back that was not acknowledged, or that was saved. It comes before all that waits.</summary>
+    public void Return(Outgoing outgoing)
+    {
+        (_returned ??= new()).Enqueue(outgoing, outgoing.Number);
+        _bytes += outgoing.Entry.Bytes;
+        wake();
+    }
+
+    public void OnFilterAdded(Filter filter)
+    {
+        foreach (Backlog backlog in Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)))
+        {
+            backlog.Begin(filter.Text);
+        }
+    }
+
+    public void OnFilterRemoved(string filter)
+    {
+        EndRetained(filter);
+        Array.ForEach(Backlogs, backlog => backlog.End(filter));
+    }
+
+    /// <summary>Adds the retained messages that match a filter. Those that have no room now follow later.</summary>
+    public void SendRetained(Filter filter)
+    {
+        EndRetained(filter.Text);
+        RetainedRun run = new(filter, router.Hub.NextNumber());
+        (_retained ??= new(StringComparer.Ordinal))[filter.Text] = run;
+        for (int steps = 0; _retained.Count > 0 && _bytes < Allowance && steps < StepsPerTurn; steps++)
+        {
+            StepRetained();
+        }
+
+        if (IsSaved && _retained.ContainsKey(filter.Text))
+        {
+            run.IsSaved = true;
+            State.Put(RetainedKind, $"{key}\0{filter.Text}", new SavedRetained(key, filter.Text));
+        }
+
+        wake();
+    }
+
+    public void SetOnline(bool isOnline)
+    {
+        IsOnline = isOnline;
+        if (!isOnline)
+        {
+            Array.ForEach(Backlogs, backlog => backlog.Reader.Stop());
+            _waiting.TrimExcess();
+        }
+    }
+
+    /// <summary>Returns the next message, which the caller must release or return.</summary>
+    public Outgoing? TryTake()
+    {
+        Refill();
+        Outgoing? next = null;
+        while (_returned?.TryDequeue(out next, out _) == true || _waiting.TryDequeue(out next))
+        {
+            _bytes -= next!.Entry.Bytes;
+            if (next.Entry.Name is not null && (next.PacketId != 0 || !next.Entry.IsHidden))
+            {
+                return next;
+            }
+
+            next.Release();
+            wake(); // There is room now for what a backlog has.
+        }
+
+        return null;
+    }
+
+    public void OnGap()
+    {
+        HasGap = true;
+        if (IsSaved)
+        {
+            State.Put(GapKind, key, true);
+        }
+
+        wake();
+    }
+
+    /// <summary>Gives up all that it holds, in memory and on disk.</summary>
+    public void Clear()
+    {
+        Array.ForEach(Backlogs, backlog => backlog.Remove());
+        Array.ForEach([.. _retained?.Keys ?? Enumerable.Empty<string>()], EndRetained);
+        foreach (Outgoing outgoing in _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []))
+        {
+            outgoing.Release();
+        }
+
+        _waiting.Clear();
+        (_backlogs, _returned, _bytes) = (null, null, 0);
+        if (IsSaved && HasGap)
+        {
+            State.Put(GapKind, key, null);
+        }
+    }
+
+    private void Add(Outgoing outgoing)
+    {
+        outgoing.Hold();
+        _waiting.Enqueue(outgoing);
+        _bytes += outgoing.Entry.Bytes;
+    }
+
+    /// <summary>Adds one message from the retained ones or from a backlog, if there is room.</summary>
+    private void Refill()
+    {
+        int before = _waiting.Count;
+        for (int steps = 0, idle = 0; _waiting.Count == before && _bytes < Allowance; steps++)
+        {
+            if (steps == StepsPerCall)
+            {
+                wake();
+                return;
+            }
+
+            if (_retained?.Count > 0)
+            {
+                StepRetained();
+            }
+            else if (_backlogs is not null && idle < Math.Min(_backlogs.Count, BacklogsAtOnce))
+            {
+                idle = Step(_backlogs.GetAt(_turn = (_turn + 1) % Math.Min(_backlogs.Count, BacklogsAtOnce)).Value) ? 0 : idle + 1;
+            }
+            else
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>Returns false if the backlog has nothing for now.</summary>
+    private bool Step(Backlog backlog)
+    {
+        Entry? entry = backlog.Reader.TryRead();
+        if (backlog.HasGap || (entry is null && backlog.Reader.IsAtHead))
+        {
+            _backlogs!.Remove(backlog.Topic);
+            backlog.Remove();
+            if (backlog.HasGap)
+            {
+                OnGap();
+            }
+
+            return true;
+        }
+
+        if (entry is null)
+        {
+            return false;
+        }
+
+        backlog.OnChanged();
+        if (router.Select(this, entry, backlog) is { } outgoing)
+        {
+            Add(outgoing);
+        }
+
+        if (_backlogs!.Count > BacklogsAtOnce && ++backlog.Steps >= StepsPerTurn)
+        {
+            backlog.Steps = 0;
+            backlog.Reader.Stop();
+            _backlogs.Remove(backlog.Topic);
+            _backlogs.Add(backlog.Topic, backlog);
+        }
+
+        return true;
+    }
+
+    private void StepRetained()
+    {
+        RetainedRun run = _retained!.GetAt(0).Value;
+        run.Names ??= new(router.Hub.Retained.NamesOf(run.Filter.Pattern));
+        if (!run.Names.TryDequeue(out string? name))
+        {
+            EndRetained(run.Filter.Text);
+        }
+        else if (router.Hub.Retained.Find(name) is { } entry && entry.Number < run.Before && User.Covers(Read, entry.Topic.Name))
+        {
+            Outgoing outgoing = new(this, entry) { IsRetained = true };
+            outgoing.Apply(run.Filter);
+            Add(outgoing);
+        }
+    }
+
+    private void EndRetained(string filter)
+    {
+        if (_retained is not null && _retained.Remove(filter, out RetainedRun? run) && run.IsSaved)
+        {
+            State.Put(RetainedKind, $"{key}\0{filter}", null);
+        }
+    }
+
+    internal sealed record SavedRetained(string Queue, string Filter);
+
+    /// <summary>The retained messages that a new filter has still to get. Newer ones come as ordinary messages.</summary>
+    private sealed record RetainedRun(Filter Filter, long Before)
+    {
+        public Queue<string>? Names { get; set; }
+
+        public bool IsSaved { get; set; }
+    }
+}

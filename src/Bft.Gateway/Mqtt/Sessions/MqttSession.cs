@@ -1,0 +1,189 @@
+using System.Security.Cryptography;
+
+namespace Bft.Gateway;
+
+/// <summary>What the gateway knows of one MQTT client, and which messages it has in flight. Callers must hold the state's lock.</summary>
+internal sealed class MqttSession : ISaved
+{
+    public const string Kind = "session";
+
+    private readonly Dictionary<ushort, Outgoing?> _inFlight = []; // bound: Limits.InFlight; null awaits only a PUBCOMP
+    private readonly Queue<Outgoing> _assigned = new(); // bound: Limits.SharedInFlight
+    private int _window;
+    private int _shared;
+    private long _bytesInFlight;
+
+    // A late acknowledgement from before a crash must not fit a new message.
+    private int _lastId = RandomNumberGenerator.GetInt32(ushort.MaxValue);
+
+    public MqttSession(Router router, string clientId, User user, bool isDurable, byte[]? origin = null)
+    {
+        (ClientId, User) = (clientId, user);
+        Queue = new DeliveryQueue(router, $"{Kind}/{clientId}", Wake)
+        {
+            IsSaved = isDurable,
+            Read = user.Read,
+            Origin = origin ?? System.Text.Encoding.ASCII.GetBytes(RandomNumberGenerator.GetHexString(16)),
+        };
+    }
+
+    public string ClientId { get; }
+
+    /// <summary>Its user, with the rights that the last connection had.</summary>
+    public User User { get; private set; }
+
+    public DeliveryQueue Queue { get; }
+
+    /// <summary>How long the session outlives its connection. The largest value means for ever.</summary>
+    public uint ExpirySeconds { get; set; }
+
+    public DateTimeOffset? OfflineSince { get; set; }
+
+    public Dictionary<string, Filter> Filters { get; } = new(StringComparer.Ordinal); // bound: the limit on its subscriptions
+
+    public int NoLocalFilters { get; set; }
+
+    public Dictionary<string, SharedGroup> Groups { get; } = new(StringComparer.Ordinal); // bound: the filters
+
+    /// <summary>The client's QoS 2 messages that it has not released, each with the wait for its certificate.</summary>
+    public Dictionary<ushort, Task> Unreleased { get; } = []; // bound: the packet identifiers
+
+    public Attachment? Client { get; private set; }
+
+    public bool IsRemoved { get; private set; }
+
+    public bool IsExpired => ExpirySeconds != uint.MaxValue && OfflineSince?.AddSeconds(ExpirySeconds) <= DateTimeOffset.UtcNow;
+
+    /// <summary>Whether messages are lost, and the client has all that came before them.</summary>
+    public bool IsLost => Queue is { HasGap: true, IsEmpty: true } && _inFlight.Count == 0 && _assigned.Count == 0;
+
+    public bool HasRoomForShared => Client is not null && !Queue.HasGap && HasRoom && _shared < Math.Min(_window, Limits.SharedInFlight);
+
+    private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Math.Min(Limits.InFlightBytes, Queue.Allowance);
+
+    private StateStore State => Queue.Router.Hub.State;
+
+    public void Wake() => Client?.Writer.Wake();
+
+    public void SetUser(User user)
+    {
+        (User, Queue.Read) = (user, user.Read);
+        OnChanged();
+    }
+
+    public void OnChanged()
+    {
+        if (Queue.IsSaved && !IsRemoved)
+        {
+            State.SaveLater(this);
+        }
+    }
+
+    public void Attach(Attachment connection, int window)
+    {
+        (Client, _window, OfflineSince) = (connection, window, null);
+        Queue.SetOnline(true);
+        Groups.Values.ToList().ForEach(group => group.CountOnline(1));
+        OnChanged();
+    }
+
+    public void Detach()
+    {
+        (Client, OfflineSince) = (null, DateTimeOffset.UtcNow);
+        foreach (Outgoing unacknowledged in _inFlight.Values.OfType<Outgoing>().Concat(_assigned))
+        {
+            unacknowledged.IsRepeat |= unacknowledged.PacketId != 0;
+            unacknowledged.Queue.Return(unacknowledged);
+        }
+
+        _inFlight.Clear();
+        _inFlight.TrimExcess();
+        _assigned.Clear();
+        (_shared, _bytesInFlight) = (0, 0);
+        Queue.SetOnline(false);
+        Groups.Values.ToList().ForEach(group => group.CountOnline(-1));
+        OnChanged();
+    }
+
+    /// <summary>Deletes the session. Its filters must be gone.</summary>
+    public void Remove()
+    {
+        IsRemoved = true;
+        Queue.Clear();
+        if (Queue.IsSaved)
+        {
+            State.CancelSave(this);
+            State.Put(Kind, ClientId, null);
+        }
+    }
+
+    public void Assign(Outgoing shared, Filter own)
+    {
+        (shared.Qos, shared.IsRetained, shared.SubscriptionIds, shared.PacketId) = (0, false, null, 0);
+        shared.Apply(own);
+        _assigned.Enqueue(shared);
+        (_shared, _bytesInFlight) = (_shared + 1, _bytesInFlight + shared.Entry.Bytes);
+        Wake();
+    }
+
+    /// <summary>Returns the next message to send, or null if there is none or the client's window is full.</summary>
+    public Outgoing? TryTake()
+    {
+        // Repeats go first, so that no new message takes one of their identifiers.
+        Outgoing? next = _inFlight.Count >= _window ? null
+            : _assigned.Count > 0 && (!Queue.HasReturned || !HasRoom) ? _assigned.Dequeue()
+            : HasRoom ? Queue.TryTake()
+            : null;
+        if (next is null)
+        {
+            return null;
+        }
+
+        _bytesInFlight += next.Queue.IsShared ? 0 : next.Entry.Bytes;
+        if (next.Qos == 0)
+        {
+            Release(next);
+            return next;
+        }
+
+        while (next.PacketId == 0 || !_inFlight.TryAdd(next.PacketId, next))
+        {
+            next.PacketId = (ushort)(_lastId = (_lastId % ushort.MaxValue) + 1);
+        }
+
+        next.OnChanged();
+        return next;
+    }
+
+    /// <summary>The client has the message. With QoS 2, its identifier stays in use until the exchange is complete.</summary>
+    /// <returns>Whether the identifier is known.</returns>
+    public bool OnAcknowledged(ushort packetId, bool isComplete)
+    {
+        if (!_inFlight.Remove(packetId, out Outgoing? sent))
+        {
+            return false;
+        }
+
+        if (sent is not null)
+        {
+            Release(sent);
+        }
+
+        _ = isComplete || _inFlight.TryAdd(packetId, null);
+        Wake();
+        return true;
+    }
+
+    public void Save() => State.Put(Kind, ClientId, new Saved(
+        User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin,
+        [.. Unreleased.Where(message => message.Value.IsCompletedSuccessfully).Select(message => message.Key)]));
+
+    private void Release(Outgoing sent)
+    {
+        sent.Release();
+        (_shared, _bytesInFlight) = (_shared - (sent.Queue.IsShared ? 1 : 0), _bytesInFlight - sent.Entry.Bytes);
+    }
+
+    internal sealed record Saved(
+        string User, IReadOnlyList<string> Read, uint ExpirySeconds, DateTimeOffset? OfflineSince, byte[] Origin, ushort[] Unreleased);
+}

@@ -1,0 +1,123 @@
+using System.Globalization;
+using Bft.Protocol.Bodies;
+
+namespace Bft.Gateway;
+
+/// <summary>A message on its way to one MQTT session or shared group. It changes under the state's lock.</summary>
+internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
+{
+    public const string Kind = "delivery";
+    public const string MessageKind = "message";
+
+    /// <summary>What a delivery counts for beside its message.</summary>
+    private const int Overhead = 128;
+
+    private bool _isSaved;
+
+    public DeliveryQueue Queue => queue;
+
+    public Entry Entry => entry;
+
+    /// <summary>Its place in the order of its queue.</summary>
+    public long Number { get; private set; }
+
+    public int Qos { get; set; }
+
+    public bool IsRetained { get; set; }
+
+    public bool IsRepeat { get; set; }
+
+    public List<uint>? SubscriptionIds { get; set; }
+
+    /// <summary>Is 0 until the message is sent. A session keeps it for a repeat.</summary>
+    public ushort PacketId { get; set; }
+
+    private Hub Hub => queue.Router.Hub;
+
+    public static Outgoing Restore(DeliveryQueue queue, Entry entry, long number, Saved saved)
+    {
+        Outgoing outgoing = new(queue, entry)
+        {
+            Qos = saved.Qos,
+            IsRetained = saved.IsRetained,
+            IsRepeat = saved.IsRepeat,
+            SubscriptionIds = saved.SubscriptionIds is { } ids ? [.. ids] : null,
+            PacketId = saved.PacketId,
+            Number = number,
+            _isSaved = true,
+        };
+        entry.SavedHolders++;
+        outgoing.Count(1);
+        return outgoing;
+    }
+
+    /// <summary>Adds what a matching filter asks for.</summary>
+    public void Apply(Filter filter)
+    {
+        Qos = Math.Max(Qos, Math.Min(filter.Qos, MessageMap.QosOf(entry)));
+        IsRetained |= filter.RetainAsPublished && entry.IsRetained;
+        SubscriptionIds = filter.Id == 0 ? SubscriptionIds : [.. (SubscriptionIds ?? []).Append(filter.Id).Order()];
+    }
+
+    /// <summary>Is called when it enters its queue.</summary>
+    public void Hold()
+    {
+        Number = Hub.NextNumber();
+        Count(1);
+        OnChanged();
+    }
+
+    public void OnChanged()
+    {
+        if (queue.IsSaved)
+        {
+            Hub.State.SaveLater(this);
+        }
+    }
+
+    /// <summary>Is called once, when it is acknowledged or given up.</summary>
+    public void Release()
+    {
+        Count(-1);
+        if (queue.IsSaved)
+        {
+            Hub.State.CancelSave(this);
+        }
+
+        if (_isSaved)
+        {
+            Hub.State.Put(Kind, KeyOf(Number), null);
+            if (--entry.SavedHolders == 0)
+            {
+                Hub.State.Put(MessageKind, KeyOf(entry.SavedAs), null);
+            }
+        }
+    }
+
+    public void Save()
+    {
+        if (!_isSaved && entry.SavedHolders++ == 0)
+        {
+            Message message = entry.Message;
+            Hub.State.Put(MessageKind, KeyOf(entry.SavedAs = Hub.NextNumber()), new SavedMessage(
+                entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers ?? [], message.Payload));
+        }
+
+        _isSaved = true;
+        Hub.State.Put(Kind, KeyOf(Number), new Saved(
+            queue.Key, entry.SavedAs, Qos, IsRetained, IsRepeat || PacketId != 0, SubscriptionIds?.ToArray(), queue.IsShared ? default : PacketId));
+    }
+
+    private static string KeyOf(long number) => number.ToString(CultureInfo.InvariantCulture);
+
+    private void Count(int change)
+    {
+        bool isOnly = (entry.Holders += change) == Math.Max(change, 0);
+        queue.Router.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
+    }
+
+    internal sealed record Saved(string Queue, long Message, int Qos, bool IsRetained, bool IsRepeat, uint[]? SubscriptionIds, ushort PacketId);
+
+    internal sealed record SavedMessage(
+        string Topic, string Publisher, string Subject, string ContentType, IReadOnlyList<MessageHeader> Headers, ReadOnlyMemory<byte> Payload);
+}

@@ -1,0 +1,100 @@
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway;
+
+/// <summary>Finds the queues whose filters match a message. Callers must hold the state's lock.</summary>
+internal sealed class Router(Hub hub)
+{
+    private readonly NameTree<Dictionary<DeliveryQueue, Filter>> _filters = new(); // bound: the limit on subscriptions
+    private readonly List<Dictionary<DeliveryQueue, Filter>> _matched = [];
+    private long _routed;
+
+    public Hub Hub => hub;
+
+    /// <summary>The bytes that all queues hold. A message counts once, however many hold it.</summary>
+    public long QueuedBytes { get; set; }
+
+    /// <summary>The positions that the backlogs of all queues hold.</summary>
+    public int Positions { get; set; }
+
+    public void Add(DeliveryQueue queue, Filter filter) => (_filters[filter.Pattern] ??= [])[queue] = filter;
+
+    public void Remove(DeliveryQueue queue, Filter filter)
+    {
+        if (_filters[filter.Pattern] is { } queues && queues.Remove(queue) && queues.Count == 0)
+        {
+            _filters[filter.Pattern] = null;
+        }
+    }
+
+    /// <summary>Tells whether a filter can match messages of a topic.</summary>
+    public bool Spans(Filter filter, Topic topic) => User.Covers([.. hub.Names.SpannedBy(filter.Pattern)], topic.Name);
+
+    /// <summary>Tells the queues that may have wanted messages which retention deleted before the gateway read them.</summary>
+    public void OnGap(Topic topic)
+    {
+        List<Dictionary<DeliveryQueue, Filter>> found = [];
+        _filters.MatchStart(topic == hub.Options.Root ? [] : topic.Name.Split('/'), found);
+        foreach (DeliveryQueue queue in found.Where(queues => Spans(queues.Values.First(), topic)).SelectMany(queues => queues.Keys))
+        {
+            if (queue.Takes(topic))
+            {
+                queue.OnGap();
+            }
+        }
+    }
+
+    /// <summary>Offers a new message to each queue that wants it.</summary>
+    public void Route(TopicFeed feed, Entry entry)
+    {
+        Match(entry);
+        _routed++;
+        foreach (Dictionary<DeliveryQueue, Filter> queues in _matched)
+        {
+            foreach (DeliveryQueue queue in queues.Keys)
+            {
+                if (queue.LastRouted != _routed && queue.Takes(entry.Topic) && Choose(queue, entry, null) is { } outgoing)
+                {
+                    queue.Offer(feed, outgoing);
+                }
+
+                queue.LastRouted = _routed;
+            }
+        }
+    }
+
+    /// <summary>Returns what a queue gets of a message from its backlog, if anything.</summary>
+    public Outgoing? Select(DeliveryQueue queue, Entry entry, Backlog backlog)
+    {
+        Match(entry);
+        return Choose(queue, entry, backlog);
+    }
+
+    private void Match(Entry entry)
+    {
+        _matched.Clear();
+        if (entry is { Name: { } name, IsHidden: false })
+        {
+            _filters.Match(name, _matched);
+        }
+    }
+
+    /// <summary>Filters that overlap give one message, with the highest QoS and all identifiers.</summary>
+    private Outgoing? Choose(DeliveryQueue queue, Entry entry, Backlog? backlog)
+    {
+        Outgoing? outgoing = null;
+        foreach (Dictionary<DeliveryQueue, Filter> queues in _matched)
+        {
+            if (queues.TryGetValue(queue, out Filter? filter) && backlog?.IsBefore(filter, entry) != true
+                && !(filter.NoLocal && IsOwn(queue, entry)))
+            {
+                (outgoing ??= new Outgoing(queue, entry)).Apply(filter);
+            }
+        }
+
+        return outgoing;
+    }
+
+    private bool IsOwn(DeliveryQueue queue, Entry entry) =>
+        entry.Publisher == hub.Client.Identity && entry.Header(MessageMap.OriginHeader).Span.SequenceEqual(queue.Origin);
+}

@@ -1,0 +1,76 @@
+namespace Bft.Gateway;
+
+/// <summary>A $share subscription: it gives each message to one of its connected members. Callers must hold the state's lock.</summary>
+internal sealed class SharedGroup
+{
+    public const string Kind = "group";
+
+    /// <summary>The members that had room, in the order of their turns.</summary>
+    private readonly LinkedList<MqttSession> _ready = []; // bound: the members
+    private readonly Dictionary<MqttSession, LinkedListNode<MqttSession>> _members = []; // bound: the limit on sessions
+    private int _online;
+
+    /// <param name="router">The filters, and the memory of all queues.</param>
+    /// <param name="filter">The filter of the first member.</param>
+    /// <param name="wake">Is called when <see cref="Distribute"/> is due. It must only signal.</param>
+    public SharedGroup(Router router, Filter filter, Action<SharedGroup> wake)
+    {
+        (Filter, Key) = (filter, filter.GroupKey);
+        Queue = new DeliveryQueue(router, $"{Kind}/{Key}", () => wake(this)) { IsSaved = true, IsShared = true, Read = filter.Topics };
+    }
+
+    public Filter Filter { get; }
+
+    public string Key { get; }
+
+    public DeliveryQueue Queue { get; }
+
+    public IReadOnlyCollection<MqttSession> Members => _members.Keys;
+
+    public void Join(MqttSession member)
+    {
+        _members.Add(member, new(member));
+        CountOnline(member.Client is null ? 0 : 1);
+    }
+
+    public void Leave(MqttSession member)
+    {
+        _members.Remove(member, out LinkedListNode<MqttSession>? turn);
+        turn!.List?.Remove(turn);
+        CountOnline(member.Client is null ? 0 : -1);
+    }
+
+    public void CountOnline(int change) => Queue.SetOnline((_online += change) > 0);
+
+    /// <summary>Gives a member that may have room again its turn, and hands out what there is.</summary>
+    public void Offer(MqttSession member)
+    {
+        if (_members[member] is { List: null } turn && member.HasRoomForShared)
+        {
+            _ready.AddLast(turn);
+            Distribute();
+        }
+    }
+
+    public void Distribute()
+    {
+        while (_ready.First is { Value: var member } turn)
+        {
+            bool hasRoom = member.HasRoomForShared;
+            if ((hasRoom ? Queue.TryTake() : null) is { } next)
+            {
+                member.Assign(next, member.Filters[Filter.Text]);
+            }
+            else if (hasRoom)
+            {
+                return;
+            }
+
+            _ready.RemoveFirst();
+            if (member.HasRoomForShared)
+            {
+                _ready.AddLast(turn);
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+using Bft.Protocol.Model;
+using MQTTnet.Packets;
+using MQTTnet.Protocol;
+
+namespace Bft.Gateway;
+
+/// <summary>Adds and removes the filters of MQTT sessions, and keeps the shared groups. Callers must hold the state's lock.</summary>
+/// <param name="router">Gets the filters.</param>
+/// <param name="wake">Is called when <see cref="Distribute"/> is due. It must only signal.</param>
+internal sealed class Subscriptions(Router router, Action wake)
+{
+    public const string Kind = "filter";
+
+    private readonly Hub _hub = router.Hub;
+    private readonly Dictionary<string, SharedGroup> _groups = new(StringComparer.Ordinal); // bound: the limit on subscriptions
+    private HashSet<SharedGroup> _due = []; // bound: the groups
+
+    public int Count { get; private set; }
+
+    public IEnumerable<SharedGroup> Groups => _groups.Values;
+
+    /// <summary>Returns the topics and patterns that a filter spans, as far as a user and the gateway's key may read them.</summary>
+    public string[] ScopeOf(string pattern, IReadOnlyList<string> read) =>
+    [
+        .. _hub.Names.SpannedBy(pattern).SelectMany(topic => User.Intersect(read, topic))
+            .Where(topic => topic.EndsWith('*') || (Topic.WhyIllegal(topic) is null && _hub.Topics.MayRead(new Topic(topic))))
+            .Distinct(StringComparer.Ordinal),
+    ];
+
+    /// <summary>Tells whether a user may still read all that a session gets and holds.</summary>
+    public bool Allows(MqttSession session, User user) => ReferenceEquals(session.User, user) || (
+        session.Queue.Topics.All(user.MayRead)
+        && session.Filters.Values.All(filter =>
+            (filter.IsShared ? filter.Topics : ScopeOf(filter.Pattern, session.User.Read)) is { Length: > 0 } scope
+            && scope.All(topic => User.Covers(user.Read, topic))));
+
+    public MqttSubscribeReasonCode Subscribe(MqttSession session, MqttTopicFilter wanted, uint id)
+    {
+        if (Filter.PatternOf(wanted.Topic) is not { } pattern || !NameMap.IsText(pattern))
+        {
+            return Refuse(Reason.InvalidFilter, $"is invalid, or longer than {Limits.FilterBytes} bytes");
+        }
+
+        // After a crash, a reused packet identifier would make a QoS 2 client discard a new message.
+        int qos = Math.Min((int)wanted.QualityOfServiceLevel, session.Queue.IsSaved ? 1 : 2);
+        string[] scope = ScopeOf(pattern, session.User.Read);
+        Filter filter = new(wanted.Topic, qos, wanted.NoLocal, wanted.RetainAsPublished, id, pattern == wanted.Topic ? [] : scope);
+        bool isNew = !session.Filters.ContainsKey(filter.Text);
+        if (filter is { IsShared: true, NoLocal: true })
+        {
+            throw new MqttRefusal(Reason.ProtocolError, "A shared subscription cannot have No Local.");
+        }
+
+        MqttSubscribeReasonCode? refusal =
+            scope.Length == 0 ? Refuse(Reason.NotAuthorized, "matches no topic of this gateway that the user may read")
+            : !isNew ? null
+            : !_hub.Topics.AreReady(scope) ? Refuse(Reason.UnspecifiedError, "cannot start, because its topic cannot be read yet")
+            : session.Filters.Count >= _hub.Limits.SessionSubscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit session-subscriptions")
+            : Count >= _hub.Limits.Subscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit subscriptions")
+            : null;
+        if (refusal is { } code)
+        {
+            return code;
+        }
+
+        Add(session, filter);
+        Save(session, filter.Text);
+        if (isNew && !filter.IsShared)
+        {
+            session.Queue.OnFilterAdded(filter);
+        }
+
+        if (!filter.IsShared && (wanted.RetainHandling == MqttRetainHandling.SendAtSubscribe
+            || (isNew && wanted.RetainHandling == MqttRetainHandling.SendAtSubscribeIfNewSubscriptionOnly)))
+        {
+            session.Queue.SendRetained(filter);
+        }
+
+        return (MqttSubscribeReasonCode)qos;
+
+        MqttSubscribeReasonCode Refuse(Reason reason, string why)
+        {
+            _hub.Monitoring.OnRefused($"'{session.ClientId}'", $"The filter '{wanted.Topic}' {why}.");
+            return (MqttSubscribeReasonCode)reason;
+        }
+    }
+
+    public bool Unsubscribe(MqttSession session, string text)
+    {
+        if (!session.Filters.Remove(text, out Filter? filter))
+        {
+            return false;
+        }
+
+        (Count, session.NoLocalFilters) = (Count - 1, session.NoLocalFilters - (filter.NoLocal ? 1 : 0));
+        Save(session, text);
+        if (filter.IsShared)
+        {
+            Leave(session, text);
+        }
+        else
+        {
+            router.Remove(session.Queue, filter);
+            session.Queue.OnFilterRemoved(text);
+        }
+
+        return true;
+    }
+
+    /// <summary>Adds or replaces a filter in memory.</summary>
+    public void Add(MqttSession session, Filter filter)
+    {
+        Filter? old = session.Filters.GetValueOrDefault(filter.Text);
+        session.Filters[filter.Text] = filter;
+        session.NoLocalFilters += (filter.NoLocal ? 1 : 0) - (old?.NoLocal == true ? 1 : 0);
+        Count += old is null ? 1 : 0;
+        if (!filter.IsShared)
+        {
+            router.Add(session.Queue, filter);
+        }
+        else if (old?.GroupKey != filter.GroupKey)
+        {
+            Leave(session, filter.Text);
+            if (!_groups.TryGetValue(filter.GroupKey, out SharedGroup? group))
+            {
+                group = _groups[filter.GroupKey] = new SharedGroup(router, filter, OnDue);
+                router.Add(group.Queue, filter);
+            }
+
+            (session.Groups[filter.Text] = group).Join(session);
+        }
+    }
+
+    public void Save(MqttSession session, string text)
+    {
+        if (session.Queue.IsSaved)
+        {
+            Filter? filter = session.Filters.GetValueOrDefault(text);
+            _hub.State.Put(Kind, $"{session.ClientId}\0{text}", filter);
+        }
+    }
+
+    /// <summary>Hands out what has come for the groups. One that has lost messages ends with the sessions of its members.</summary>
+    public void Distribute()
+    {
+        foreach (SharedGroup group in _due.Count == 0 ? [] : Interlocked.Exchange(ref _due, []))
+        {
+            group.Distribute();
+            if (group.Members.Count == 0)
+            {
+                group.Queue.Clear(); // One who had left has returned messages.
+            }
+
+            foreach (MqttSession member in group.Queue is { HasGap: true, IsEmpty: true } ? group.Members.ToArray() : [])
+            {
+                member.Queue.OnGap();
+                Unsubscribe(member, group.Filter.Text);
+            }
+        }
+    }
+
+    private void OnDue(SharedGroup group)
+    {
+        if (_due.Add(group))
+        {
+            wake();
+        }
+    }
+
+    private void Leave(MqttSession session, string text)
+    {
+        if (session.Groups.Remove(text, out SharedGroup? group))
+        {
+            group.Leave(session);
+            if (group.Members.Count == 0)
+            {
+                _groups.Remove(group.Key);
+                router.Remove(group.Queue, group.Filter);
+                group.Queue.Clear();
+            }
+        }
+    }
+}

@@ -1,0 +1,166 @@
+using System.Globalization;
+using Bft.Client;
+
+namespace Bft.Gateway;
+
+/// <summary>Publishes wills, each after its connection's messages and before those of the next. Callers must hold the state's lock.</summary>
+/// <remarks>A will stays saved until it is certified, so neither a crash nor a lost quorum leaves a dead device "online".</remarks>
+internal sealed class Wills(Hub hub, MessageMap messages)
+{
+    private readonly Dictionary<string, Will> _delayed = new(StringComparer.Ordinal); // bound: the sessions
+    private readonly Dictionary<string, Task> _last = new(StringComparer.Ordinal); // bound: the connections, and _sending
+    private readonly HashSet<Task> _sending = []; // bound: the limit on sessions
+
+    public Task Sent => Task.WhenAll([.. _sending]);
+
+    /// <summary>Takes up the wills that the last run has left. Their connections ended with it.</summary>
+    public void Load(Func<string, bool> hasSession)
+    {
+        List<Will> saved = [];
+        hub.State.Load<Will>(Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key) }));
+        foreach (Will will in saved.OrderBy(will => will.Number))
+        {
+            Send(will.ClientId);
+            Delay(will);
+            if (will.DelaySeconds == 0 || !hasSession(will.ClientId))
+            {
+                Send(will.ClientId, isLeftOver: true);
+            }
+        }
+    }
+
+    /// <summary>Completes when all that a client's earlier connections sent or left has been handed to the publishers.</summary>
+    public Task Predecessor(string clientId) => _last.GetValueOrDefault(clientId, Task.CompletedTask);
+
+    public void Register(Will will) => hub.State.Put(Will.Kind, KeyOf(will), will);
+
+    public void Discard(Will? will)
+    {
+        if (will is not null)
+        {
+            hub.State.Put(Will.Kind, KeyOf(will), null);
+        }
+    }
+
+    /// <param name="clientId">The client whose connection has ended.</param>
+    /// <param name="drained">Completes when that connection's last messages are through.</param>
+    /// <param name="will">Its will, if it has one still.</param>
+    public void OnEnded(string clientId, Task drained, Will? will)
+    {
+        Follow(clientId, Task.WhenAll(Predecessor(clientId), drained));
+        if (will is not null)
+        {
+            Delay(will);
+            if (will.DelaySeconds == 0)
+            {
+                Send(clientId);
+            }
+        }
+    }
+
+    /// <summary>The client has come back in time.</summary>
+    public void Cancel(string clientId) => Discard(_delayed.Remove(clientId, out Will? will) ? will : null);
+
+    public void SendDue() => _delayed.Values.Where(will => will.DueAt <= DateTimeOffset.UtcNow).ToList().ForEach(will => Send(will.ClientId));
+
+    public void Send(string clientId, bool isLeftOver = false)
+    {
+        if (!_delayed.Remove(clientId, out Will? will))
+        {
+            return;
+        }
+
+        if (_sending.Count >= hub.Limits.Sessions + hub.Limits.Connections)
+        {
+            Discard(will);
+            hub.Monitoring.OnRefused($"'{clientId}'", "Its will is lost, because too many wills are waiting for the witnesses.");
+            return;
+        }
+
+        TaskCompletionSource submitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task predecessor = Predecessor(clientId);
+        Task sending = hub.Run(() => SendAsync(will, isLeftOver, predecessor, submitted));
+        _sending.Add(sending);
+        After(sending, () => _sending.Remove(sending));
+        Follow(clientId, submitted.Task);
+    }
+
+    private static string KeyOf(Will will) => will.Number.ToString(CultureInfo.InvariantCulture);
+
+    private void Delay(Will will)
+    {
+        Will due = _delayed[will.ClientId] = will with { DueAt = will.DueAt ?? DateTimeOffset.UtcNow.AddSeconds(will.DelaySeconds) };
+        if (will.DelaySeconds > 0)
+        {
+            Register(due);
+        }
+    }
+
+    private void Follow(string clientId, Task last)
+    {
+        _last[clientId] = last;
+        After(last, () => _ = _last.GetValueOrDefault(clientId) == last && _last.Remove(clientId));
+    }
+
+    private void After(Task task, Action underLock) => _ = task.ContinueWith(
+        _ =>
+        {
+            using (hub.State.Enter())
+            {
+                underLock();
+            }
+        },
+        TaskScheduler.Default);
+
+    private async Task SendAsync(Will will, bool isLeftOver, Task predecessor, TaskCompletionSource submitted)
+    {
+        try
+        {
+            await predecessor;
+            if (!isLeftOver || !await IsOutdatedAsync(will))
+            {
+                await PublishAsync(will, submitted);
+            }
+        }
+        catch (Exception error) when (hub.Stopped.IsCancellationRequested && error is BftException or OperationCanceledException or ObjectDisposedException)
+        {
+            return; // The next start publishes it.
+        }
+        catch (Exception error) when (error is BftException or IOException or MqttRefusal or TooManyTopicsException)
+        {
+            hub.Monitoring.OnRefused($"'{will.ClientId}'", $"Its will was not published. {error.Message}");
+        }
+        finally
+        {
+            submitted.TrySetResult();
+        }
+
+        using (hub.State.Enter())
+        {
+            Discard(will);
+        }
+    }
+
+    private async Task PublishAsync(Will will, TaskCompletionSource submitted)
+    {
+        if (will.ToPublication(messages, hub.Access.Find(will.User) ?? new User(will.User, [], [])) is { } publication)
+        {
+            await hub.Writer.Prepare(publication.Topic).WaitAsync(hub.Stopped);
+            PublishTicket ticket = await hub.Writer.SendAsync(publication, hub.Stopped);
+            submitted.SetResult();
+            hub.Writer.OnCertified(await ticket.Certified.WaitAsync(hub.Stopped));
+        }
+    }
+
+    /// <summary>A device may have moved to another gateway while this one was down, and its status there must stand.</summary>
+    private async Task<bool> IsOutdatedAsync(Will will)
+    {
+        string[] topics = hub.Names.Resolve(will.Name) is var (topic, _) ? [topic.Name] : [];
+        await hub.Topics.WaitUntilAsync(() => hub.Topics.AreReady(topics), hub.Stopped);
+        using (hub.State.Enter())
+        {
+            return will.IsRetained && hub.Retained.Find(will.Name) is { } status
+                && status.Publisher != hub.Client.Identity && status.Envelope.Time > will.Since;
+        }
+    }
+}
