@@ -41,7 +41,7 @@ public sealed class GatewayFuzzTests
             position.Set(new StreamId(Sha256.Hash([i])), new CursorPosition(new Sequence(i), MessagesTaken: 7));
         }
 
-        EventIds ids = new();
+        EventIds ids = EventIdsTests.Empty();
         string id = new EventIds.Source(ids, position).Current()!;
 
         Assert.Equal(position.Encode(), ids.Resolve(id, position)!.Encode());
@@ -73,14 +73,14 @@ public sealed class GatewayFuzzTests
             if (names.Resolve(name) is var (topic, subject))
             {
                 Assert.Equal(name, names.NameOf(topic, subject));
-                Assert.Contains(topic, names.SpannedBy(string.Join('/', name.Split('/').Select(level => _random.Next(2) == 0 ? level : "+"))));
+                Assert.Contains(topic.Name, names.SpannedBy(string.Join('/', name.Split('/').Select(level => _random.Next(2) == 0 ? level : "+"))));
             }
         }
     }
 
     private static int Count(byte[] bytes)
     {
-        (PacketCodec codec, ReadOnlySequence<byte> buffer, int count) = (new(), new(bytes), 0);
+        (PacketCodec codec, ReadOnlySequence<byte> buffer, int count) = (new(1 << 20), new(bytes), 0);
         while (codec.TryRead(ref buffer) is not null)
         {
             count++;

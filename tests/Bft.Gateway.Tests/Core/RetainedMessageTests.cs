@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
@@ -34,31 +33,30 @@ public sealed class RetainedMessageTests(GatewayCluster cluster)
     }
 
     [Fact]
-    public async Task The_file_of_a_topic_keeps_its_released_fields_and_an_older_file_without_positions_opens()
+    public async Task A_topic_file_of_the_first_version_without_positions_moves_into_the_log()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
-        await gateway.PublishAsOtherAsync(
-            Retained("a", "one", "bft-time=5000"), Retained("b", "two", "bft-time=5000"), Retained("expired", "x", "bft-expires=1000"));
-        await gateway.RestartAsync();
         await gateway.StopAsync();
-
-        string path = Assert.Single(Directory.GetFiles(gateway.StateFolder, "topic-*.1.json"));
-        JsonObject file = JsonNode.Parse(await File.ReadAllTextAsync(path))!.AsObject();
-        Assert.Equal(["topic", "cursor", "retained", "others", "links"], file.Select(field => field.Key));
-        Assert.Equal("", (string?)Assert.Single(file["others"]!.AsArray())!["payload"]);
-        string[] positions = ["incarnation", "sequence", "index", "timeMs", "isRepeat"];
-        foreach (JsonObject message in file["retained"]!.AsArray().Cast<JsonObject>())
-        {
-            Assert.Equal(["publisher", "subject", "contentType", "headers", "payload", .. positions], message.Select(field => field.Key));
-            Array.ForEach(positions, field => message.Remove(field));
-        }
-
-        Array.ForEach(["others", "links"], field => file.Remove(field));
-        await File.WriteAllTextAsync(path, JsonSerializer.Serialize(file));
+        await using BftClient other = cluster.Witnesses.Connect("other");
+        string[] names = ["a", "b"];
+        string path = Path.Combine(gateway.StateFolder, "topic-0.1.json");
+        File.Delete(Path.Combine(gateway.StateFolder, StateLog.Name));
+        await File.WriteAllTextAsync(path, JsonSerializer.Serialize(
+            new
+            {
+                Topic = gateway.Name,
+                Cursor = new Protocol.Receiving.Cursor(new(gateway.Name)).Encode(),
+                Retained = names.Select(name => Retained(name, "old", "bft-time=5000"))
+                    .Select(one => new { Publisher = other.Identity.ToString(), one.Subject, ContentType = "", one.Headers, one.Payload }),
+            },
+            JsonSerializerOptions.Web));
         await gateway.PublishAsOtherAsync(Retained("b", "read later", "bft-time=4000"));
-        await gateway.StartAsync();
 
-        Assert.Equal(["a=one", "b=read later"], await RetainedAsync(gateway));
+        await gateway.StartAsync();
+        await gateway.RestartAsync();
+
+        Assert.Equal(["a=old", "b=read later"], await RetainedAsync(gateway));
+        Assert.False(File.Exists(path));
     }
 
     [Fact]

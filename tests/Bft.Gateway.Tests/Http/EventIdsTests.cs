@@ -1,26 +1,26 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Bft.Gateway.Tests;
 
 public sealed class EventIdsTests
 {
-    [Theory]
-    [InlineData(8, true)]
-    [InlineData(9, false)]
-    public void An_id_survives_a_restart_only_with_up_to_eight_streams(int streams, bool survives)
+    [Fact]
+    public void An_id_whose_snapshot_was_lost_in_a_crash_goes_back_to_an_earlier_one_of_its_stream()
     {
-        Cursor position = PositionIn("t", streams);
-        string id = new EventIds.Source(new EventIds(), position).Current()!;
+        (EventIds ids, Cursor position) = (Empty(), PositionIn("t", 20));
+        string id = new EventIds.Source(ids, position).Current()!;
 
-        Assert.Equal(survives ? position.Encode() : null, new EventIds().Resolve(id, position)?.Encode());
+        Assert.Equal(position.Encode(), ids.Resolve(id.Replace("-0", "-3", StringComparison.Ordinal), position)!.Encode());
+        Assert.Null(Empty().Resolve(id, position));
     }
 
     [Fact]
     public void An_id_adds_to_its_snapshot_the_streams_that_have_moved_and_is_unknown_in_another_topic()
     {
-        (EventIds ids, Cursor position) = (new(), PositionIn("t", 20));
+        (EventIds ids, Cursor position) = (Empty(), PositionIn("t", 20));
         EventIds.Source source = new(ids, position);
         (string first, byte[] before) = (source.Current()!, position.Encode());
 
@@ -31,6 +31,16 @@ public sealed class EventIdsTests
         Assert.Equal(position.Encode(), ids.Resolve(source.Current()!, position)!.Encode());
         Assert.Equal(before, ids.Resolve(first, position)!.Encode());
         Assert.Null(ids.Resolve(first, PositionIn("other", 20)));
+    }
+
+    /// <summary>Returns ids whose store is never run, and so writes nothing.</summary>
+    internal static EventIds Empty()
+    {
+        string folder = Directory.CreateTempSubdirectory("bft-ids-").FullName;
+        using StateStore store = new(folder, NullLogger.Instance);
+        store.Open();
+        Directory.Delete(folder);
+        return new EventIds(store);
     }
 
     private static Cursor PositionIn(string topic, int streams)

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 
 namespace Bft.Gateway.Tests;
@@ -25,7 +26,8 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         Assert.Equal(HttpStatusCode.NoContent, await SendAsync(HttpMethod.Delete, "/cursors/c"));
         Assert.Equal(HttpStatusCode.NotFound, await SendAsync(HttpMethod.Delete, "/cursors/c"));
         Assert.Equal(HttpStatusCode.NotFound, await SendAsync(HttpMethod.Post, $"/cursors/c?id={events[0].Id}"));
-        Assert.Empty(Directory.GetFiles(gateway.StateFolder, "cursor-*"));
+        await gateway.StopAsync();
+        Assert.DoesNotContain("cursor", gateway.SavedKinds());
 
         async Task<string?> FirstAsync(string from) => (await ReadAsync(gateway, from, 1))[0].Data.GetProperty("payload").GetString();
 
@@ -54,10 +56,83 @@ public sealed class EventStreamTests(GatewayCluster cluster)
                 .Select(one => (one.Data.TryGetProperty("error", out JsonElement error) ? error : one.Data.GetProperty("payload")).GetString()));
     }
 
-    private static async Task<(string Id, JsonElement Data)[]> ReadAsync(LocalGateway gateway, string path, int count)
+    [Fact]
+    public async Task An_id_of_a_topic_with_many_streams_survives_a_restart_and_an_unknown_one_resets_an_EventSource()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        await using Client.BftClient other = cluster.Witnesses.Connect("other");
+        for (int i = 0; i < 10; i++)
+        {
+            await using Client.Publisher publisher = await other.OpenPublisherAsync(new(gateway.Name), new() { KeepJournal = false });
+            await publisher.PublishAsync(TestMessages.Of("", $"{i}"));
+        }
+
+        string path = $"/topics/{gateway.Name}", id = (await ReadAsync(gateway, path, 10))[^1].Id;
+        await gateway.RestartAsync();
+        await gateway.PostAsync(path, "new");
+
+        Assert.Equal("new", (await ReadAsync(gateway, $"{path}?lastEventId={id}", 1))[0].Data.GetProperty("payload").GetString());
+        Assert.Equal(HttpStatusCode.Gone, (await gateway.Http.GetAsync($"{path}?lastEventId=x")).StatusCode);
+        gateway.Http.DefaultRequestHeaders.Accept.Add(new("text/event-stream"));
+        Assert.Equal(
+            ["reset", "message"], (await ReadAsync(gateway, $"{path}?lastEventId=x", 2)).Select(one => one.Data.GetProperty("event").GetString()));
+    }
+
+    [Theory]
+    [InlineData("fx/+/usd", "fx/eur/usd")]
+    [InlineData("%2B%2F+%2Fusd", "fx/eur/usd")]
+    [InlineData("fx/%20/usd", "fx/ /usd")]
+    [InlineData("fx/a+b/%23", "fx/a b/usd")]
+    public async Task A_plus_sign_in_a_query_is_the_wildcard_where_it_is_a_whole_level(string filter, string first)
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        await gateway.PublishAsOtherAsync([.. new[] { "fx/eur", "fx/eur/usd", "fx/a b/usd", "fx/ /usd" }.Select(subject => TestMessages.Of(subject, "x"))]);
+
+        Assert.Equal(first, (await ReadAsync(gateway, $"/topics/{gateway.Name}?subject={filter}", 1))[0].Data.GetProperty("subject").GetString());
+    }
+
+    [ProgramFact("nginx")]
+    public async Task Events_pass_through_nginx_without_waiting_for_later_ones()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        string folder = Directory.CreateTempSubdirectory("bft-nginx-").FullName;
+        string temporary = string.Concat(new[] { "client_body", "proxy", "fastcgi", "uwsgi", "scgi" }.Select(kind => $"{kind}_temp_path {kind}; "));
+        await File.WriteAllTextAsync($"{folder}/conf", $$"""
+            daemon off; master_process off; pid pid; events {}
+            http { access_log off; {{temporary}} server { listen unix:{{folder}}/socket; location / { proxy_pass {{gateway.Http.BaseAddress}}; } } }
+            """);
+        using System.Diagnostics.Process nginx = System.Diagnostics.Process.Start("nginx", ["-p", folder, "-e", "log", "-c", "conf"]);
+        try
+        {
+            await gateway.PostAsync($"/topics/{gateway.Name}", "one");
+            await LocalGateway.UntilAsync(() => File.Exists($"{folder}/pid"));
+            using HttpClient proxied = new(new SocketsHttpHandler { UseProxy = false, MaxResponseDrainSize = 0, ConnectCallback = ConnectAsync });
+            proxied.BaseAddress = new Uri("http://localhost");
+
+            Assert.Equal("one", (await ReadAsync(proxied, $"/topics/{gateway.Name}", 1))[0].Data.GetProperty("payload").GetString());
+        }
+        finally
+        {
+            nginx.Kill();
+            await nginx.WaitForExitAsync();
+            Directory.Delete(folder, recursive: true);
+        }
+
+        async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+        {
+            Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+            await socket.ConnectAsync(new UnixDomainSocketEndPoint($"{folder}/socket"), cancellationToken);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+    }
+
+    private static Task<(string Id, JsonElement Data)[]> ReadAsync(LocalGateway gateway, string path, int count) =>
+        ReadAsync(gateway.Http, path, count);
+
+    private static async Task<(string Id, JsonElement Data)[]> ReadAsync(HttpClient http, string path, int count)
     {
         using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(2));
-        using StreamReader lines = new(await gateway.Http.GetStreamAsync(path, deadline.Token));
+        using StreamReader lines = new(await http.GetStreamAsync(path, deadline.Token));
         List<(string, JsonElement)> events = [];
         for (string id = ""; events.Count < count;)
         {

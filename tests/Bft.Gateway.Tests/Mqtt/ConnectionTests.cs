@@ -61,6 +61,7 @@ public sealed class ConnectionTests(GatewayCluster cluster)
         [
             ("30ffffff7f", 0x95), ("30ffffffff", 0x81), ("36", 0x81), ("3206000161000000", 0x82), ("30040001ff00", 0x81), ("300400010000", 0x81),
             ("300400012300", 0x90), ("300400016100", 0x90), ("300700016103230000", 0x94), ("10", 0x82), ("8203000100", 0x82), ("c00100", 0x81),
+            ("300b000867772d6261642f0900", 0x90),
         ];
         foreach ((string hex, int reason) in cases)
         {

@@ -53,6 +53,7 @@ public sealed class MessageMapTests(GatewayCluster cluster)
         await gateway.PublishAsOtherAsync(
             Of("a", "part", "bft-transfer=1", "bft-part=0"),
             Of("a", "manifest", "bft-transfer=1"),
+            Of("a\r", "no name"),
             Of("a", new string('x', 200)),
             Of("a", "last", "tab=\t", "mqtt-response-topic=#", "mqtt-qos=0", "kept=1", "bft-id=k"));
 
@@ -61,7 +62,26 @@ public sealed class MessageMapTests(GatewayCluster cluster)
         Assert.Equal(["kept=1", "bft-id=k", "bft-publisher=other"], PropertiesOf(got));
         await gateway.StopAsync();
         Assert.Single(gateway.Log.Split('\n'), line => line.Contains("(TooLarge)", StringComparison.Ordinal));
+        Assert.Contains("without its header 'tab'", gateway.Log, StringComparison.Ordinal);
+        Assert.Contains("has a wildcard or a control character", gateway.Log, StringComparison.Ordinal);
         Assert.Contains("exceeds the maximum packet size", gateway.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_CloudEvent_from_HTTP_has_the_attributes_of_the_MQTT_binding()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt reader = await gateway.ConnectAsync("reader");
+        await reader.SubscribeAsync($"{gateway.Name}/#");
+        using HttpRequestMessage post = new(HttpMethod.Post, $"/topics/{gateway.Name}") { Content = new StringContent("{}") };
+        string[] headers = ["ce-specversion=1.0", "ce-subject=Euro%20%E2%82%AC+", "ce-id=\"a\"", "ce-note=a%0Ab", "ce-bft-publisher=bank"];
+        Array.ForEach(headers, header => post.Headers.Add(header.Split('=')[0], header.Split('=')[1]));
+
+        (await gateway.Http.SendAsync(post)).EnsureSuccessStatusCode();
+
+        Assert.Equal(
+            ["specversion=1.0", "subject=Euro €+", "id=a", "note=a%0Ab", "ce-bft-publisher=bank", $"bft-publisher={gateway.Name}"],
+            PropertiesOf(await reader.ReadAsync<MqttPublishPacket>()));
     }
 
     [Fact]

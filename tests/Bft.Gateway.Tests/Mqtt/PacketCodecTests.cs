@@ -15,7 +15,7 @@ public sealed class PacketCodecTests
     public void A_packet_is_taken_only_when_its_last_byte_has_come(string hex, bool isV5)
     {
         byte[] bytes = Convert.FromHexString(hex);
-        PacketCodec codec = new();
+        PacketCodec codec = new(1 << 20);
         for (int length = 0; length < bytes.Length; length++)
         {
             ReadOnlySequence<byte> part = new(bytes, 0, length);
@@ -80,7 +80,7 @@ public sealed class PacketCodecTests
 
     private static PacketCodec ReadAll(string hex)
     {
-        (PacketCodec codec, ReadOnlySequence<byte> buffer) = (new(), new(Convert.FromHexString(hex)));
+        (PacketCodec codec, ReadOnlySequence<byte> buffer) = (new(1 << 20), new(Convert.FromHexString(hex)));
         while (!buffer.IsEmpty)
         {
             Assert.NotNull(codec.TryRead(ref buffer));

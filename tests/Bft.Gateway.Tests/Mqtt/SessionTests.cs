@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -63,8 +62,6 @@ public sealed class SessionTests(GatewayCluster cluster)
         }
 
         await gateway.StopAsync();
-        Assert.Equal(["clientId", "user", "expirySeconds", "offlineSince", "origin", "filters", "cursors"], FieldsOf("session-*.1.json"));
-        Assert.Equal(["filter", "cursors"], FieldsOf("group-*.1.json"));
         await gateway.PublishAsOtherAsync(TestMessages.Of("own", "a"), TestMessages.Of("other", "x"), TestMessages.Of("job", "b"));
         await gateway.StartAsync();
 
@@ -72,31 +69,32 @@ public sealed class SessionTests(GatewayCluster cluster)
         Assert.Equal(["a", "b"], new[] { await back.ReadTextAsync(), await back.ReadTextAsync() }.Order(StringComparer.Ordinal));
         using RawMqtt clean = await gateway.ConnectAsync("reader");
         Assert.False(clean.Answer.IsSessionPresent);
-        Assert.Empty(Directory.GetFiles(gateway.StateFolder, "session-*"));
         await gateway.StopAsync();
-        Assert.Empty(Directory.GetFiles(gateway.StateFolder, "group-*"));
-
-        IEnumerable<string> FieldsOf(string pattern) =>
-            JsonNode.Parse(File.ReadAllText(Directory.GetFiles(gateway.StateFolder, pattern).Single()))!.AsObject().Select(field => field.Key);
+        Assert.Equal(["served", "topic"], gateway.SavedKinds());
     }
 
     [Fact]
-    public async Task Damaged_files_are_logged_and_set_aside_and_the_gateway_starts()
+    public async Task Damaged_lines_and_files_are_logged_and_set_aside_and_the_gateway_starts()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
-        (await gateway.ConnectAsync("reader", isDurable: true)).Dispose();
+        foreach (string id in new[] { "damaged", "whole" })
+        {
+            using RawMqtt reader = await gateway.ConnectAsync(id, isDurable: true);
+            await reader.SubscribeAsync($"{gateway.Name}/#");
+        }
+
         await gateway.StopAsync();
-        string session = Directory.GetFiles(gateway.StateFolder, "session-*").Single();
-        string topic = Directory.GetFiles(gateway.StateFolder, "topic-*").Single();
-        await File.WriteAllTextAsync(session, "{\"clientId\":");
-        await File.WriteAllTextAsync(topic, (await File.ReadAllTextAsync(topic)).Replace("\"retained\":[]", "\"retained\":[{}]", StringComparison.Ordinal));
+        string log = Path.Combine(gateway.StateFolder, StateLog.Name), old = Path.Combine(gateway.StateFolder, "session-0.1.json");
+        await File.WriteAllTextAsync(log, (await File.ReadAllTextAsync(log)).Replace("session/damaged", "session/DAMAGED", StringComparison.Ordinal));
+        await File.WriteAllTextAsync(old, "{\"clientId\":");
 
         await gateway.StartAsync();
 
-        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
-        Assert.False(back.Answer.IsSessionPresent);
-        Assert.All([session, topic], path => Assert.True(File.Exists($"{path}.damaged")));
-        Assert.Contains($"Ignoring the damaged file {session}", gateway.Log, StringComparison.Ordinal);
+        using RawMqtt lost = await gateway.ConnectAsync("damaged", isDurable: true), kept = await gateway.ConnectAsync("whole", isDurable: true);
+        Assert.Equal((false, true), (lost.Answer.IsSessionPresent, kept.Answer.IsSessionPresent));
+        Assert.All([log, old], path => Assert.True(File.Exists($"{path}.damaged")));
+        Assert.Contains($"damaged lines of {log}", gateway.Log, StringComparison.Ordinal);
+        Assert.Contains($"Ignoring the damaged file {old}", gateway.Log, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -3,14 +3,21 @@ namespace Bft.Gateway.Tests;
 /// <summary>Four witnesses in this process. Each gateway gets a key of its own, and with it its own saved state.</summary>
 public sealed class GatewayCluster : IAsyncLifetime
 {
-    private const int GatewaysMax = 60;
+    private const int GatewaysMax = 80;
+
+    private static readonly string[] Clients = ["other", .. Enumerable.Range(1, GatewaysMax).Select(number => $"gw{number}")];
 
     private int _gateways;
 
     public BftTestCluster Witnesses { get; private set; } = null!;
 
     public async Task InitializeAsync() => Witnesses = await BftTestCluster.StartAsync(
-        new() { Clients = ["other", .. Enumerable.Range(1, GatewaysMax).Select(number => $"gw{number}")], Groups = [] });
+        new()
+        {
+            Clients = Clients,
+            Groups = ["workers", "others"],
+            Topics = [$"brief-*: {{publish: [{string.Join(", ", Clients)}], read: [{string.Join(", ", Clients)}], retainAge: 1s}}"],
+        });
 
     public async Task DisposeAsync() => await Witnesses.DisposeAsync();
 

@@ -32,6 +32,13 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
 
     public string StateFolder => Directory.GetDirectories(Path.Combine(_client.DataDirectory!, "gateway")).Single();
 
+    /// <summary>Returns the kinds of values that a stopped gateway has saved.</summary>
+    public string[] SavedKinds()
+    {
+        using StateLog log = new(StateFolder);
+        return [.. log.Read().Keys.Select(key => key.Split('/')[0]).Distinct().Order(StringComparer.Ordinal)];
+    }
+
     public static async Task UntilAsync(Func<bool> isMet)
     {
         using CancellationTokenSource deadline = new(Deadline);
@@ -57,7 +64,7 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
             BaseAddress = new Uri(addresses["http"].Value),
         };
 
-        MatchCollection Starts() => Regex.Matches(Log, @"ready on (?<http>\S+) and mqtt://127.0.0.1:(?<mqtt>\d+)");
+        MatchCollection Starts() => Regex.Matches(Log, @"(?:ready|Listening) on (?<http>\S+) and mqtts?://127.0.0.1:(?<mqtt>\d+)");
     }
 
     public async Task StopAsync()
@@ -78,6 +85,15 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         await StartAsync();
     }
 
+    public Task LogsAsync(string words, int times = 1) => UntilAsync(() => Log.Split(words).Length > times);
+
+    public async Task<HttpStatusCode> PostAsync(string path, string body = "")
+    {
+        using StringContent content = new(body);
+        using HttpResponseMessage answer = await Http.PostAsync(path, content);
+        return answer.StatusCode;
+    }
+
     public Task<RawMqtt> ConnectAsync(string id, bool isDurable = false, Action<MqttConnectPacket>? change = null) =>
         RawMqtt.ConnectAsync(this, id, isDurable, change);
 
@@ -90,10 +106,12 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
     }
 
     /// <summary>Publishes in the gateway's topic with another key.</summary>
-    public async Task PublishAsOtherAsync(params Message[] messages)
+    public async Task PublishAsOtherAsync(params Message[] messages) => await PublishAsOtherAsync(name, messages);
+
+    public async Task PublishAsOtherAsync(string topic, params Message[] messages)
     {
         await using BftClient other = cluster.Connect("other");
-        await using Publisher publisher = await other.OpenPublisherAsync(new Topic(name));
+        await using Publisher publisher = await other.OpenPublisherAsync(new Topic(topic));
         await (await publisher.SendManyAsync(messages)).Certified.WaitAsync(Deadline);
     }
 

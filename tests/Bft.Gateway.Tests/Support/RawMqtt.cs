@@ -15,19 +15,21 @@ internal interface IMqttServer
     int MqttPort { get; }
 }
 
-/// <summary>An MQTT 5 client that sends only what a test tells it to.</summary>
-internal sealed class RawMqtt : IDisposable
+/// <summary>An MQTT client that sends only what a test tells it to.</summary>
+internal sealed class RawMqtt(bool isV5) : IDisposable
 {
     private readonly TcpClient _socket = new() { NoDelay = true };
-    private readonly MqttPacketFormatterAdapter _formatter = new(MqttProtocolVersion.V500, new MqttBufferWriter(256, 4096));
+    private readonly MqttPacketFormatterAdapter _formatter =
+        new(isV5 ? MqttProtocolVersion.V500 : MqttProtocolVersion.V311, new MqttBufferWriter(256, 4096));
     private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(3));
     private BufferedStream _input = null!;
 
     public MqttConnAckPacket Answer { get; private set; } = null!;
 
-    public static async Task<RawMqtt> ConnectAsync(IMqttServer gateway, string id, bool isDurable = false, Action<MqttConnectPacket>? change = null)
+    public static async Task<RawMqtt> ConnectAsync(
+        IMqttServer gateway, string id, bool isDurable = false, Action<MqttConnectPacket>? change = null, bool isV5 = true)
     {
-        RawMqtt client = new();
+        RawMqtt client = new(isV5);
         await client._socket.ConnectAsync(IPAddress.Loopback, gateway.MqttPort);
         client._input = new BufferedStream(client._socket.GetStream());
         MqttConnectPacket connect = new() { ClientId = id, CleanSession = !isDurable, SessionExpiryInterval = isDurable ? 3600u : 0, RequestProblemInformation = true };
@@ -65,7 +67,22 @@ internal sealed class RawMqtt : IDisposable
         return (await ReadAsync<MqttPubAckPacket>()).ReasonCode;
     }
 
-    public async Task<T> ReadAsync<T>()
+    public void EndOutput() => _socket.Client.Shutdown(SocketShutdown.Send);
+
+    /// <summary>Closes as the kernel does for a process that dies with unread input.</summary>
+    public void Reset()
+    {
+        _socket.Client.Close(0);
+        Dispose();
+    }
+
+    /// <summary>Discards the input until the server closes the connection.</summary>
+    public async Task WhenClosedAsync() =>
+        Assert.True(await Record.ExceptionAsync(() => _input.CopyToAsync(Stream.Null, _deadline.Token)) is null or IOException);
+
+    public async Task<T> ReadAsync<T>() => Assert.IsType<T>(await ReadAnyAsync());
+
+    public async Task<MqttPacket> ReadAnyAsync()
     {
         byte[] one = new byte[1];
         await _input.ReadExactlyAsync(one, _deadline.Token);
@@ -78,7 +95,7 @@ internal sealed class RawMqtt : IDisposable
 
         byte[] body = new byte[length];
         await _input.ReadExactlyAsync(body, _deadline.Token);
-        return Assert.IsType<T>(_formatter.Decode(new ReceivedMqttPacket(head, body, length + 2)));
+        return _formatter.Decode(new ReceivedMqttPacket(head, body, length + 2));
     }
 
     public void Dispose()

@@ -13,6 +13,29 @@ internal static class TestMessages
         Headers = [.. headers.Select(pair => pair.Split('=')).Select(pair => new MessageHeader(pair[0], Encoding.UTF8.GetBytes(pair[1])))],
     };
 
+    public static Action<MqttConnectPacket> Will(string name, string text) => connect =>
+    {
+        (connect.WillFlag, connect.WillTopic, connect.WillMessage) = (true, name, Encoding.UTF8.GetBytes(text));
+        (connect.WillRetain, connect.WillQoS) = (true, MQTTnet.Protocol.MqttQualityOfServiceLevel.AtLeastOnce);
+    };
+
+    public static Action<MqttConnectPacket> Login(string name, string password) =>
+        connect => (connect.Username, connect.Password) = (name, Encoding.UTF8.GetBytes(password));
+
+    /// <summary>Reads and acknowledges so many messages, and returns their texts.</summary>
+    public static async Task<List<string>> TakeAsync(this RawMqtt client, int count)
+    {
+        List<string> texts = [];
+        while (texts.Count < count)
+        {
+            MqttPublishPacket message = await client.ReadAsync<MqttPublishPacket>();
+            texts.Add(RawMqtt.TextOf(message));
+            await (message.PacketIdentifier == 0 ? Task.CompletedTask : client.AckAsync(message));
+        }
+
+        return texts;
+    }
+
     public static MqttUserProperty Property(string name, string value) => new(name, Encoding.UTF8.GetBytes(value).AsMemory());
 
     public static string[] PropertiesOf(MqttPublishPacket packet) =>

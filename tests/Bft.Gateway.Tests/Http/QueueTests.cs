@@ -1,0 +1,67 @@
+using System.Net;
+using System.Text.Json;
+using Bft.Messaging;
+using static Bft.Gateway.Tests.TestMessages;
+
+namespace Bft.Gateway.Tests;
+
+[Collection(GatewayClusterCollection.Name)]
+public sealed class QueueTests(GatewayCluster cluster)
+{
+    [Fact]
+    public async Task Jobs_are_fetched_acknowledged_given_back_and_refused_and_the_progress_survives_a_restart()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        string queue = $"/queues/{gateway.Name}?group=workers&ackWait=10m";
+        await gateway.PublishAsOtherAsync(Of("", "done"), Of("", "again"), Of("", "bad"), Of("", "open"));
+        Dictionary<string, JsonElement> jobs = [];
+        while (jobs.Count < 4)
+        {
+            Array.ForEach(await FetchAsync(gateway, $"{queue}&count=10"), job => jobs.Add(Text(job, "payload"), job));
+        }
+
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync($"{queue}&timeout=50ms"));
+        Assert.Equal(HttpStatusCode.Conflict, await gateway.PostAsync($"{queue}&maxDeliver=2"));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync(Text(jobs["done"], "ack")));
+        Assert.Equal(HttpStatusCode.Gone, await gateway.PostAsync(Text(jobs["done"], "nak")));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync($"/jobs/{Text(jobs["open"], "job")}/progress"));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync($"/jobs/{Text(jobs["bad"], "job")}/term?reason=broken"));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync($"{Text(jobs["again"], "nak")}?delay=10ms"));
+        JsonElement again = Assert.Single(await FetchAsync(gateway, queue));
+        Assert.Equal(("again", 2), (Text(again, "payload"), again.GetProperty("deliveries").GetInt32()));
+        await gateway.PostAsync(Text(again, "ack"));
+        await gateway.RestartAsync();
+
+        Assert.Equal(HttpStatusCode.Gone, await gateway.PostAsync(Text(jobs["open"], "ack")));
+        Assert.Equal("open", Text(Assert.Single(await FetchAsync(gateway, $"{queue}&count=10")), "payload"));
+        await using MessageBus bus = cluster.Witnesses.CreateBus("other");
+        Assert.Equal("bad"u8.ToArray(), (await bus.ReadAsync("dead/workers").FirstAsync()).Payload.ToArray());
+    }
+
+    [Fact]
+    public async Task A_job_comes_again_after_its_time_and_a_queue_makes_room_only_when_it_is_idle()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(
+            options => options with { Root = new("queue-second"), Limits = new() { Queues = 1 } });
+        string queue = $"/queues/{gateway.Name}?group=others&ackWait=3s&maxDeliver=1000", second = "/queues/queue-second?group=others&timeout=50ms";
+        await gateway.PublishAsOtherAsync(Of("", "slow"));
+
+        JsonElement late = Assert.Single(await FetchAsync(gateway, queue)), again = Assert.Single(await FetchAsync(gateway, queue));
+
+        Assert.True(again.GetProperty("redelivery").GetBoolean());
+        Assert.Equal(HttpStatusCode.TooManyRequests, await gateway.PostAsync(second));
+        Assert.Equal(HttpStatusCode.Gone, await gateway.PostAsync(Text(late, "ack")));
+        await gateway.PostAsync(Text(again, "ack"));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync(second));
+        Assert.Equal(HttpStatusCode.BadRequest, await gateway.PostAsync($"/queues/{gateway.Name}"));
+        Assert.Equal(HttpStatusCode.NotFound, await gateway.PostAsync("/queues/unserved?group=others"));
+    }
+
+    private static string Text(JsonElement job, string field) => job.GetProperty(field).GetString()!;
+
+    private static async Task<JsonElement[]> FetchAsync(LocalGateway gateway, string path)
+    {
+        using HttpResponseMessage answer = await gateway.Http.PostAsync($"{path}&timeout=90s", null);
+        return [.. JsonElement.Parse(await answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync()).GetProperty("jobs").EnumerateArray()];
+    }
+}

@@ -1,0 +1,149 @@
+using MQTTnet.Packets;
+using static Bft.Gateway.Tests.TestMessages;
+
+namespace Bft.Gateway.Tests;
+
+/// <summary>Nothing that a connection causes overtakes what it has sent before.</summary>
+[Collection(GatewayClusterCollection.Name)]
+public sealed class OrderTests(GatewayCluster cluster)
+{
+    private const int Devices = 50;
+
+    [Theory]
+    [InlineData("order-same", "order-same")]
+    [InlineData("order-data", "order-status")]
+    public async Task A_will_follows_the_last_messages_of_a_connection_that_is_reset(string data, string status)
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [.. new[] { data, status }.Distinct().Select(name => new Protocol.Model.Topic(name))] });
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher");
+        await watcher.SubscribeAsync("#");
+
+        await Task.WhenAll(Enumerable.Range(0, Devices).Select(async i =>
+        {
+            RawMqtt device = await gateway.ConnectAsync($"device{i}", change: Will($"{status}/{i}", $"{i} offline"));
+            await device.SendAsync(RawMqtt.Publish($"{data}/{i}", $"{i} online"));
+            await (i % 2 == 0 ? Task.CompletedTask : device.SendAsync(new MqttDisconnectPacket()));
+            device.Reset();
+        }));
+
+        ILookup<string, string> seen = (await watcher.TakeAsync(Devices * 3 / 2)).ToLookup(text => text.Split(' ')[0], text => text.Split(' ')[1]);
+        Assert.All(Enumerable.Range(0, Devices), i => Assert.Equal(i % 2 == 0 ? ["online", "offline"] : ["online"], seen[$"{i}"]));
+    }
+
+    [Fact]
+    public async Task A_takeover_comes_after_the_old_connections_messages_and_its_will()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher");
+        await watcher.SubscribeAsync("#");
+        List<RawMqtt> connections = [];
+
+        for (int i = 0; i < Devices; i++)
+        {
+            connections.Add(await gateway.ConnectAsync("device", change: Will($"{gateway.Name}/status", $"offline {i}")));
+            await connections[i].SendAsync(gateway.Packet("status", $"online {i}", isRetained: true));
+        }
+
+        Assert.Equal(
+            Enumerable.Range(0, Devices).SelectMany(i => new[] { $"online {i}", $"offline {i}" }).SkipLast(1),
+            await watcher.TakeAsync((2 * Devices) - 1));
+        connections.ForEach(connection => connection.Dispose());
+    }
+
+    [Fact]
+    public async Task A_subscription_begins_and_ends_between_the_messages_that_its_connection_has_sent()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt client = await gateway.ConnectAsync("client");
+        string name = $"{gateway.Name}/a";
+        MqttPacket[] packets =
+        [
+            RawMqtt.Publish(name, "before", 0, 0), new MqttSubscribePacket { PacketIdentifier = 1, TopicFilters = [new() { Topic = name }] },
+            RawMqtt.Publish(name, "between", 0, 0), new MqttUnsubscribePacket { PacketIdentifier = 2, TopicFilters = [name] },
+            RawMqtt.Publish(name, "after", 0, 0), new MqttSubscribePacket { PacketIdentifier = 3, TopicFilters = [new() { Topic = name }] },
+            RawMqtt.Publish(name, "end", 0, 0),
+        ];
+
+        foreach (MqttPacket packet in packets)
+        {
+            await client.SendAsync(packet);
+        }
+
+        List<string> texts = [];
+        while (!texts.Contains("end"))
+        {
+            texts.AddRange(await client.ReadAnyAsync() is MqttPublishPacket message ? [RawMqtt.TextOf(message)] : []);
+        }
+
+        Assert.Equal(["between", "end"], texts);
+    }
+
+    [Fact]
+    public async Task A_message_at_QoS_2_that_is_repeated_after_a_restart_counts_once()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using (RawMqtt first = await gateway.ConnectAsync("writer", isDurable: true))
+        {
+            await first.SendAsync(RawMqtt.Publish(gateway.Name, "once", qos: 2));
+            await first.ReadAsync<MqttPubRecPacket>();
+            await gateway.RestartAsync();
+        }
+
+        using RawMqtt reader = await gateway.ConnectAsync("reader"), writer = await gateway.ConnectAsync("writer", isDurable: true);
+        await reader.SubscribeAsync("#");
+        await writer.SendAsync(RawMqtt.Publish(gateway.Name, "once", qos: 2));
+        await writer.ReadAsync<MqttPubRecPacket>();
+        await writer.PublishAsync(RawMqtt.Publish(gateway.Name, "next", id: 2));
+
+        Assert.Equal("next", await reader.ReadTextAsync());
+    }
+
+    [Fact]
+    public async Task After_a_crash_the_wills_are_published_unless_the_device_has_reported_elsewhere()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt dead = await gateway.ConnectAsync("dead", change: Will($"{gateway.Name}/dead", "offline"));
+        using RawMqtt moved = await gateway.ConnectAsync("moved", change: Will($"{gateway.Name}/moved", "offline"));
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher", isDurable: true);
+        await watcher.SubscribeAsync("#");
+        string path = Path.Combine(gateway.StateFolder, StateLog.Name);
+        byte[] atCrash = await File.ReadAllBytesAsync(path);
+        foreach (RawMqtt device in new[] { dead, moved })
+        {
+            await device.SendAsync(new MqttDisconnectPacket());
+            await device.WhenClosedAsync();
+        }
+
+        await gateway.StopAsync();
+        await File.WriteAllBytesAsync(path, atCrash);
+        long later = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + 1;
+        await gateway.PublishAsOtherAsync(Of("moved", "online", "mqtt-retain=1", $"bft-time={later}"));
+        await gateway.StartAsync();
+
+        using RawMqtt back = await gateway.ConnectAsync("watcher", isDurable: true);
+        Assert.Equal(["online", "offline"], await back.TakeAsync(2));
+        await back.PingAsync();
+        await gateway.StopAsync();
+        Assert.Empty(gateway.SavedKinds().Intersect(["will", "delivery"]));
+    }
+
+    [ProgramFact("mosquitto")]
+    public async Task A_Mosquitto_bridge_works_with_its_defaults_and_gets_no_echo()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt far = await gateway.ConnectAsync("far");
+        await far.PublishAsync(gateway.Packet("kept", "retained", isRetained: true));
+        await using Mosquitto site = await new Mosquitto(
+            "connection up", $"address 127.0.0.1:{gateway.MqttPort}", $"topic {gateway.Name}/# both 1").StartAsync();
+        using RawMqtt near = await RawMqtt.ConnectAsync(site, "near"), sensor = await RawMqtt.ConnectAsync(site, "sensor");
+        await near.SubscribeAsync($"{gateway.Name}/#");
+        Assert.Equal(["retained"], await near.TakeAsync(1));
+        await far.SubscribeAsync($"{gateway.Name}/up");
+
+        await sensor.PublishAsync(gateway.Packet("up", "from the site"));
+        Assert.Equal(["from the site"], await far.TakeAsync(1));
+        await far.PublishAsync(gateway.Packet("down", "from afar"));
+
+        Assert.Equal(["from the site", "from afar"], await near.TakeAsync(2));
+    }
+}
