@@ -120,7 +120,7 @@ public sealed record EdgeLimits
 
     /// <summary>
     /// The maximum rate of HTTP/2 control frames and nearly empty DATA frames on an authenticated connection. A burst
-    /// may use five seconds' worth at once.
+    /// may use five seconds' worth at once. Up to four such frames for each DATA frame that the witness sends are free.
     /// </summary>
     /// <value>The default is 5,000 per second.</value>
     public int FramesPerSecond { get; init; } = 5000;

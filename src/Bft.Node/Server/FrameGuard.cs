@@ -11,13 +11,13 @@ namespace Bft.Node;
 /// </remarks>
 internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLimits limits) : TappedReader(inner)
 {
+    /// <summary>A DATA frame below this is not worth its head. Unit: bytes.</summary>
+    public const int TinyData = 32;
+
     private const int PrefaceLength = 24;
 
     /// <summary>What Kestrel's settings announce (SETTINGS_MAX_FRAME_SIZE). Unit: bytes.</summary>
     private const int FrameBytesMax = 16 * 1024;
-
-    /// <summary>A DATA frame below this is not worth its head. Unit: bytes.</summary>
-    private const int TinyData = 32;
 
     private readonly byte[] _head = new byte[Http2FrameHead.Length];
     private readonly FrameBudget _budget = new(limits);
@@ -94,7 +94,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
         }
 
         bool isFilled = type == Http2FrameType.Data && length >= TinyData + (_padded is null ? 0 : byte.MaxValue);
-        if (!isFilled && !_budget.TryTake(state.IsKnown, Environment.TickCount64))
+        if (!isFilled && !_budget.TryTake(state.IsKnown, state.Windows?.FilledFrames ?? 0, Environment.TickCount64))
         {
             state.Expel("sent too many HTTP/2 frames without content");
         }

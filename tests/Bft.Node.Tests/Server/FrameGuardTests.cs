@@ -13,6 +13,7 @@ public sealed class FrameGuardTests
     private const byte Headers = 1;
     private const byte ResetStream = 3;
     private const byte Ping = 6;
+    private const byte WindowUpdate = 8;
     private static readonly EdgeLimits Limits = EdgeLimits.Default with { StrangerFramesPerSecond = 2, FramesPerSecond = 20, StrangerBytesMax = 100_000 };
     private readonly ConnectionLimiter _limiter = new(Limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
     private readonly DefaultConnectionContext _connection = new();
@@ -97,6 +98,44 @@ public sealed class FrameGuardTests
         Assert.True(ConnectionState.IsGone);
     }
 
+    [Theory]
+    [InlineData(true, 16_384, false)]
+    [InlineData(true, 32, false)]
+    [InlineData(true, 1, true)]
+    [InlineData(false, 16_384, true)]
+    public async Task A_client_may_answer_each_filled_frame_with_control_frames(bool isKnown, int length, bool isOver)
+    {
+        Assert.True(!isKnown || _limiter.TryAdmit(ConnectionState, new PublicKey(new byte[PublicKey.Length]), out _));
+        for (int i = 0; i < 2000; i++)
+        {
+            await SendAsync(length);
+            Write(Ping, 0, 8);
+            Write(WindowUpdate, 0, 4);
+            Write(WindowUpdate, 1, 4);
+            await ReadAsync(100_000);
+        }
+
+        Assert.Equal(isOver, ConnectionState.IsGone);
+    }
+
+    [Fact]
+    public async Task A_long_download_does_not_pay_for_a_flood_after_it()
+    {
+        Assert.True(_limiter.TryAdmit(ConnectionState, new PublicKey(new byte[PublicKey.Length]), out _));
+        for (int i = 0; i < 2000; i++)
+        {
+            await SendAsync(1000);
+        }
+
+        for (int i = 0; i < 2000; i++)
+        {
+            Write(Ping, 0, 8);
+        }
+
+        await ReadAsync(100_000);
+        Assert.True(ConnectionState.IsGone);
+    }
+
     [Fact]
     public async Task Streams_that_nobody_serves_are_bounded()
     {
@@ -137,13 +176,27 @@ public sealed class FrameGuardTests
         Assert.Equal(500, _limiter.UnreadBytes);
     }
 
-    private void Write(byte type, int stream, int length)
+    private static byte[] Frame(byte type, int stream, int length)
     {
         byte[] frame = new byte[9 + length];
         BinaryPrimitives.WriteInt32BigEndian(frame, length << 8);
         frame[3] = type;
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(5), stream);
-        _pipe.Writer.Write(frame);
+        return frame;
+    }
+
+    private void Write(byte type, int stream, int length) => _pipe.Writer.Write(Frame(type, stream, length));
+
+    /// <summary>Sends a DATA frame to the caller, as Kestrel does.</summary>
+    private async Task SendAsync(int length)
+    {
+        if (ConnectionState.Windows is null)
+        {
+            ConnectionState.Windows = new WindowWriter(Limits.StreamWindowBytes, new BlockPool());
+            _ = ConnectionState.Windows.CopyToAsync(Stream.Null);
+        }
+
+        await ConnectionState.Windows.Writer.WriteAsync(Frame(Data, 1, length));
     }
 
     /// <summary>As Kestrel reads: everything that came, in pieces; now and then it leaves some for later.</summary>

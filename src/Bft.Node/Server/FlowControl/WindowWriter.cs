@@ -28,10 +28,18 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     private int _isPingDue;
     private volatile bool _hasCredits;
     private long _restOfFrame;
+    private long _filledFrames;
+    private int _delayedWrites;
     private bool _isInHeaders;
 
     /// <summary>Kestrel writes here.</summary>
     public PipeWriter Writer => _frames.Writer;
+
+    /// <summary>The DATA frames sent so far. Tiny ones do not count, because a caller can force them with a tiny window.</summary>
+    public long FilledFrames => Volatile.Read(ref _filledFrames);
+
+    /// <summary>The writes that had to wait for the line and then ended. It rises while a full line is moving.</summary>
+    public int DelayedWrites => Volatile.Read(ref _delayedWrites);
 
     /// <summary>Lets a caller send more on one call. Any thread may call it.</summary>
     public void Grant(int stream, int bytes)
@@ -134,6 +142,10 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
             {
                 dropped = reader.Remaining < length ? 0 : length;
                 return reader.Consumed;
+            }
+            else if (frame is { Type: Http2FrameType.Data, PayloadLength: >= FrameGuard.TinyData })
+            {
+                Volatile.Write(ref _filledFrames, _filledFrames + 1);
             }
 
             // No other frame may come between the frames of one header block.
