@@ -2,6 +2,7 @@ using System.IO.Compression;
 using System.Net;
 using System.Net.Http.Headers;
 using Bft.Node.Tests.Support;
+using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
@@ -36,6 +37,21 @@ public sealed class GrpcServerTests : IAsyncLifetime
 
         await _cluster[0].StopAsync();
         Assert.DoesNotContain("Exception", _cluster[0].Log, StringComparison.Ordinal);
+    }
+
+    /// <summary>The witness's own windows rely on Kestrel returning credit in time, which is no public contract.</summary>
+    [Fact]
+    public async Task One_call_carries_more_than_the_windows_that_Kestrel_is_given()
+    {
+        using TestPublisher publisher = await new TestPublisher(_cluster, topic: "unknown").ConnectAsync(0);
+        SignedBatch batch = publisher.Append(new string('x', 1 << 20));
+
+        // The witness refuses each batch, so the test needs no disk and sees that all of them were read.
+        for (long sent = 0; sent <= EdgeLimits.Default.ConnectionWindowBytes; sent += batch.Body.Length)
+        {
+            await publisher.SendAsync(batch);
+            await publisher.Calls[0].NextAsync<RefusalFrame>();
+        }
     }
 
     [Fact]
