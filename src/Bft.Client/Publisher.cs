@@ -118,11 +118,11 @@ public sealed class Publisher : IPublisher
     private AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket)
     {
         AddOutcome outcome = _options.PropagateTraceContext
-            ? _filler.TryAdd(Telemetry.WithTraceContext(message), keepBody, out ticket)
-            : _filler.TryAdd(message, keepBody, out ticket);
+            ? _filler.TryAdd(Telemetry.WithTraceContext(message), keepBody, out ticket, out PendingBatch? batch)
+            : _filler.TryAdd(message, keepBody, out ticket, out batch);
         if (outcome == AddOutcome.AddedFirst && ticket.Position == 0)
         {
-            ClientTelemetry.OnBatchBegun(Topic, ticket.Certified);
+            ClientTelemetry.OnBatchBegun(Topic, batch!);
         }
 
         return outcome;

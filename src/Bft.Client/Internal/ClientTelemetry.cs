@@ -10,7 +10,7 @@ internal static class ClientTelemetry
     private static readonly Meter Meter = new(Telemetry.SourceName);
 
     private static readonly Counter<long> Sent = Meter.CreateCounter<long>(
-        "messaging.client.sent.messages", "{message}", "Messages that were certified.");
+        "messaging.client.sent.messages", "{message}", "Messages that were certified, or that failed with the error.type.");
 
     private static readonly Counter<long> Consumed = Meter.CreateCounter<long>(
         "messaging.client.consumed.messages", "{message}", "Messages that were verified and delivered to the application.");
@@ -26,11 +26,11 @@ internal static class ClientTelemetry
     public static ActivitySource Source { get; } = new(Telemetry.SourceName);
 
     /// <summary>Call it for the first message of each batch.</summary>
-    public static void OnBatchBegun(Topic topic, Task<CertifiedBatch> certified)
+    public static void OnBatchBegun(Topic topic, PendingBatch batch)
     {
         if (Sent.Enabled || Duration.Enabled || Source.HasListeners())
         {
-            _ = MeasureAsync(topic, certified);
+            _ = MeasureAsync(topic, batch);
         }
     }
 
@@ -68,19 +68,20 @@ internal static class ClientTelemetry
         { "messaging.destination.name", topic.Name },
     };
 
-    private static async Task MeasureAsync(Topic topic, Task<CertifiedBatch> certified)
+    private static async Task MeasureAsync(Topic topic, PendingBatch pending)
     {
         (long begun, TagList tags) = (Stopwatch.GetTimestamp(), TagsOf(topic, "send"));
         using Activity? span = Source.StartActivity($"send {topic}", ActivityKind.Client, default(ActivityContext), tags);
         try
         {
-            CertifiedBatch batch = await certified.ConfigureAwait(false);
+            CertifiedBatch batch = await pending.Certified.ConfigureAwait(false);
             Sent.Add(batch.MessageCount, tags);
             Describe(span, batch.Header, batch.Sequence, batch.MessageCount);
         }
         catch (Exception error)
         {
             tags.Add("error.type", error.GetType().FullName);
+            Sent.Add(pending.MessageCount, tags);
             span?.SetTag("error.type", error.GetType().FullName).SetStatus(ActivityStatusCode.Error, error.Message);
         }
 

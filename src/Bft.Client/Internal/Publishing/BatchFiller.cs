@@ -74,9 +74,12 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
 
     /// <exception cref="ArgumentException">No batch of this cluster can hold the message.</exception>
     /// <exception cref="PublishException">The publisher has ended.</exception>
-    public AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket)
+    public AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket) => TryAdd(message, keepBody, out ticket, out _);
+
+    /// <summary>Also gives the batch that took the message, or null if there was no room.</summary>
+    public AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket, out PendingBatch? batch)
     {
-        ticket = default;
+        (ticket, batch) = (default, null);
         if (WhyIllegal(message) is { } reason)
         {
             throw new ArgumentException(reason, nameof(message));
@@ -110,10 +113,10 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
                 _builder.TryAdd(message);
             }
 
-            _pending ??= _last = new PendingBatch(GiveBack);
+            batch = _pending ??= _last = new PendingBatch(GiveBack);
             _pending.IsBodyKept |= keepBody;
             ticket = new PublishTicket(_pending.Certified, position);
-            _count = position + 1;
+            _count = _pending.MessageCount = position + 1;
             int length = _builder.BodyLength;
             if (length - _pending.HeldBytes >= HeldStep)
             {

@@ -8,6 +8,9 @@ internal sealed class PendingBatch(Action<PendingBatch> onOver)
 
     public Task<CertifiedBatch> Certified => _certified.Task;
 
+    /// <summary>The messages in it. Written before the batch is sealed.</summary>
+    public int MessageCount { get; set; }
+
     /// <summary>Somebody may ask for a receipt, so the body is kept. Written before the batch is sealed.</summary>
     public bool IsBodyKept { get; set; }
 
