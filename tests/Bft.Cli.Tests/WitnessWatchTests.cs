@@ -2,6 +2,7 @@ using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Tests.Support;
 using Bft.Client;
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
@@ -11,6 +12,7 @@ public sealed class WitnessWatchTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
     private readonly Interruption _interruption = new();
+    private readonly List<string> _notes = [];
 
     public void Dispose()
     {
@@ -48,10 +50,40 @@ public sealed class WitnessWatchTests : IDisposable
         Assert.Equal(answering, watch.Answering);
     }
 
+    [Fact]
+    public void Each_new_cause_of_an_outage_is_noted_once()
+    {
+        WitnessWatch watch = WatchOfFour();
+
+        foreach (string reason in (string[])["Connection refused.", "Connection refused.", "The key is not listed."])
+        {
+            watch.On(new WitnessLost(new WitnessIndex(1), reason));
+        }
+
+        Assert.Equal(
+            ["Lost the connection to witness 1: Connection refused.", "Witness 1 is still unavailable: The key is not listed."], _notes);
+    }
+
+    [Fact]
+    public void Each_new_wrong_pin_is_noted_once()
+    {
+        WitnessWatch watch = WatchOfFour();
+
+        foreach (byte key in (byte[])[1, 1, 2])
+        {
+            watch.On(new WrongPin(new WitnessIndex(1), default, Sha256.Hash([key])));
+        }
+
+        Assert.Equal(2, _notes.Count);
+    }
+
     private WitnessWatch WatchOfFour()
     {
         Session session = new(new RootCommand { Options.Json, Options.Quiet }.Parse(["--quiet"]), _interruption);
-        WitnessWatch watch = new(session, _cluster.Folder.Load(), new EvidenceFolder(_cluster["evidence"]));
+        WitnessWatch watch = new(session, _cluster.Folder.Load(), new EvidenceFolder(_cluster["evidence"]))
+        {
+            NoteOutage = text => _notes.Add(text.ToString()),
+        };
         foreach (int witness in Enumerable.Range(0, 4))
         {
             watch.On(new WitnessReached(new WitnessIndex(witness)));

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
+using Bft.ServiceDefaults;
 
 namespace Bft.Cli.Clusters;
 
@@ -11,7 +13,8 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly ConcurrentDictionary<int, bool> _answering = new();
     private readonly ConcurrentDictionary<int, string> _problems = new();
     private readonly ConcurrentDictionary<int, ClockAhead> _holdingBack = new();
-    private readonly ConcurrentDictionary<int, bool> _wrongPins = new();
+    private readonly ConcurrentDictionary<int, FailureCauses> _wrongPins = new();
+    private readonly ConcurrentDictionary<int, FailureCauses> _outages = new(); // of the witnesses that were reported lost
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private int _everReached;
 
@@ -35,6 +38,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Is told, on any thread, what retention took from a subscription.</summary>
     public Action<SlotsSkipped> OnSkipped { get; set; } = static _ => { };
 
+    /// <summary>Prints that a witness was lost, or why it still is.</summary>
+    public Action<TerminalText> NoteOutage { get; init; } = session.Note;
+
     /// <summary>On any thread.</summary>
     public void On(ClientNotice notice)
     {
@@ -44,6 +50,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 Volatile.Write(ref _everReached, 1);
                 _answering[reached.Witness.Value] = true;
                 _wrongPins.TryRemove(reached.Witness.Value, out _);
+                _outages.TryRemove(reached.Witness.Value, out _);
                 if (_problems.TryRemove(reached.Witness.Value, out _))
                 {
                     session.Note($"Connected to witness {reached.Witness.Value} again.");
@@ -54,21 +61,16 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 Cluster = changed.Cluster;
                 _answering.Clear();
                 _problems.Clear();
+                _outages.Clear();
                 session.Note($"The committee has changed. Epoch {Cluster.Committee.Epoch.Value} has the witnesses {string.Join(", ", Cluster.Committee.Members)}.");
                 break;
             case WitnessLost { IsReached: true }:
                 break;
             case WitnessLost lost:
-                // Told of each new dial that fails; a person wants to know of the first one.
-                if (_answering.TryRemove(lost.Witness.Value, out _))
-                {
-                    session.Note($"Lost the connection to witness {lost.Witness.Value}: {Sentence(lost.Reason)}");
-                }
-
-                _problems[lost.Witness.Value] = lost.Reason;
+                OnLost(lost.Witness.Value, lost.Reason);
                 break;
-            case WrongPin wrong when _wrongPins.TryAdd(wrong.Witness.Value, true):
-                session.Note(
+            case WrongPin wrong when IsNews(_wrongPins, wrong.Witness.Value, wrong.Seen.ToString()):
+                NoteOutage(
                     $"Witness {wrong.Witness.Value} presented a TLS key with pin {wrong.Seen}, but cluster.yaml expects "
                     + $"{wrong.Expected}. Either its key was replaced and cluster.yaml needs the new pin, "
                     + "or the connection is being intercepted.");
@@ -140,6 +142,22 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 + "Correct this machine's clock and publish again."),
             _ => new CommandException(ExitCode.Timeout, $"{what} for {time}. Check `bft status`, or raise --timeout."),
         };
+    }
+
+    private static bool IsNews(ConcurrentDictionary<int, FailureCauses> causes, int witness, string reason) =>
+        causes.GetOrAdd(witness, static _ => new FailureCauses()).IsNews(reason, Environment.TickCount64);
+
+    /// <summary>The library reports each dial that fails. A person wants to know of the loss, and of each new cause.</summary>
+    private void OnLost(int witness, string reason)
+    {
+        bool wasAnswering = _answering.TryRemove(witness, out _);
+        if ((wasAnswering || _outages.ContainsKey(witness)) && IsNews(_outages, witness, reason))
+        {
+            string what = wasAnswering ? $"Lost the connection to witness {witness}" : $"Witness {witness} is still unavailable";
+            NoteOutage($"{what}: {Sentence(reason)}");
+        }
+
+        _problems[witness] = reason;
     }
 
     private string Missing() => string.Join(' ', Cluster.Witnesses

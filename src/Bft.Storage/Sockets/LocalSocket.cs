@@ -4,7 +4,7 @@ namespace Bft.Storage;
 
 /// <summary>A Unix socket as those see it who dial it, if it is on their host. Thread-safe.</summary>
 /// <param name="path">From the root on.</param>
-/// <param name="passOver">Told, once for each such socket, why it is there and is not dialled.</param>
+/// <param name="passOver">Told, once for each such socket and cause, why it is there and is not dialled.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LocalSocket(string path, Action<string> passOver)
 {
@@ -12,7 +12,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
     private static readonly TimeSpan Youth = TimeSpan.FromSeconds(2);
 
     private long _refused; // when the file was made that nobody, or somebody else, listens on
-    private long _told; // when the file was made of which it was said why it is not dialled
+    private Tuple<long, string>? _told; // the last cause that was reported, and when its file was made
 
     public string Path => path;
 
@@ -34,7 +34,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
         string? problem = !SocketPlace.IsGuarded(path, out _, out string? open) ? open
             : Posix.MayWrite(path) != 0 ? "this user has no permission to open the socket."
             : null;
-        if (problem is not null && Interlocked.Exchange(ref _told, made) != made)
+        if (problem is not null && Tuple.Create(made, problem) is var now && !now.Equals(Interlocked.Exchange(ref _told, now)))
         {
             passOver(problem);
         }

@@ -14,19 +14,35 @@ public sealed class DialFailuresTests
         DialFailures failures = new(1, new MessageLogger(lines.Add));
 
         failures.OnFailed("host:1", "refused", 0);
-        failures.OnFailed("host:1", "refused", DialFailures.RepeatMs - 1);
+        failures.OnFailed("host:1", "refused", FailureCauses.RepeatMs - 1);
         Assert.Equal(["Cannot reach peer 1 at host:1: refused"], lines);
 
         for (int i = 0; i < 100; i++)
         {
-            failures.OnFailed("host:1", $"words {i}", DialFailures.RepeatMs);
+            failures.OnFailed("host:1", $"words {i}", FailureCauses.RepeatMs);
         }
 
-        Assert.Equal(1 + DialFailures.LinesMax, lines.Count);
+        Assert.Equal(1 + FailureCauses.LinesMax, lines.Count);
 
         failures.OnConnected();
-        failures.OnFailed("host:1", "refused", DialFailures.RepeatMs);
-        Assert.Equal(2 + DialFailures.LinesMax, lines.Count);
+        failures.OnFailed("host:1", "refused", FailureCauses.RepeatMs);
+        Assert.Equal(2 + FailureCauses.LinesMax, lines.Count);
+    }
+
+    [Fact]
+    public void The_last_line_names_the_present_cause_also_if_it_returns_or_follows_many_others()
+    {
+        List<string> lines = [];
+        DialFailures failures = new(1, new MessageLogger(lines.Add));
+
+        foreach (string reason in (string[])["refused", "wrong pin", "refused", "timed out", "banned"])
+        {
+            failures.OnFailed("host:1", reason, 0);
+            Assert.EndsWith(reason, lines[^1], StringComparison.Ordinal);
+        }
+
+        failures.OnFailed("host:1", "another cluster", FailureCauses.PauseMs);
+        Assert.EndsWith("another cluster", lines[^1], StringComparison.Ordinal);
     }
 
     [Fact]

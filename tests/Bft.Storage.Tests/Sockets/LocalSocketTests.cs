@@ -81,6 +81,24 @@ public sealed class LocalSocketTests : IDisposable
         Assert.True(socket.IsThere());
     }
 
+    [Fact]
+    public void A_new_cause_for_the_same_socket_is_said_too()
+    {
+        string inner = Directory.CreateDirectory(Path.Combine(_folder, "inner")).FullName;
+        using Socket listener = Listen(Path.Combine(inner, "w0.sock"));
+        LocalSocket socket = new(Path.Combine(inner, "w0.sock"), _notes.Add);
+
+        foreach (string open in (string[])[inner, _folder])
+        {
+            UnixFileMode mode = File.GetUnixFileMode(open);
+            File.SetUnixFileMode(open, mode | UnixFileMode.OtherWrite);
+            Assert.False(socket.IsThere());
+            File.SetUnixFileMode(open, mode);
+        }
+
+        Assert.Equal(2, _notes.Count);
+    }
+
     [RootFact]
     public async Task One_that_somebody_else_listens_on_than_the_owner_of_its_folder_is_hung_up_on()
     {
