@@ -71,17 +71,18 @@ internal static class HostOptions
                 ExitCode.Usage, $"{source} must have the form http://HOST:PORT or http://USER:PASSWORD@HOST:PORT.");
     }
 
-    /// <summary>Returns the OpenTelemetry collector that the option or the standard variable names, or null.</summary>
+    /// <summary>Returns the OpenTelemetry collector that the option or the standard variables name, or null.</summary>
     /// <exception cref="CommandException">The option is not an HTTP address. A variable that is none only gets a warning.</exception>
     public static Uri? CollectorOf(Session session)
     {
         (string? value, string source) = ValueOf(session, Otlp, TelemetryExport.EndpointVariable);
+        bool hasOwnEndpoints = HasOwnEndpoints();
         if (string.IsNullOrWhiteSpace(value))
         {
-            return null;
+            return hasOwnEndpoints && !session.Has(Otlp) ? TelemetryExport.OwnEndpointsOnly : null;
         }
 
-        if (Uri.TryCreate(value, UriKind.Absolute, out Uri? collector) && collector.Scheme is "http" or "https")
+        if (TelemetryExport.ParseEndpoint(value) is { } collector)
         {
             return collector;
         }
@@ -99,6 +100,26 @@ internal static class HostOptions
             ExitCode.Usage, $"--data needs a directory, but '{PlainText.Escape(path)}' is a file."),
         var path => path,
     };
+
+    /// <summary>Whether a variable names the endpoint of one signal. It warns of each that names none.</summary>
+    private static bool HasOwnEndpoints()
+    {
+        bool hasAny = false;
+        foreach (string variable in TelemetryExport.SignalVariables)
+        {
+            string? value = Environment.GetEnvironmentVariable(variable);
+            if (TelemetryExport.ParseEndpoint(value) is not null)
+            {
+                hasAny = true;
+            }
+            else if (!string.IsNullOrWhiteSpace(value))
+            {
+                Session.Warn($"warning: {variable} is ignored, because it does not start with http:// or https://.");
+            }
+        }
+
+        return hasAny;
+    }
 
     private static (string? Value, string Source) ValueOf(Session session, Option<string?> option, string variable) =>
         session.Get(option) is { } given

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
@@ -12,6 +13,8 @@ internal sealed class TelemetryExport : IDisposable
 {
     public const string EndpointVariable = "OTEL_EXPORTER_OTLP_ENDPOINT";
 
+    private const string MetricsSignal = "METRICS";
+    private const string TracesSignal = "TRACES";
     private const string ClientSource = "Bft.Client";
     private const string WitnessSource = "Bft.Node";
 
@@ -20,7 +23,7 @@ internal sealed class TelemetryExport : IDisposable
 
     private readonly TracerProvider? _traces;
 
-    private TelemetryExport(string service, string? instance, Meter? own, bool isScraped, Uri? collector)
+    private TelemetryExport(string service, string? instance, Meter? own, bool isScraped, Uri? collector, Action<string>? onFailed)
     {
         ResourceBuilder resource = ResourceBuilder.CreateEmpty()
             .AddService(service, serviceVersion: ProcessMetrics.Version, serviceInstanceId: instance)
@@ -36,19 +39,33 @@ internal sealed class TelemetryExport : IDisposable
                 (prometheus.ScopeInfoEnabled, prometheus.TargetInfoEnabled, prometheus.ScrapeResponseCacheDurationMilliseconds) = (false, false, 0));
         }
 
-        if (collector is not null)
+        if (IsSent(collector, MetricsSignal))
         {
-            metrics.AddOtlpExporter(otlp => Aim(otlp, collector, "v1/metrics"));
+            metrics.AddOtlpExporter(otlp => Aim(otlp, collector, MetricsSignal, "v1/metrics", onFailed));
+        }
+
+        if (IsSent(collector, TracesSignal))
+        {
             _traces = Sdk.CreateTracerProviderBuilder().SetResourceBuilder(resource)
                 .AddSource(WitnessSource, ClientSource)
-                .AddOtlpExporter(otlp => Aim(otlp, collector, "v1/traces"))
+                .AddOtlpExporter(otlp => Aim(otlp, collector, TracesSignal, "v1/traces", onFailed))
                 .Build();
         }
 
         Metrics = metrics.Build();
     }
 
+    /// <summary>The standard variables that name the endpoint of one signal. They win over the collector.</summary>
+    public static IReadOnlyList<string> SignalVariables { get; } = [NameOf(MetricsSignal, "ENDPOINT"), NameOf(TracesSignal, "ENDPOINT")];
+
+    /// <summary>Stands for the collector if there is no general one. Only signals with an endpoint of their own are then sent.</summary>
+    public static Uri OwnEndpointsOnly { get; } = new("otlp:own-endpoints");
+
     public MeterProvider Metrics { get; }
+
+    /// <summary>Returns null unless the text is an HTTP or HTTPS address.</summary>
+    public static Uri? ParseEndpoint(string? text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out Uri? endpoint) && endpoint.Scheme is "http" or "https" ? endpoint : null;
 
     /// <summary>Starts collecting. It returns null, and loads nothing, if nobody wants the result.</summary>
     /// <param name="service">The service's name in OTLP.</param>
@@ -56,8 +73,10 @@ internal sealed class TelemetryExport : IDisposable
     /// <param name="own">The meter to export, or null for that of the client library.</param>
     /// <param name="isScraped">Whether a <see cref="MetricsServer"/> serves the metrics.</param>
     /// <param name="collector">The OTLP endpoint, if any.</param>
-    public static TelemetryExport? Start(string service, string? instance, Meter? own, bool isScraped, Uri? collector) =>
-        isScraped || collector is not null ? new TelemetryExport(service, instance, own, isScraped, collector) : null;
+    /// <param name="onFailed">Is told why exports fail, whenever the cause changes.</param>
+    public static TelemetryExport? Start(
+        string service, string? instance, Meter? own, bool isScraped, Uri? collector, Action<string>? onFailed = null) =>
+        isScraped || collector is not null ? new TelemetryExport(service, instance, own, isScraped, collector, onFailed) : null;
 
     public void Dispose()
     {
@@ -67,14 +86,31 @@ internal sealed class TelemetryExport : IDisposable
         Metrics.Dispose();
     }
 
-    private static void Aim(OtlpExporterOptions otlp, Uri collector, string path)
-    {
-        // Port 4318 is the standard one for OTLP over HTTP.
-        if (Environment.GetEnvironmentVariable("OTEL_EXPORTER_OTLP_PROTOCOL") is null && collector.Port == 4318)
-        {
-            otlp.Protocol = OtlpExportProtocol.HttpProtobuf;
-        }
+    private static string NameOf(string signal, string setting) => $"OTEL_EXPORTER_OTLP_{signal}_{setting}";
 
-        otlp.Endpoint = otlp.Protocol == OtlpExportProtocol.HttpProtobuf ? new Uri($"{collector.AbsoluteUri.TrimEnd('/')}/{path}") : collector;
+    private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+
+    private static Uri? OwnEndpointOf(string signal) => ParseEndpoint(Variable(NameOf(signal, "ENDPOINT")));
+
+    private static bool IsSent([NotNullWhen(true)] Uri? collector, string signal) =>
+        collector is not null && (collector != OwnEndpointsOnly || OwnEndpointOf(signal) is not null);
+
+    /// <summary>The exporter itself reads only the general variables, and not those of one signal.</summary>
+    private static void Aim(OtlpExporterOptions otlp, Uri collector, string signal, string path, Action<string>? onFailed)
+    {
+        Uri? own = OwnEndpointOf(signal);
+        string? protocol = Variable(NameOf(signal, "PROTOCOL")) ?? Variable("OTEL_EXPORTER_OTLP_PROTOCOL");
+
+        // Port 4318 is the standard one for OTLP over HTTP.
+        bool isHttp = protocol is null ? (own ?? collector).Port == 4318 : protocol.Trim() == "http/protobuf";
+        otlp.Protocol = isHttp ? OtlpExportProtocol.HttpProtobuf : OtlpExportProtocol.Grpc;
+        otlp.Endpoint = own ?? (isHttp ? new Uri($"{collector.AbsoluteUri.TrimEnd('/')}/{path}") : collector);
+        otlp.Headers = Variable(NameOf(signal, "HEADERS")) ?? otlp.Headers;
+
+        Func<HttpClient> connect = otlp.HttpClientFactory;
+        otlp.HttpClientFactory = () => new HttpClient(new CollectorHandler(connect, onFailed))
+        {
+            Timeout = TimeSpan.FromMilliseconds(otlp.TimeoutMilliseconds),
+        };
     }
 }

@@ -56,6 +56,9 @@ internal static partial class LogEvents
         "A background task stopped because of an internal error. Restart the witness and report this bug:")]
     public static partial void TaskDefect(this ILogger log, Exception defect);
 
+    [LoggerMessage(112, LogLevel.Warning, "Cannot send telemetry to {Problem}")]
+    public static partial void TelemetryFailed(this ILogger log, string problem);
+
     [LoggerMessage(200, LogLevel.Information,
         "Reloaded {File} and the TLS certificate (clients: {Clients}, topic policies: {Policies}). Clients and "
         + "peers will reconnect.")]

@@ -71,7 +71,8 @@ public static class NodeHost
     {
         using NodeInstruments instruments = new();
         using TelemetryExport? telemetry = TelemetryExport.Start(
-            "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint);
+            "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint,
+            log.TelemetryFailed);
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
 
