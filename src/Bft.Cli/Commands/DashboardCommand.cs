@@ -2,12 +2,16 @@ using System.CommandLine;
 using System.Net;
 using Bft.Cli.Clusters;
 using Bft.Cli.Dashboard;
+using Bft.Configuration;
+using Bft.ServiceDefaults;
 
 namespace Bft.Cli.Commands;
 
 /// <summary>`bft dashboard`: serves a web page about the cluster on loopback.</summary>
 internal static class DashboardCommand
 {
+    private static readonly TimeSpan WatchInterval = TimeSpan.FromSeconds(1);
+
     public static Option<int?> Port { get; } = new("--port")
     {
         HelpName = "PORT",
@@ -25,7 +29,8 @@ internal static class DashboardCommand
 
             This command is the verifying client: it holds the key and checks every message and proof, and the browser only
             shows the result. It listens on 127.0.0.1 without a password, so every user of this machine can read what the
-            identity may read. To see it from another machine, use `ssh -L`.
+            identity may read. To see it from another machine, use `ssh -L`. When cluster.yaml or the key file changes, the
+            dashboard reads both again.
             """,
     };
 
@@ -46,8 +51,44 @@ internal static class DashboardCommand
     private static async Task RunAsync(Session session)
     {
         int? port = PortOf(session);
-        await using Connection connection = Connection.Open(session, StatusHistory.AnswerTime);
-        await using DashboardServer server = await DashboardServer.StartAsync(connection.Client, port);
-        await AnnounceAndWaitAsync(session, server);
+        ClusterFolder folder = ClusterFolder.Of(session);
+        FileWatch cluster = new(folder.ClusterFilePath, Path.Combine(folder.Root, ClusterFile.ChainFileName));
+        Connection connection = Connection.Open(session, StatusHistory.AnswerTime);
+        try
+        {
+            FileWatch key = new(connection.Client.Options.KeyFile);
+            await using DashboardServer server = await DashboardServer.StartAsync(connection.Client, port);
+            Task waiting = AnnounceAndWaitAsync(session, server);
+            while (await Task.WhenAny(waiting, Task.Delay(WatchInterval)) != waiting)
+            {
+                // Both are asked each time, so that files that change together cause one reload.
+                if ((cluster.HasChanged() | key.HasChanged()) && TryOpenAgain(session) is { } next)
+                {
+                    await using Connection previous = connection;
+                    connection = next;
+                    await server.UseAsync(next.Client);
+                    session.Note("Reloaded cluster.yaml and the key file.");
+                }
+            }
+
+            await waiting;
+        }
+        finally
+        {
+            await connection.DisposeAsync();
+        }
+    }
+
+    private static Connection? TryOpenAgain(Session session)
+    {
+        try
+        {
+            return Connection.Open(session, StatusHistory.AnswerTime);
+        }
+        catch (Exception error) when (Failures.Of(error) is (not ExitCode.Bug, string message))
+        {
+            Session.Warn($"The reload failed, so the previous cluster.yaml and key still apply: {message}");
+            return null;
+        }
     }
 }

@@ -19,7 +19,7 @@ internal sealed class DashboardServer : IAsyncDisposable
         + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
     private readonly WebApplication _server;
-    private readonly DashboardApi _api;
+    private DashboardApi _api;
 
     private DashboardServer(WebApplication server, DashboardApi api) => (_server, _api) = (server, api);
 
@@ -53,6 +53,9 @@ internal sealed class DashboardServer : IAsyncDisposable
                 : throw new CommandException(ExitCode.Machine, $"cannot listen on 127.0.0.1:{port}: {error.GetBaseException().Message}. Choose another --port.");
         }
     }
+
+    /// <summary>Answers further requests with another client. The caller may then dispose the previous one.</summary>
+    public ValueTask UseAsync(BftClient client) => Interlocked.Exchange(ref _api, new DashboardApi(client)).DisposeAsync();
 
     public async ValueTask DisposeAsync()
     {

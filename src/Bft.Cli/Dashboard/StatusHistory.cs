@@ -57,6 +57,9 @@ internal sealed class StatusHistory : IAsyncDisposable
     {
         await _ending.CancelAsync();
         await _asking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // A request that still waits for the first answers must end too.
+        _answered.TrySetResult();
         _ending.Dispose();
     }
 
