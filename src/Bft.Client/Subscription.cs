@@ -52,6 +52,8 @@ public sealed class Subscription : ISubscription
     /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
     public bool IsNewCursor => _cursor is { Store.IsNew: true };
 
+    internal bool HasBatchWaiting => _loop.Deliveries.TryPeek(out _);
+
     /// <summary>Where the subscription began. Do not change it.</summary>
     public Cursor Start { get; }
 

@@ -66,10 +66,10 @@ internal static class VerifyCommand
         // A pipe has no length, and is read once.
         PipeReader file = PipeReader.Create(input, new StreamPipeReaderOptions(bufferSize: 64 * 1024));
         await using Stream receipts = file.AsStream();
-        ReadResult begin = await file.ReadAtLeastAsync(Evidence.LengthMax + 1, session.Interrupted);
-        Evidence? evidence = EvidenceIn(begin.Buffer, cluster);
-        bool isExport = ExportReader.IsExport(begin.Buffer.Slice(0, Math.Min(16, begin.Buffer.Length)).ToArray());
-        file.AdvanceTo(begin.Buffer.Start);
+        ReadOnlySequence<byte> begin = await ReadBeginningAsync(file, session.Interrupted);
+        Evidence? evidence = EvidenceIn(begin, cluster);
+        bool isExport = IsExport(begin);
+        file.AdvanceTo(begin.Start);
         using StandardRecords output = new(flushesEachWrite: false);
         using MessageWriter? shown = session.Get(Show) ? new MessageWriter(output, MessagePrinter.FormatOf(session, session.Get(Raw)), cluster) : null;
         try
@@ -96,6 +96,30 @@ internal static class VerifyCommand
         {
             throw new CommandException(error.Code, $"{(error.HasLines ? PlainText.Escape(path) : path)}: {error.Message}") { HasLines = error.HasLines };
         }
+    }
+
+    /// <summary>Reads no more than it takes to tell the kind of file, because the writer of a pipe may pause.</summary>
+    private static async Task<ReadOnlySequence<byte>> ReadBeginningAsync(PipeReader file, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            ReadResult read = await file.ReadAsync(cancellationToken);
+            if (read.IsCompleted || read.Buffer.Length > Evidence.LengthMax || IsExport(read.Buffer) || StartsWithReceipt(read.Buffer))
+            {
+                return read.Buffer;
+            }
+
+            file.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        }
+    }
+
+    private static bool IsExport(ReadOnlySequence<byte> file) => ExportReader.IsExport(file.Slice(0, Math.Min(16, file.Length)).ToArray());
+
+    private static bool StartsWithReceipt(ReadOnlySequence<byte> file)
+    {
+        SequenceReader<byte> reader = new(file);
+        return reader.TryReadLittleEndian(out int rest) && rest > 0 && rest <= reader.Remaining
+            && Receipt.TryParse(file.Slice(0, Receipt.PrefixLength + rest).ToArray(), out _, out _);
     }
 
     /// <summary>The file as evidence; null when it is none. A receipt's first byte is its length's lowest, so the whole file decides.</summary>

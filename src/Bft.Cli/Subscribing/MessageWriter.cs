@@ -42,6 +42,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly Dictionary<PublicKey, string> _names = cluster.Clients.ToDictionary(client => client.Key, client => client.Name);
     private readonly ConcurrentQueue<SlotsSkipped> _skipped = new();
+    private readonly Signal _skip = new();
     private JsonLines? _json;
     private volatile bool _isBusy;
 
@@ -63,6 +64,9 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     /// <summary>SHA-256 of all payloads, one after the other.</summary>
     public string Sha256 => Convert.ToHexStringLower(_digest.GetCurrentHash());
 
+    /// <summary>Completes when an event waits for <see cref="Flush"/>.</summary>
+    public Task EventWaiting => _skip.Next is var next && _skipped.IsEmpty ? next : Task.CompletedTask;
+
     private JsonLines Json => _json ??= new JsonLines(_pending);
 
     /// <summary>What no witness keeps any more is an event, before the first message behind it. On any thread: it is written with the next message, or by the next flush.</summary>
@@ -71,6 +75,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         if (format == MessageFormat.Json)
         {
             _skipped.Enqueue(skipped);
+            _skip.Set();
         }
     }
 
@@ -126,6 +131,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     /// <summary>Nothing is held back any more.</summary>
     public void Flush()
     {
+        _isBusy = true;
         WriteSkipped();
         WritePending();
         _isBusy = false;

@@ -35,8 +35,11 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         try
         {
             // Reading message by message tells the cursor that the rest of the last batch was never seen.
-            await foreach (Delivery delivery in reader.Subscription.WithCancellation(patience.Token))
+            using CancellationTokenSource reading = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
+            await using IAsyncEnumerator<Delivery> deliveries = reader.Subscription.GetAsyncEnumerator(reading.Token);
+            while (await FlushingAsync(deliveries.MoveNextAsync(), reading))
             {
+                Delivery delivery = deliveries.Current;
                 if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
                 {
                     writer.Write(ShownMessage.Of(delivery), decoded);
@@ -60,6 +63,33 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
             await CommitAsync(reader);
             throw;
         }
+    }
+
+    /// <summary>Waits for the next message, and writes the events that come meanwhile, because no message may follow them.</summary>
+    private async ValueTask<bool> FlushingAsync(ValueTask<bool> moving, CancellationTokenSource reading)
+    {
+        if (moving.IsCompleted)
+        {
+            return await moving;
+        }
+
+        Task<bool> next = moving.AsTask();
+        try
+        {
+            while (await Task.WhenAny(next, writer.EventWaiting) != next)
+            {
+                writer.Flush();
+            }
+        }
+        catch
+        {
+            // The enumerator cannot be disposed while it waits.
+            await reading.CancelAsync();
+            await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+
+        return await next;
     }
 
     /// <summary>R3: messages are written first and committed afterwards, so a crash in between repeats them.</summary>

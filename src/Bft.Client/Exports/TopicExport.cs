@@ -57,6 +57,12 @@ public sealed class TopicExport(BftClient client)
             {
                 _isWriting = true;
                 Write(writer, batch);
+                if (!subscription.HasBatchWaiting)
+                {
+                    // The next batch may take long, and the reader of a pipe should have this one meanwhile.
+                    await output.FlushAsync(cancellationToken).ConfigureAwait(false);
+                }
+
                 _isWriting = false;
             }
 

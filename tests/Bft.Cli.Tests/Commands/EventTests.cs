@@ -73,6 +73,10 @@ public sealed class EventTests(RunningCluster running)
         Assert.EndsWith($"Skipped batches 0 to 1 of stream {read.Events[0].GetProperty("stream")}: the witnesses no longer retain them.\n", read.Error, StringComparison.Ordinal);
         Assert.Equal((int)ExitCode.Timeout, (await cluster.RunAsync("subscribe", "cut", "--timeout", "10s")).ExitCode); // nobody is lost by that
 
+        // No message has this subject, so none follows the event.
+        using BftProcess idle = BftProcess.Start("subscribe", "cut", "--subject", "other", "--json", "--cluster", cluster.Yaml);
+        await idle.SeenAsync("\"event\":\"skipped\"");
+
         static bool MayKeepMore(JsonElement witness) =>
             !witness.TryGetProperty("streams", out JsonElement streams) || streams.GetArrayLength() == 0 || Number(streams[0], "floor") < 2;
     }

@@ -29,6 +29,27 @@ public sealed class VerifyTests(RunningCluster running)
         Assert.InRange(new FileInfo(receipt).Length, Text.Length, Text.Length * 2);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Messages_are_shown_while_the_input_is_still_open(bool isExport)
+    {
+        (string topic, string proof) = ($"verify-open-{isExport}", _cluster[$"open-{isExport}"]);
+        await _cluster.OkAsync("publish", topic, "--message", "early", "--receipt", proof);
+        if (isExport)
+        {
+            await _cluster.OkAsync("export", topic, "--out", proof);
+        }
+
+        using BftProcess verify = BftProcess.Start("verify", "-", "--show", "--cluster", _cluster.Yaml);
+        await verify.Input.BaseStream.WriteAsync(await File.ReadAllBytesAsync(proof));
+        await verify.Input.BaseStream.FlushAsync();
+
+        await verify.SeenAsync("early");
+        verify.Input.Close();
+        Assert.Equal(0, (await verify.EndAsync()).ExitCode);
+    }
+
     [Fact]
     [Trait("Platform", "Linux")]
     public async Task Receipts_and_evidence_may_come_through_a_pipe()
