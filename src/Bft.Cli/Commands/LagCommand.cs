@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Messaging;
@@ -12,8 +13,6 @@ namespace Bft.Cli.Commands;
 internal static class LagCommand
 {
     private const int StreamsShown = 20;
-
-    private static readonly TimeSpan CountTimeout = TimeSpan.FromMinutes(1);
 
     private static readonly Argument<string> TopicName = new("TOPIC") { Description = "The topic that is being read." };
 
@@ -101,11 +100,9 @@ internal static class LagCommand
         Session session, Connection connection, Func<MessageBus, CancellationToken, Task<IReadOnlyList<StreamInfo>?>> count)
     {
         await using MessageBus bus = connection.CreateBus();
-        await using Patience patience = new(
-            connection.Watch, session.Get(Connection.AnswerTime), CountTimeout, () => true, "the open jobs could not be counted", session.Interrupted);
-        Task<IReadOnlyList<StreamInfo>?> counting = count(bus, patience.Token);
-        await patience.ExplainingAsync(counting, () => "The lag is unknown.");
-        return await counting;
+        return await BusConnection.CallAsync(
+            session, connection, session.Get(Connection.AnswerTime), stop => count(bus, stop),
+            "the open jobs could not be counted", "The lag is unknown.");
     }
 
     private static void Show(Session session, Connection connection, Topic topic, (string Kind, string? Name) reader, IReadOnlyList<StreamInfo> streams)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
 using Bft.Messaging;
 
 namespace Bft.Cli.Groups;
@@ -7,8 +8,6 @@ namespace Bft.Cli.Groups;
 /// <summary>What the commands of `bft group` and `bft dead` share: their options, and their way to the group.</summary>
 internal sealed class GroupConnection(Session session, Connection connection, GroupAdmin admin)
 {
-    private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(60);
-
     private static readonly Option<TimeSpan?> Timeout = Options.Timeout("Give up after this long without progress. Default: 60s.");
 
     public static Argument<string> Group { get; } = new("GROUP") { Description = "The group's name, as given to `bft consume --group`." };
@@ -49,11 +48,6 @@ internal sealed class GroupConnection(Session session, Connection connection, Gr
     public Task<T> ChangeAsync<T>(Func<CancellationToken, Task<T>> call) =>
         CallAsync(call, "nothing was certified", "The change may still take effect.");
 
-    private async Task<T> CallAsync<T>(Func<CancellationToken, Task<T>> call, string what, string outcome)
-    {
-        await using Patience patience = new(connection.Watch, session.Get(Timeout), DefaultTimeout, () => true, what, session.Interrupted);
-        Task<T> calling = call(patience.Token);
-        await patience.ExplainingAsync(calling, () => outcome);
-        return await calling;
-    }
+    private Task<T> CallAsync<T>(Func<CancellationToken, Task<T>> call, string what, string outcome) =>
+        BusConnection.CallAsync(session, connection, session.Get(Timeout), call, what, outcome);
 }

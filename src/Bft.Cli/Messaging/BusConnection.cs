@@ -15,12 +15,22 @@ internal static class BusConnection
     };
 
     /// <summary>Waits for the witnesses' part of a call, with the timeout and diagnosis that `bft publish` has.</summary>
-    public static async Task<T> CertifyAsync<T>(Session session, Connection connection, TimeSpan? timeout, Func<CancellationToken, Task<T>> call)
+    public static Task<T> CertifyAsync<T>(Session session, Connection connection, TimeSpan? timeout, Func<CancellationToken, Task<T>> call) =>
+        CallAsync(session, connection, timeout, call, "nothing was certified", "The message may still be delivered.");
+
+    /// <summary>Waits for a call that would wait for the witnesses for ever, by default for a minute without progress.</summary>
+    /// <param name="session">The command.</param>
+    /// <param name="connection">The call's connection.</param>
+    /// <param name="timeout">What --timeout says, or null.</param>
+    /// <param name="call">The call.</param>
+    /// <param name="what">What did not happen, as the beginning of the error's first sentence.</param>
+    /// <param name="outcome">The error's last sentence.</param>
+    public static async Task<T> CallAsync<T>(
+        Session session, Connection connection, TimeSpan? timeout, Func<CancellationToken, Task<T>> call, string what, string outcome)
     {
-        await using Patience patience = new(
-            connection.Watch, timeout, TimeSpan.FromSeconds(60), () => true, "nothing was certified", session.Interrupted);
+        await using Patience patience = new(connection.Watch, timeout, TimeSpan.FromMinutes(1), () => true, what, session.Interrupted);
         Task<T> calling = call(patience.Token);
-        await patience.ExplainingAsync(calling, () => "The message may still be delivered.");
+        await patience.ExplainingAsync(calling, () => outcome);
         return await calling;
     }
 
