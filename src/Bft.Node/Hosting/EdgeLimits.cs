@@ -136,7 +136,10 @@ public sealed record EdgeLimits
     /// <value>The default is 192 MiB.</value>
     public long UnreadBytesMax { get; init; } = 192 * MiB;
 
-    /// <summary>The timeout for receiving one message. It grows by one second for every 16 KiB received.</summary>
+    /// <summary>
+    /// The timeout for receiving one message. It grows by one second for every 16 KiB received. After authentication,
+    /// it also does not expire while each such period brings another 16 KiB of the message.
+    /// </summary>
     /// <value>The default is 30 seconds.</value>
     public TimeSpan MessagePatience { get; init; } = TimeSpan.FromSeconds(30);
 

@@ -14,9 +14,13 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
     /// <summary>Bytes a second that a message comes with at least, after <see cref="EdgeLimits.MessagePatience"/>.</summary>
     private const int SlowestBytesPerSecond = 16 * 1024;
 
+    /// <summary>A slower message of an authenticated caller must grow by this much in each <see cref="EdgeLimits.MessagePatience"/>.</summary>
+    private const int GrowthBytesMin = 16 * 1024;
+
     private volatile StrongBox<PublicKey>? _caller;
     private long _unfinishedSince;
     private long _unfinished;
+    private long _grewAt;
 
     public PipeReader Reader => this;
 
@@ -24,8 +28,9 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
 
     public ConnectionState ConnectionState => state;
 
-    /// <summary>Rises as the caller reads the response.</summary>
-    public int WindowUpdates => state.WindowUpdates.Of(stream);
+    /// <summary>Changes as the caller reads the response, or as a full line carries what is ahead of it.</summary>
+    /// <remarks>Window updates alone come too seldom on a slow line, because a reader sends one for a megabyte or so.</remarks>
+    public int ReadProgress => unchecked(state.WindowUpdates.Of(stream) + (state.Windows?.DelayedWrites ?? 0));
 
     /// <summary>The key that was proven on this call; null before.</summary>
     public PublicKey? Caller
@@ -40,10 +45,15 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
     /// <summary>Gives the place of its session back. Called once, when the response is read or given up; null without a session.</summary>
     public Action? OnOver { get; set; }
 
-    /// <summary>A message has been under way for longer than its length explains.</summary>
+    /// <summary>The clock, which only rises.</summary>
+    public Func<long> NowMs { get; init; } = static () => Environment.TickCount64;
+
+    /// <summary>A message has been under way for longer than its length explains, and has stopped growing.</summary>
+    /// <remarks>One slow line carries all calls of a client to all witnesses, so each call may get very little of it.</remarks>
     public bool IsOverdue(long nowMs, TimeSpan patience) =>
         Volatile.Read(ref _unfinishedSince) is > 0 and long since
-        && nowMs - since > (long)patience.TotalMilliseconds + (Volatile.Read(ref _unfinished) * 1000 / SlowestBytesPerSecond);
+        && nowMs - since > (long)patience.TotalMilliseconds + (Volatile.Read(ref _unfinished) * 1000 / SlowestBytesPerSecond)
+        && (_caller is null || nowMs - Volatile.Read(ref _grewAt) > (long)patience.TotalMilliseconds);
 
     protected override void OnArrived(in ReadOnlySequence<byte> bytes)
     {
@@ -68,6 +78,11 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
 
     protected override void OnTaken(long taken, long left)
     {
+        if (left / GrowthBytesMin > _unfinished / GrowthBytesMin)
+        {
+            Volatile.Write(ref _grewAt, NowMs());
+        }
+
         // A reader that takes nothing of what is there waits for the rest of a message.
         Volatile.Write(ref _unfinished, left);
         if (taken > 0 || left == 0)
@@ -77,7 +92,7 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
         }
         else if (_unfinishedSince == 0)
         {
-            Volatile.Write(ref _unfinishedSince, Environment.TickCount64);
+            Volatile.Write(ref _unfinishedSince, NowMs());
         }
     }
 }

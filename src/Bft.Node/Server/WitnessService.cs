@@ -157,7 +157,7 @@ internal sealed class WitnessService(
         where T : class, IFrame
     {
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
-        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.WindowUpdates)
+        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.ReadProgress)
         {
             OnServed = instruments.OnServed,
         };

@@ -72,7 +72,13 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
                     ReadOnlySequence<byte> ready = rest.Slice(0, Edit(rest, out dropped));
                     foreach (ReadOnlyMemory<byte> segment in ready)
                     {
-                        await (segment.IsEmpty ? ValueTask.CompletedTask : connection.WriteAsync(segment));
+                        ValueTask writing = segment.IsEmpty ? ValueTask.CompletedTask : connection.WriteAsync(segment);
+                        bool isDelayed = !writing.IsCompleted;
+                        await writing;
+                        if (isDelayed)
+                        {
+                            Interlocked.Increment(ref _delayedWrites);
+                        }
                     }
 
                     rest = rest.Slice(ready.Length + dropped);
