@@ -198,7 +198,10 @@ public sealed record EdgeLimits
     /// <value>The default is 512 KiB.</value>
     public int ResponseBufferBytes { get; init; } = 512 * KiB;
 
-    /// <summary>The time within which a caller must authenticate.</summary>
+    /// <summary>
+    /// The time within which a caller must authenticate. On a connection that has authenticated before, it lasts up to
+    /// six times as long while other calls are moving data.
+    /// </summary>
     /// <value>The default is 10 seconds.</value>
     public TimeSpan HelloTimeout { get; init; } = TimeSpan.FromSeconds(10);
 

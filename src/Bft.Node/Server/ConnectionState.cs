@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Bft.Crypto;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
@@ -9,6 +10,8 @@ namespace Bft.Node;
 /// <summary>What the connection limiter knows about one connection: its address, key, calls and unread bytes.</summary>
 internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionContext connection, EdgeLimits limits)
 {
+    private const int HelloTimeoutsMax = 6;
+
     private readonly UnreadRequests _unread = new(4 * limits.CallsPerConnectionMax, Math.Max(limits.StreamWindowBytes, ushort.MaxValue)); // those that are being dropped stay for a moment
     private long _strangerBytes;
     private PublicKey? _owner;
@@ -72,11 +75,18 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     /// <summary>Sends credit to the caller. It is set when HTTP/2 begins.</summary>
     public WindowWriter? Windows { get; set; }
 
+    /// <summary>Counts what the witness writes to the connection, and the bodies that it receives.</summary>
+    public Traffic Traffic { get; } = new();
+
     public RoundTripProbe RoundTrips { get; } = new();
 
     public bool IsMemoryShort => limiter.UnreadBytes > limits.UnreadBytesMax / 2;
 
     public ReceiveWindow NewWindow() => new(limits.StreamWindowBytes, limits.StreamWindowBytesMax);
+
+    /// <summary>Times a call's hello. On an authenticated connection, it or the challenge may wait behind other batches.</summary>
+    public ProgressTimeout NewHelloTimeout(TimeProvider time, CancellationToken cancellationToken) =>
+        new(Traffic, limits.HelloTimeout, cancellationToken, IsKnown ? HelloTimeoutsMax : 1, time);
 
     public void Grant(int stream, int bytes)
     {
@@ -106,6 +116,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
         }
 
         limiter.OnUnread(added);
+        Traffic.OnReceived(bytes);
         _strangerBytes += bytes;
         if (!IsKnown && _strangerBytes > limits.StrangerBytesMax)
         {

@@ -135,8 +135,8 @@ internal static class GrpcServer
         {
             ConnectionState state = connection.Features.GetRequiredFeature<ConnectionState>();
             WindowWriter windows = state.Windows = new WindowWriter(limits.StreamWindowBytes, pool);
-            Task writing = windows.CopyToAsync(
-                connection.Features.Get<ISslStreamFeature>()?.SslStream ?? connection.Transport.Output.AsStream(leaveOpen: true));
+            Task writing = windows.CopyToAsync(state.Traffic.Count(
+                connection.Features.Get<ISslStreamFeature>()?.SslStream ?? connection.Transport.Output.AsStream(leaveOpen: true)));
             connection.Transport = new GuardedTransport(new FrameGuard(connection.Transport.Input, state, limits), windows.Writer);
             try
             {

@@ -6,6 +6,7 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
@@ -150,11 +151,10 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     private async Task<HelloFrame> HelloAsync<TRequest>(IAsyncStreamReader<TRequest> requests, BodyReader call, CancellationToken cancellationToken)
         where TRequest : class, IFrame
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(limits.HelloTimeout);
+        using ProgressTimeout timeout = call.ConnectionState.NewHelloTimeout(TimeProvider.System, cancellationToken);
         try
         {
-            IFrame? first = await requests.MoveNext(patience.Token) ? requests.Current : null;
+            IFrame? first = await requests.MoveNext(timeout.Token) ? requests.Current : null;
             if (first is HelloFrame hello)
             {
                 return hello;
@@ -167,7 +167,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             limiter.Offend(call, Offence.Unfinished, "opened calls without authenticating");
-            throw Refused(StatusCode.Unauthenticated, patience.IsCancellationRequested
+            throw Refused(StatusCode.Unauthenticated, timeout.Token.IsCancellationRequested
                 ? $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello."
                 : "The caller hung up before its hello. A caller with another cluster id does that.");
         }

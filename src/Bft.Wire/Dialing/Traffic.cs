@@ -13,6 +13,9 @@ internal sealed class Traffic
     /// <summary>The bytes in both directions.</summary>
     public long Total => Received + Volatile.Read(ref _sent);
 
+    /// <summary>Counts bytes that were not read through a stream of <see cref="Count"/>.</summary>
+    public void OnReceived(int bytes) => Interlocked.Add(ref _received, bytes);
+
     /// <summary>Returns a stream that counts here and owns <paramref name="connection"/>.</summary>
     public Stream Count(Stream connection) => new CountingStream(connection, this);
 
@@ -63,7 +66,7 @@ internal sealed class Traffic
 
         private int OnRead(int count)
         {
-            Interlocked.Add(ref traffic._received, count);
+            traffic.OnReceived(count);
             return count;
         }
     }
