@@ -21,16 +21,16 @@ public sealed record WitnessEvidence(WitnessIndex Witness, IReadOnlyList<Verifie
     internal static async Task<WitnessEvidence> AskAsync(WitnessConnection connection, SessionOpener session, ClusterFile cluster, CancellationToken cancellationToken)
     {
         List<VerifiedEvidence> held = [];
-        (string? problem, bool isRefusal) = await Question.AskAsync(connection, limit => ReadAsync(connection, session, cluster, held, limit), cancellationToken).ConfigureAwait(false);
+        (string? problem, bool isRefusal) = await Question.AskAsync(
+            connection, (route, limit) => ReadAsync(route, session, cluster, held, limit), cancellationToken).ConfigureAwait(false);
         return new WitnessEvidence(connection.Witness, held, problem) { IsRefusal = isRefusal };
     }
 
     private static async Task<string?> ReadAsync(
-        WitnessConnection connection, SessionOpener session, ClusterFile cluster, List<VerifiedEvidence> held, CancellationToken cancellationToken)
+        Route route, SessionOpener session, ClusterFile cluster, List<VerifiedEvidence> held, CancellationToken cancellationToken)
     {
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
         int offendersMax = cluster.Committee.Size.Count + ((int)cluster.Committee.Epoch.Value * CommitteeSize.Max) + cluster.Clients.Count;
-        Route route = connection.Receiving;
         using AsyncDuplexStreamingCall<IEvidenceRequest, IEvidenceReply> call = route.Client.Evidence(new CallOptions(cancellationToken: cancellationToken));
         await session.OpenAsync(call, route, cancellationToken).ConfigureAwait(false);
         await call.RequestStream.CompleteAsync().ConfigureAwait(false);

@@ -24,9 +24,8 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
         StatusFrame? status = null;
         (string? problem, bool isRefusal) = await Question.AskAsync(
             connection,
-            async limit =>
+            async (route, limit) =>
             {
-                Route route = connection.Receiving;
                 using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Status(
                     new CallOptions(isBrief ? new Metadata { { WitnessClient.WithoutStreamsHeader, "1" } } : null, cancellationToken: limit));
                 await session.OpenAsync(call, route, limit).ConfigureAwait(false);

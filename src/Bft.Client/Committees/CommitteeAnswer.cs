@@ -55,9 +55,8 @@ public sealed record CommitteeAnswer(WitnessEntry Witness, CommitteeReport? Repo
         bool isTooOld = false;
         (string? problem, bool isRefusal) = await Question.AskAsync(
             connection,
-            async limit =>
+            async (route, limit) =>
             {
-                Route route = connection.Receiving;
                 using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Committee(new CallOptions(cancellationToken: limit));
                 try
                 {

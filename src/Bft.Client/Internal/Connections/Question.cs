@@ -28,7 +28,7 @@ internal static class Question
     /// <returns>Null when it was answered; and whether the witness refuses the client's key.</returns>
     /// <exception cref="OperationCanceledException">The caller gave up.</exception>
     public static async Task<(string? Problem, bool IsRefusal)> AskAsync(
-        WitnessConnection connection, Func<CancellationToken, Task<string?>> ask, CancellationToken cancellationToken)
+        WitnessConnection connection, Func<Route, CancellationToken, Task<string?>> ask, CancellationToken cancellationToken)
     {
         try
         {
@@ -45,12 +45,13 @@ internal static class Question
     }
 
     private static async ValueTask<string?> AskOnceAsync(
-        WitnessConnection connection, Func<CancellationToken, Task<string?>> ask, CancellationToken cancellationToken)
+        WitnessConnection connection, Func<Route, CancellationToken, Task<string?>> ask, CancellationToken cancellationToken)
     {
-        using ProgressTimeout limit = new(connection.Receiving.Traffic, connection.ConnectTimeout, cancellationToken);
+        Route route = connection.Asking;
+        using ProgressTimeout limit = new(route.Traffic, connection.ConnectTimeout, cancellationToken);
         try
         {
-            return await ask(limit.Token).ConfigureAwait(false);
+            return await ask(route, limit.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (limit.Token.IsCancellationRequested && !cancellationToken.IsCancellationRequested && IsFailedCall(error))
         {

@@ -13,6 +13,7 @@ internal sealed class WitnessConnection : IDisposable
     private readonly SharedRoute? _publishingNear; // over the socket; null without one
     private readonly Route _receiving;
     private readonly Route? _receivingNear;
+    private volatile bool _hasServed;
 
     public WitnessConnection(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, Uri? proxy = null)
     {
@@ -38,6 +39,13 @@ internal sealed class WitnessConnection : IDisposable
     /// <inheritdoc cref="Publishing"/>
     public Route Receiving => IsNear ? _receivingNear! : _receiving;
 
+    /// <summary>For the next question, such as a status or a listing.</summary>
+    /// <remarks>
+    /// A witness writes a whole batch before it turns to another call, even if the batch's call has ended meanwhile. That
+    /// takes long on a slow line.
+    /// </remarks>
+    public Route Asking => _hasServed ? Publishing : Receiving;
+
     /// <summary>The bytes received on the connections for reading.</summary>
     public long BytesReceived => _receiving.Traffic.Received + (_receivingNear?.Traffic.Received ?? 0);
 
@@ -45,6 +53,9 @@ internal sealed class WitnessConnection : IDisposable
         + (_receivingNear?.Traffic.Total ?? 0) + (_publishingNear?.Route.Traffic.Total ?? 0);
 
     private bool IsNear => _socket?.IsThere() == true;
+
+    /// <summary>A subscription asks this witness for batches.</summary>
+    public void OnServing() => _hasServed = true;
 
     public void Dispose()
     {

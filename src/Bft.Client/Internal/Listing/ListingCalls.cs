@@ -53,11 +53,11 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
         ListingFrame? listing = null;
         (string? problem, bool isRefusal) = await Question.AskAsync(
             connection,
-            async limit =>
+            async (route, limit) =>
             {
                 try
                 {
-                    listing = await ReadAsync(connection.Receiving, query, limit).ConfigureAwait(false);
+                    listing = await ReadAsync(route, query, limit).ConfigureAwait(false);
                     return listing is null ? "The witness's list is malformed, incomplete or too long." : null;
                 }
                 catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)

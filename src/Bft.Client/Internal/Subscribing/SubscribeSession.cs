@@ -75,6 +75,11 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
 
     private async Task ReadAsync(CancellationToken cancellationToken)
     {
+        if (channel == SubscriptionChannel.Bodies)
+        {
+            connection.OnServing();
+        }
+
         Route route = connection.Receiving;
         using AsyncDuplexStreamingCall<ISubscribeRequest, ISubscribeReply> call = await OpenAsync(route, cancellationToken).ConfigureAwait(false);
         await loop.PostAsync(OnOpened, cancellationToken).ConfigureAwait(false);

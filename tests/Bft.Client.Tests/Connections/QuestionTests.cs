@@ -1,0 +1,30 @@
+using Bft.Client.Tests.Support;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Client.Tests.Connections;
+
+[Collection(SharedClusterTests.Name)]
+public sealed class QuestionTests(SharedCluster shared)
+{
+    [Fact]
+    public async Task A_question_avoids_the_connection_on_which_batches_arrive()
+    {
+        Topic topic = Clients.NewTopic();
+        await using BftClient writer = shared.Cluster.Connect();
+        await using Publisher publisher = await writer.OpenPublisherAsync(topic);
+        await publisher.PublishAsync(new Message(new byte[10]), Clients.Deadline);
+
+        // With a timeout of its own, the reader shares no connection with other clients.
+        await using BftClient reader = BftClient.Connect(writer.Options with { ConnectTimeout = TimeSpan.FromSeconds(59) });
+        Assert.All(await reader.GetStatusAsync(Clients.Deadline), health => Assert.Null(health.Problem));
+        Assert.Equal(0, BytesBesideBatches());
+
+        await using Subscription subscription = await reader.SubscribeAsync(topic);
+        await subscription.ReadAsync(1);
+        Assert.All(await reader.GetStatusAsync(Clients.Deadline), health => Assert.Null(health.Problem));
+        Assert.NotEqual(0, BytesBesideBatches());
+
+        long BytesBesideBatches() => reader.Committees.Current.Connections.Sum(connection => connection.Publishing.Traffic.Total);
+    }
+}
