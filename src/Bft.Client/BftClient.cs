@@ -50,6 +50,12 @@ public sealed partial class BftClient : IBftClient
     /// </summary>
     public long BytesTransferred => _committees.BytesTransferred;
 
+    /// <summary>
+    /// The batches that this client has had certified, or has received and verified, so far. It shows that a long call
+    /// advances. Unlike <see cref="BytesTransferred"/>, a faulty witness cannot raise it with junk.
+    /// </summary>
+    public long BatchesTransferred => _committees.BatchesTransferred;
+
     /// <summary>Lists, resets and deletes this client's durable cursors.</summary>
     public SavedCursors Cursors => new(this);
 
@@ -203,7 +209,11 @@ public sealed partial class BftClient : IBftClient
         (ClusterLimits limits, options) = WithinRates(options);
         BatchFiller filler = new(limits, options, memory);
         CommitteeView first = _committees.Current;
-        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify) { OwnBatches = _ownBatches };
+        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify)
+        {
+            OwnBatches = _ownBatches,
+            OnCertified = _committees.CountBatch,
+        };
         memory.OnTurn = loop.Wake;
         Link(first);
         return KeepAsync(new Publisher(topic, options, filler, loop, kept, Forget, ending => loop.RunLinksAsync(_committees, first, Link, ending)));

@@ -25,7 +25,7 @@ internal sealed class Connection : IAsyncDisposable
     {
         Client = client;
         Watch = watch;
-        watch.BytesTransferred = () => client.BytesTransferred;
+        watch.Transferred = () => Moved.By(client);
         watch.Cluster = client.Cluster;
         Evidence = evidence;
     }

@@ -70,7 +70,7 @@ internal sealed class Patience : IAsyncDisposable
 
     private async Task WatchAsync(TimeSpan? timeout, TimeSpan firstAnswer, Func<bool> isWaiting, string what)
     {
-        BusyLine? line = timeout is { } chosen ? new BusyLine(chosen) : null;
+        BusyLine? line = timeout is { } chosen ? new BusyLine(chosen, _watch.Cluster.Committee) : null;
         long since = 0;
         while (await _timer.WaitForNextTickAsync())
         {
@@ -87,15 +87,15 @@ internal sealed class Patience : IAsyncDisposable
                 continue;
             }
 
-            long bytes = _watch.BytesTransferred();
+            Moved moved = _watch.Transferred();
             if (Volatile.Read(ref _since) is var latest && latest != since)
             {
                 since = latest;
-                line?.Restart(bytes);
+                line?.Restart(moved);
             }
 
             TimeSpan waited = Stopwatch.GetElapsedTime(since);
-            bool isBusy = line?.IsBusy(waited, bytes) == true && _watch.Answering >= _watch.Quorum;
+            bool isBusy = line?.IsBusy(waited, moved) == true && _watch.Answering >= _watch.Quorum;
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {

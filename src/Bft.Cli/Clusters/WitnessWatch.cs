@@ -29,8 +29,8 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 
     public int Quorum => Cluster.Committee.Size.Quorum;
 
-    /// <summary>Returns the bytes that the client has sent and received so far.</summary>
-    public Func<long> BytesTransferred { get; set; } = static () => 0;
+    /// <summary>Returns what the client has sent and received so far.</summary>
+    public Func<Moved> Transferred { get; set; } = static () => default;
 
     /// <summary>Whether it is known that waiting cannot help. <see cref="WhyNothing"/> then gives the reason.</summary>
     public bool IsHopeless => _notAcknowledging is { IsLasting: true };

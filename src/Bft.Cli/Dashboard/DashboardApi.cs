@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using Bft.Cli.Clusters;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Microsoft.AspNetCore.Http;
@@ -19,11 +20,16 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
     public async Task AnswerAsync(HttpContext http)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        limit.CancelAfter(Limit);
         object answer;
         try
         {
-            answer = await RouteAsync(http.Request, limit.Token);
+            Task<object> answering = RouteAsync(http.Request, limit.Token);
+            if (!await new BusyLine(Limit, client.Cluster.Committee).WaitAsync(answering, () => Moved.By(client), TimeProvider.System))
+            {
+                await limit.CancelAsync();
+            }
+
+            answer = await answering;
         }
         catch (Exception error) when (!http.RequestAborted.IsCancellationRequested)
         {

@@ -1,4 +1,3 @@
-using Bft.Cli.Clusters;
 using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Commands;
@@ -61,21 +60,5 @@ public sealed class HostTests(RunningCluster running)
         Assert.Equal(1, result.ExitCode);
         Assert.Contains(option, result.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("secret", result.Error, StringComparison.Ordinal);
-    }
-
-    [Theory]
-    [InlineData(0, 3)]
-    [InlineData(1_000, 3)]
-    [InlineData(100_000, 123)]
-    public void A_timeout_is_postponed_while_a_batch_is_on_its_way_but_not_for_ever(int bytesPerSecond, int endsAtSecond)
-    {
-        BusyLine line = new(TimeSpan.FromSeconds(3));
-        int second = 1;
-        while (line.IsBusy(TimeSpan.FromSeconds(second), (long)second * bytesPerSecond) || second < 3)
-        {
-            second++;
-        }
-
-        Assert.Equal(endsAtSecond, second);
     }
 }

@@ -26,6 +26,7 @@ internal sealed class CommitteeTracker : IDisposable
     private CancellationTokenSource _replaced = new();
 #pragma warning restore CA2213
     private volatile CommitteeView _current;
+    private long _batches;
     private bool _isDisposed;
 
     public CommitteeTracker(BftClientOptions options, ISigner identity)
@@ -48,6 +49,10 @@ internal sealed class CommitteeTracker : IDisposable
             }
         }
     }
+
+    public long BatchesTransferred => Volatile.Read(ref _batches);
+
+    public void CountBatch() => Interlocked.Increment(ref _batches);
 
     /// <summary>Asks the newest committee something, and asks again if its answers showed a later one.</summary>
     public async Task<T> AskAsync<T>(Func<CommitteeView, Task<T>> ask)

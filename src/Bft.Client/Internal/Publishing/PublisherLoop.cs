@@ -75,6 +75,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <summary>Learns of each certificate before the application does.</summary>
     public OwnBatches? OwnBatches { get; init; }
 
+    public Action? OnCertified { get; init; }
+
     /// <summary>The stream that batches go to now; null before there is one.</summary>
     public StreamHeader? Header => _driver.Header;
 
@@ -217,6 +219,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     void IPublisherOutputs.Covered(CoveredBatch covered, ArraySegment<VerifiedStatement> upToCertificate, object? ticket)
     {
         StallCheck?.OnCertified();
+        OnCertified?.Invoke();
         OwnBatches?.OnCertified(_topic, covered.Batch.Reference.Slot);
         PendingBatch? pending = (PendingBatch?)ticket;
         if (pending is not null)

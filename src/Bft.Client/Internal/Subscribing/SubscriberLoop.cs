@@ -169,6 +169,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
     {
+        Committees?.CountBatch();
         if (_until?.Admit(covered.Batch.Statement.Statement) == false)
         {
             Driver.OnTaken(ReceiverDriver.CostOf(covered.Batch));
