@@ -77,6 +77,21 @@ public sealed class WitnessWatchTests : IDisposable
         Assert.Equal(2, _notes.Count);
     }
 
+    [Fact]
+    public async Task A_busy_line_postpones_the_timeout_although_its_witnesses_seem_lost()
+    {
+        WitnessWatch watch = WatchOfFour();
+        watch.On(new WitnessLost(new WitnessIndex(1), "Timed out."));
+        watch.On(new WitnessLost(new WitnessIndex(2), "Timed out."));
+        long looks = 0;
+        watch.Transferred = () => new Moved(Interlocked.Increment(ref looks) * 10_000_000, 0);
+
+        await using Patience patience = new(watch, TimeSpan.FromMilliseconds(100), null, () => true, "nothing came", CancellationToken.None);
+
+        await Deadline.UntilAsync(() => Volatile.Read(ref looks) > 10 || patience.Failure is not null, () => "The timeout never looked.");
+        Assert.Null(patience.Failure);
+    }
+
     private WitnessWatch WatchOfFour()
     {
         Session session = new(new RootCommand { Options.Json, Options.Quiet }.Parse(["--quiet"]), _interruption);

@@ -92,10 +92,13 @@ internal sealed class Patience : IAsyncDisposable
             {
                 since = latest;
                 line?.Restart(moved);
+                continue;
             }
 
             TimeSpan waited = Stopwatch.GetElapsedTime(since);
-            bool isBusy = line?.IsBusy(waited, moved) == true && _watch.Answering >= _watch.Quorum;
+
+            // A quorum is not required, because a witness seems lost while its connection is full of a batch.
+            bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached;
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {
