@@ -140,11 +140,6 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         http.Request.Allow("subject", "key", "receipt", "retain", "timeout");
         (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
         Message message = http.Request.Message(body);
-        if (isRetained && hub.Names.NameOf(topic, message.Subject) is null)
-        {
-            throw new Problem(400, "The message cannot be retained, because its subject makes no MQTT name of this topic.");
-        }
-
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
         message = new Envelope { Id = http.Request.Id(), Time = hub.Writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
         PublishedMessage published = await hub.Writer.PublishAsync(new(topic, message), cancellationToken);
