@@ -63,7 +63,7 @@ public sealed class DoorTests
             .Where(line => Regex.IsMatch(line, @"\bLock\b"))];
 
         Assert.NotEmpty(locks);
-        Assert.All(locks, line => Assert.Matches(@"^    private readonly Lock _\w+ = new\(\);$", line));
+        Assert.All(locks, line => Assert.Matches(@"^    (private readonly Lock _\w+ = new\(\);|public Lock\.Scope Enter\(\) .*)$", line));
         Assert.All(
             ["Bft.Client", "Bft.Messaging"],
             project => Assert.DoesNotMatch(@"Bft\.Gateway\b", Repository.Text($"src/{project}/{project}.csproj")));

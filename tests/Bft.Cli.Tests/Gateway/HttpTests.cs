@@ -61,6 +61,8 @@ public sealed class HttpTests(RunningCluster running)
     [Theory]
     [InlineData("--tls-cert, --tls-key and --users", "--topic", "t", "--mqtt", "0.0.0.0:0")]
     [InlineData("needs a topic")]
+    [InlineData("names no limit", "--topic", "t", "--limit", "clients=5")]
+    [InlineData("only at its end", "--topic", "a*b*")]
     [InlineData("not an origin", "--topic", "t", "--allow-origin", "*")]
     public async Task Unsafe_or_incomplete_settings_are_refused(string reason, params string[] options)
     {

@@ -75,16 +75,20 @@ public sealed class RetainedTests(RunningCluster running)
     }
 
     [Fact]
-    public async Task The_gateway_logs_settings_that_have_no_effect()
+    public async Task The_gateway_logs_settings_that_have_no_effect_and_reloads_its_users_after_an_edit_and_on_SIGHUP()
     {
-        string hash = (await BftProcess.RunAsync("secret\n"u8.ToArray(), ["gateway", "password"])).Output.Trim();
+        string hash = (await BftProcess.RunAsync("secret\n"u8.ToArray(), ["gateway", "password", "--iterations", "10000"])).Output.Trim();
         string users = _cluster["unused-users.yaml"];
         await File.WriteAllTextAsync(users, $"users: [{{name: u, password: '{hash}', publish: [gw-unsued, 'inbox/*'], read: ['gw-*']}}]\n");
         using TestGateway gateway = await new TestGateway(_cluster, "--topic", "gw-unused", "--users", users).StartAsync();
 
-        await File.AppendAllTextAsync(users, "# edited\n");
-
-        await gateway.Process.SeenAsync("unused-users.yaml has changed. Restart the gateway");
         Assert.Contains("'gw-unsued' under 'publish'", Assert.Single(gateway.Process.Written().Split('\n'), line => line.Contains("no effect", StringComparison.Ordinal)), StringComparison.Ordinal);
+
+        await File.WriteAllTextAsync(users, "users: 7\n");
+        await gateway.Process.SeenAsync("Could not reload");
+        await gateway.ShellAsync($"kill -HUP {gateway.Process.Id}");
+        await File.WriteAllTextAsync(users, $"users: [{{name: added, password: '{hash}', publish: [gw-unused]}}]\n");
+
+        await gateway.ShellAsync("curl -sf --retry 60 --retry-all-errors --retry-delay 1 -u added:secret -d x localhost:$HTTP/topics/gw-unused");
     }
 }

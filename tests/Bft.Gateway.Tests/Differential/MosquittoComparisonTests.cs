@@ -8,12 +8,12 @@ namespace Bft.Gateway.Tests.Differential;
 /// <remarks>BFT_MQTT_SEEDS=FIRST..LAST chooses other seeds.</remarks>
 public sealed class MosquittoComparisonTests(ITestOutputHelper output)
 {
-    private const int ScriptsAtOnce = 10;
+    private const int ScriptsAtOnce = 20;
 
     [ProgramFact("mosquitto")]
     public async Task Clients_receive_the_same_as_from_Mosquitto()
     {
-        int[] range = [.. (Environment.GetEnvironmentVariable("BFT_MQTT_SEEDS") ?? TestRun.Size("1..30", "1..2000"))
+        int[] range = [.. (Environment.GetEnvironmentVariable("BFT_MQTT_SEEDS") ?? TestRun.Size("1..60", "1..2000"))
             .Split("..").Select(seed => int.Parse(seed, CultureInfo.InvariantCulture))];
         int[] seeds = [.. Enumerable.Range(range[0], range[^1] - range[0] + 1)];
         long lines = 0;
@@ -47,8 +47,8 @@ public sealed class MosquittoComparisonTests(ITestOutputHelper output)
             for (int part = 0; part <= Script.Restarts; part++)
             {
                 await (part > 0 ? Task.WhenAll(mosquitto.RestartAsync(), gateway.RestartAsync()) : Task.CompletedTask);
-                await Task.WhenAll(models.Select(model => model.PlayAsync(model: null)));
-                await Task.WhenAll(players.Select((player, i) => player.PlayAsync(models[i])));
+                await Task.WhenAll(models.Select(model => Task.Run(() => model.PlayAsync(model: null))));
+                await Task.WhenAll(players.Select((player, i) => Task.Run(() => player.PlayAsync(models[i]))));
             }
 
             return players.SelectMany(player => player.Seen).Sum(seen => seen.Split("client ").Length - 1);

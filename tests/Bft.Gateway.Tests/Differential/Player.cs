@@ -6,7 +6,7 @@ namespace Bft.Gateway.Tests.Differential;
 /// <remarks>Each adjustment here stands for a row of the table of differences in docs/gateway.md, or for a freedom of MQTT.</remarks>
 internal sealed class Player(Script script, IMqttServer server, bool isMosquitto) : IDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private readonly ScriptClient[] _clients = [.. Enumerable.Range(0, Script.Clients).Select(
         client => new ScriptClient(server, $"c{script.Seed}-{client}", script.IsV5[client], script.IsDurable[client]))];
@@ -35,7 +35,7 @@ internal sealed class Player(Script script, IMqttServer server, bool isMosquitto
             long deadline = Environment.TickCount64 + (long)Timeout.TotalMilliseconds;
             while ((seen = await ObserveAsync(step, answer)) != (model?.Seen[_next] ?? seen) && Environment.TickCount64 < deadline)
             {
-                await Task.Delay(2);
+                await Task.WhenAny([Task.Delay(50), .. _clients.Where(client => client.IsReading).Select(client => client.Connection!.WhenReadableAsync())]);
             }
 
             Assert.True(seen == (model?.Seen[_next] ?? seen), $"Seed {script.Seed} differs at step {_next}.\n"

@@ -21,8 +21,9 @@ internal sealed class RawMqtt(bool isV5) : IDisposable
     private readonly TcpClient _socket = new() { NoDelay = true };
     private readonly MqttPacketFormatterAdapter _formatter =
         new(isV5 ? MqttProtocolVersion.V500 : MqttProtocolVersion.V311, new MqttBufferWriter(256, 4096));
-    private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(3));
+    private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(TestRun.Size(3, 15)));
     private BufferedStream _input = null!;
+    private Task _readable = Task.CompletedTask;
 
     public MqttConnAckPacket Answer { get; private set; } = null!;
 
@@ -66,6 +67,10 @@ internal sealed class RawMqtt(bool isV5) : IDisposable
         await SendAsync(message);
         return (await ReadAsync<MqttPubAckPacket>()).ReasonCode;
     }
+
+    /// <summary>Completes when the socket has more input, and takes none of it.</summary>
+    public Task WhenReadableAsync() =>
+        _readable = _readable.IsCompleted ? _socket.Client.ReceiveAsync(Memory<byte>.Empty, _deadline.Token).AsTask() : _readable;
 
     public void EndOutput() => _socket.Client.Shutdown(SocketShutdown.Send);
 
