@@ -21,8 +21,8 @@ internal sealed record Limits
     public const int GuaranteedBytes = 32 * KiB;
     public const int PublishBytes = 64 * MiB;
 
-    /// <summary>The packets and bodies above <see cref="GuaranteedBytes"/> that are being received.</summary>
-    public const int UploadBytes = 256 * MiB;
+    /// <summary>The packets and bodies that are being received.</summary>
+    public const int UploadBytes = 128 * MiB;
 
     /// <summary>The recent messages of all topics, from which event streams that keep up are served.</summary>
     public const int RecentBytes = 32 * MiB;

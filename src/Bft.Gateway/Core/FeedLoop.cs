@@ -141,7 +141,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
             SubscriptionOptions options = new() { OnSkipped = _ => (_readAt, _needsCheck) = (Environment.TickCount64, true) };
             await ReadAsync(options, StaysOpen ? null : idle, idle.Token);
         }
-        catch (OperationCanceledException) when (!turn.IsCancellationRequested)
+        catch (OperationCanceledException) when (idle.IsCancellationRequested && !turn.IsCancellationRequested)
         {
             // The topic has been idle.
         }

@@ -1,4 +1,3 @@
-using System.Threading.RateLimiting;
 using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
@@ -16,7 +15,6 @@ internal sealed class Hub : IDisposable
     private const int CallsByDefault = 128;
 
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ConcurrencyLimiter _uploads = new(new() { PermitLimit = Limits.UploadBytes / 1024, QueueLimit = int.MaxValue });
     private long _publishBytes;
     private long _lastNumber;
 
@@ -62,6 +60,8 @@ internal sealed class Hub : IDisposable
 
     public CallSlots CatchUps { get; }
 
+    public UploadBudget Uploads { get; } = new();
+
     /// <summary>Is shown each new message once, under the lock, before its feed moves past it.</summary>
     public Action<TopicFeed, Entry> OnRead { get; set; } = (_, _) => { };
 
@@ -105,15 +105,11 @@ internal sealed class Hub : IDisposable
         return number;
     }
 
-    /// <summary>Waits until a packet or body of this size may be received.</summary>
-    public ValueTask<RateLimitLease> AdmitUploadAsync(long bytes, CancellationToken cancellationToken) =>
-        _uploads.AcquireAsync((int)(bytes / 1024), cancellationToken);
-
     public void Dispose()
     {
         State.Dispose();
         Topics.Dispose();
         CatchUps.Dispose();
-        _uploads.Dispose();
+        Uploads.Dispose();
     }
 }

@@ -68,21 +68,14 @@ internal sealed class NameTree<T>
 
         Node child = node.Child(levels[0]) ?? new Node();
         Set(child, levels[1..], value);
-        if (child.Value is not null || child.Children is not null)
-        {
-            (node.Children ??= new(StringComparer.Ordinal))[levels[0]] = child;
-        }
-        else if (node.Children?.Remove(levels[0]) == true && node.Children.Count == 0)
-        {
-            node.Children = null;
-        }
+        node.SetChild(levels[0], child.Value is not null || child.HasChildren ? child : null);
     }
 
     private static void Match(Node node, ReadOnlySpan<char> rest, int depth, List<T> found)
     {
         if (depth == Depth)
         {
-            foreach ((string filter, Node leaf) in node.Children ?? [])
+            foreach ((string filter, Node leaf) in node.Children)
             {
                 (Matches(filter, rest) ? leaf : null)?.AddTo(found);
             }
@@ -116,7 +109,7 @@ internal sealed class NameTree<T>
             node?.AddTo(found);
         }
 
-        if (wanted is null || node?.Children is not { } children)
+        if (wanted is null || node is null)
         {
             return;
         }
@@ -127,7 +120,7 @@ internal sealed class NameTree<T>
             return;
         }
 
-        foreach ((string level, Node child) in children)
+        foreach ((string level, Node child) in node.Children)
         {
             if (depth == Depth)
             {
@@ -140,14 +133,39 @@ internal sealed class NameTree<T>
         }
     }
 
+    /// <summary>Most nodes have one child, which is kept without a dictionary to save memory.</summary>
     private sealed class Node
     {
-        public Dictionary<string, Node>? Children { get; set; }
+        private Dictionary<string, Node>? _children;
+        private KeyValuePair<string, Node> _only;
+
+        public IEnumerable<KeyValuePair<string, Node>> Children => _children?.AsEnumerable() ?? (_only.Key is null ? [] : [_only]);
+
+        public bool HasChildren => _children is not null || _only.Key is not null;
 
         public T? Value { get; set; }
 
         public Node? Child(ReadOnlySpan<char> level) =>
-            Children is not null && Children.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(level, out Node? child) ? child : null;
+            _children is null ? (level.SequenceEqual(_only.Key) ? _only.Value : null)
+            : _children.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(level, out Node? child) ? child
+            : null;
+
+        public void SetChild(string level, Node? child)
+        {
+            if (_children is null && (_only.Key ?? level) == level)
+            {
+                _only = child is null ? default : new(level, child);
+            }
+            else if (child is not null)
+            {
+                (_children ??= new([_only], StringComparer.Ordinal))[level] = child;
+                _only = default;
+            }
+            else if (_children?.Remove(level) == true && _children.Count == 1)
+            {
+                (_only, _children) = (_children.First(), null);
+            }
+        }
 
         public void AddTo(List<T> found)
         {

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using System.Threading.RateLimiting;
 using Bft.Configuration;
 using YamlDotNet.RepresentationModel;
@@ -8,6 +9,8 @@ namespace Bft.Gateway;
 /// <summary>The users of a gateway, with their password hashes. Thread-safe.</summary>
 internal sealed class UserFile
 {
+    private const int RefutedMax = 16;
+
     /// <summary>A hash is slow on purpose, so passwords get half of the processors at most.</summary>
     private static readonly ConcurrencyLimiter Hashing =
         new(new() { PermitLimit = Math.Max(1, Environment.ProcessorCount / 2), QueueLimit = int.MaxValue }); // bound: the users
@@ -70,7 +73,7 @@ internal sealed class UserFile
         }
 
         Account account = _users.GetValueOrDefault(name) ?? _unknown;
-        byte[] quick = HMACSHA256.HashData(Key, password);
+        byte[] quick = HMACSHA256.HashData(Key, (byte[])[.. Encoding.UTF8.GetBytes(name), 0, .. password]);
         if (IsProven())
         {
             return account.User;
@@ -80,10 +83,10 @@ internal sealed class UserFile
         await account.Turn.WaitAsync(cancellationToken);
         try
         {
-            using RateLimitLease? permit = IsProven() ? null : await Hashing.AcquireAsync(1, cancellationToken);
-            if (permit is not null && await Task.Run(() => account.Hash.Matches(password), CancellationToken.None))
+            if (!IsProven() && !account.Refuted.Any(wrong => wrong.AsSpan().SequenceEqual(quick)))
             {
-                account.Proven = quick;
+                using RateLimitLease permit = await Hashing.AcquireAsync(1, cancellationToken);
+                account.OnChecked(quick, await Task.Run(() => account.Hash.Matches(password), CancellationToken.None));
             }
 
             return IsProven() ? account.User : null;
@@ -102,5 +105,20 @@ internal sealed class UserFile
 
         /// <summary>A quick hash of the password, once the slow one has matched.</summary>
         public byte[]? Proven { get; set; }
+
+        /// <summary>Those of the last wrong passwords, which a fleet with an old one would have checked again and again.</summary>
+        public Queue<byte[]> Refuted { get; } = new(); // bound: RefutedMax
+
+        public void OnChecked(byte[] quick, bool isRight)
+        {
+            if (isRight)
+            {
+                Proven = quick;
+                return;
+            }
+
+            Refuted.Enqueue(quick);
+            _ = Refuted.Count > RefutedMax && Refuted.TryDequeue(out _);
+        }
     }
 }

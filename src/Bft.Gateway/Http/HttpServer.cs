@@ -20,6 +20,7 @@ internal static class HttpServer
             kestrel.Limits.MaxRequestBodySize = hub.Limits.PacketBytes;
             kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
             kestrel.Limits.MinResponseDataRate = null; // A slow reader is slowed, and not cut off.
+            kestrel.Limits.MinRequestBodyDataRate = null; // Requests.BodyAsync ends a body that makes no progress.
             kestrel.Listen(address, listen =>
             {
                 listen.Protocols = HttpProtocols.Http1;

@@ -68,18 +68,17 @@ internal static class Requests
         HttpContext http = request.HttpContext;
         using CancellationTokenSource stall = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
         using MemoryStream body = new();
+        UploadBudget.Upload upload = new(hub.Uploads);
+        http.Response.RegisterForDispose(upload);
         byte[] part = new byte[Math.Clamp(request.ContentLength ?? int.MaxValue, 1, Limits.GuaranteedBytes)];
         try
         {
             stall.CancelAfter(StallTimeout);
             for (int read; (read = await request.Body.ReadAsync(part, stall.Token)) > 0; stall.CancelAfter(StallTimeout))
             {
-                if (body.Length <= Limits.GuaranteedBytes && body.Length + read > Limits.GuaranteedBytes)
-                {
-                    http.Response.RegisterForDispose(await hub.AdmitUploadAsync(request.ContentLength ?? hub.Limits.PacketBytes, stall.Token));
-                }
-
                 await body.WriteAsync(part.AsMemory(0, read), CancellationToken.None);
+                stall.CancelAfter(System.Threading.Timeout.InfiniteTimeSpan);
+                await upload.OnReceivedAsync(body.Length, stall.Token);
             }
         }
         catch (OperationCanceledException) when (!http.RequestAborted.IsCancellationRequested)

@@ -105,11 +105,12 @@ public sealed class FleetTests(ITestOutputHelper output)
 
     private static string StatusOf(int device) => $"site-{device % Topics}/device/{device}/status";
 
-    /// <summary>All devices act at once, as they do after a power failure.</summary>
+    /// <summary>All devices act at once, as they do after a power failure. One process can only connect a part of them at a time.</summary>
     private async Task StepAsync(string name, Func<int, Task> act)
     {
         Stopwatch time = Stopwatch.StartNew();
-        await Task.WhenAll(Enumerable.Range(0, Devices).Select(i => Task.Run(() => act(i))));
+        ParallelOptions options = new() { MaxDegreeOfParallelism = name.StartsWith("connect", StringComparison.Ordinal) ? 1000 : Devices };
+        await Parallel.ForAsync(0, Devices, options, async (i, _) => await act(i));
         output.WriteLine($"{name}: {time.Elapsed.TotalSeconds:0.0} s");
     }
 }

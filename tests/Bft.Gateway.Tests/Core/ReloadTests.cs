@@ -49,6 +49,8 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
         Assert.Equal(
             [(false, false), (true, true), (true, false), (true, false)],
             again.Select(client => (client.Answer.ReasonCode == MqttConnectReasonCode.Success, client.Answer.IsSessionPresent)));
+        using RawMqtt heir = await gateway.ConnectAsync("removed", isDurable: true, Login("added", "old"));
+        Assert.Equal((MqttConnectReasonCode.Success, false), (heir.Answer.ReasonCode, heir.Answer.IsSessionPresent));
         Array.ForEach([.. clients, .. again], client => client.Dispose());
 
         Task<RawMqtt> ConnectAsync(string name, string password) => gateway.ConnectAsync(name, isDurable: true, Login(name, password));
@@ -103,6 +105,18 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
 
         Assert.False(guesses[^1].IsCompleted);
         await done.CancelAsync();
+    }
+
+    [Fact]
+    public async Task A_wrong_password_that_is_repeated_is_refused_without_another_hash()
+    {
+        UserFile users = UserFile.Parse($"users: [{{name: a, password: '{Hash("right")}'}}]", "users.yaml");
+        Assert.Null(await users.AuthenticateAsync("a", [1], CancellationToken.None));
+
+        Task<User?> again = users.AuthenticateAsync("a", [1], CancellationToken.None);
+
+        Assert.True(again.IsCompleted);
+        Assert.Null(await again);
     }
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);

@@ -121,6 +121,32 @@ public sealed class FairnessTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task Large_packets_that_have_only_begun_leave_room_for_one_that_arrives()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        RawMqtt[] slow = await Task.WhenAll(Enumerable.Range(0, 200).Select(i => gateway.ConnectAsync($"slow{i}")));
+        await Task.WhenAll(slow.Select(client => client.SendAsync([0x30, 0xFF, 0xFF, 0x7E, .. new byte[40_000]])));
+        using RawMqtt quick = await gateway.ConnectAsync("quick");
+
+        Assert.Equal(MqttPubAckReasonCode.Success, await quick.PublishAsync(gateway.Packet("a", new string('x', 1_500_000))));
+
+        Assert.DoesNotContain("in the middle of a packet", gateway.Log, StringComparison.Ordinal);
+        Array.ForEach(slow, client => client.Dispose());
+    }
+
+    [Fact]
+    public async Task A_busy_shared_subscription_leaves_turns_to_the_clients_other_filters()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt worker = await gateway.ConnectAsync("worker", change: connect => connect.ReceiveMaximum = 1);
+        await worker.SubscribeAsync($"$share/g/{gateway.Name}/job");
+        await worker.SubscribeAsync($"{gateway.Name}/control");
+        await gateway.PublishAsOtherAsync([Of("job", "job"), .. Enumerable.Repeat(Of("control", "control"), 5), .. Enumerable.Repeat(Of("job", "job"), 20)]);
+
+        Assert.Equal(5, (await worker.TakeAsync(12)).Count(text => text == "control"));
+    }
+
+    [Fact]
     public async Task A_packet_that_arrives_slowly_outlasts_the_keep_alive()
     {
         await using LocalGateway gateway = await cluster.StartAsync();

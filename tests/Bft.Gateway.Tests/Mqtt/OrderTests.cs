@@ -14,7 +14,7 @@ public sealed class OrderTests(GatewayCluster cluster)
     [InlineData("order-data", "order-status")]
     public async Task A_will_follows_the_last_messages_of_a_connection_that_is_reset(string data, string status)
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [.. new[] { data, status }.Distinct().Select(name => new Protocol.Model.Topic(name))] });
+        await using LocalGateway gateway = await StartAsync(data, status);
         using RawMqtt watcher = await gateway.ConnectAsync("watcher");
         await watcher.SubscribeAsync("#");
 
@@ -30,24 +30,43 @@ public sealed class OrderTests(GatewayCluster cluster)
         Assert.All(Enumerable.Range(0, Devices), i => Assert.Equal(i % 2 == 0 ? ["online", "offline"] : ["online"], seen[$"{i}"]));
     }
 
-    [Fact]
-    public async Task A_takeover_comes_after_the_old_connections_messages_and_its_will()
+    [Theory]
+    [InlineData("taken-same", "taken-same")]
+    [InlineData("taken-data", "taken-status")]
+    public async Task A_takeover_comes_after_the_old_connections_messages_and_its_will(string data, string status)
     {
-        await using LocalGateway gateway = await cluster.StartAsync();
+        await using LocalGateway gateway = await StartAsync(data, status);
         using RawMqtt watcher = await gateway.ConnectAsync("watcher");
         await watcher.SubscribeAsync("#");
         List<RawMqtt> connections = [];
 
         for (int i = 0; i < Devices; i++)
         {
-            connections.Add(await gateway.ConnectAsync("device", change: Will($"{gateway.Name}/status", $"offline {i}")));
-            await connections[i].SendAsync(gateway.Packet("status", $"online {i}", isRetained: true));
+            connections.Add(await gateway.ConnectAsync("device", change: Will(status, $"offline {i}")));
+            await connections[i].SendAsync(RawMqtt.Publish(data, $"online {i}"));
         }
 
         Assert.Equal(
             Enumerable.Range(0, Devices).SelectMany(i => new[] { $"online {i}", $"offline {i}" }).SkipLast(1),
             await watcher.TakeAsync((2 * Devices) - 1));
         connections.ForEach(connection => connection.Dispose());
+    }
+
+    [Fact]
+    public async Task A_quick_return_does_not_cut_off_the_messages_and_the_DISCONNECT_that_are_still_arriving()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher");
+        await watcher.SubscribeAsync("#");
+        string[] texts = [.. Enumerable.Range(0, 1000).Select(i => $"{i}".PadRight(1000))];
+
+        foreach (string[] part in texts.Chunk(200))
+        {
+            using RawMqtt device = await gateway.ConnectAsync("device", change: Will(gateway.Name, "offline"));
+            await device.SendAsync([.. part.Select(text => RawMqtt.Publish(gateway.Name, text, 0, 0)), new MqttDisconnectPacket()]);
+        }
+
+        Assert.Equal(texts, await watcher.TakeAsync(texts.Length));
     }
 
     [Fact]
@@ -146,4 +165,42 @@ public sealed class OrderTests(GatewayCluster cluster)
 
         Assert.Equal(["from the site", "from afar"], await near.TakeAsync(2));
     }
+
+    [Fact]
+    public async Task What_a_crash_would_need_is_on_disk_when_a_client_gets_its_answer()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt writer = await gateway.ConnectAsync("writer", isDurable: true);
+        await writer.SendAsync(RawMqtt.Publish(gateway.Name, "first", qos: 2));
+        await writer.ReadAsync<MqttPubRecPacket>();
+        await writer.SubscribeAsync($"{gateway.Name}/saves");
+        using RawMqtt device = await gateway.ConnectAsync("device", change: Will($"{gateway.Name}/status", "offline"));
+
+        string saved = await File.ReadAllTextAsync(Path.Combine(gateway.StateFolder, StateLog.Name));
+
+        Assert.Contains($"{gateway.Name}/status", saved, StringComparison.Ordinal);
+        Assert.DoesNotContain("\"unreleased\":[1]", saved, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_retained_message_does_not_overtake_the_older_values_in_a_backlog()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
+        using RawMqtt reader = await gateway.ConnectAsync("reader", change: connect => connect.ReceiveMaximum = 1);
+        await reader.SubscribeAsync(gateway.Name);
+        string[] values = ["1", "2", "3", "4", "5"];
+        foreach (string value in values)
+        {
+            await gateway.PostAsync($"/topics/{gateway.Name}?retain", value);
+        }
+
+        MqttPublishPacket first = await reader.ReadAsync<MqttPublishPacket>();
+        await reader.SubscribeAsync(gateway.Name);
+        await reader.AckAsync(first);
+
+        Assert.Equal([.. values[1..], "5"], await reader.TakeAsync(5));
+    }
+
+    private Task<LocalGateway> StartAsync(params string[] topics) =>
+        cluster.StartAsync(options => options with { Topics = [.. topics.Distinct().Select(name => new Protocol.Model.Topic(name))] });
 }

@@ -7,14 +7,11 @@ namespace Bft.Gateway;
 // What each packet of a client does.
 internal sealed partial class MqttConnection
 {
-    /// <summary>How long a change of subscriptions waits for the messages that were published before it.</summary>
-    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(2);
+    /// <summary>How long a will or a change of subscriptions waits for earlier messages to reach their subscribers.</summary>
+    public static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>How long it waits for topics that the gateway is still reading after its start.</summary>
     private static readonly TimeSpan ReadyTimeout = TimeSpan.FromSeconds(5);
-
-    /// <summary>After a restart, all clients wait for the slow hashes of their passwords.</summary>
-    private static readonly TimeSpan LoginTimeout = TimeSpan.FromSeconds(30);
 
     private Dictionary<ushort, string>? _aliases; // bound: Limits.TopicAliases
     private bool _wantsProblemText;
@@ -39,7 +36,7 @@ internal sealed partial class MqttConnection
             : connect.ClientId.Length > Limits.NameLength
                 ? throw new MqttRefusal(Reason.InvalidClientId, "The client identifier is longer than 255 characters.")
             : connect.ClientId.Length > 0 ? connect.ClientId : $"auto-{RandomNumberGenerator.GetHexString(24, lowercase: true)}";
-        silence.CancelAfter(LoginTimeout);
+        silence.CancelAfter(ConnectTimeout);
         Reason wrong = connect.Username is null ? Reason.NotAuthorized : Reason.BadPassword;
         _client.IsBridge = connect.TryPrivate && !_codec.IsV5;
         _client.User = await _hub.Access.AuthenticateAsync(connect.Username, connect.Password, silence.Token)
@@ -56,13 +53,16 @@ internal sealed partial class MqttConnection
         int window = Math.Min(connect.ReceiveMaximum > 0 ? connect.ReceiveMaximum : int.MaxValue, Limits.InFlight);
         await _broker.TakeOverAsync(_clientId, _client.User).WaitAsync(2 * GoodbyeTimeout, silence.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        (answer.IsSessionPresent, Task saved) = _broker.Connect(_client, _clientId, connect.CleanSession, expiry, window);
-        await SavedAsync(saved, Reason.ServerUnavailable);
+        (answer.IsSessionPresent, Task saved) = _broker.Connect(_client, _clientId, connect.CleanSession, expiry, window, will);
+
+        // A client without a durable session is served even while the disk fails, and only a crash would lose its will.
+        await saved.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await SavedAsync(expiry > 0 ? saved : Task.CompletedTask, Reason.ServerUnavailable);
         answer.AssignedClientIdentifier = connect.ClientId.Length == 0 ? _clientId : null;
         _silenceMax = connect.KeepAlivePeriod == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(1.5 * connect.KeepAlivePeriod);
         _writer.PacketBytesMax = connect.MaximumPacketSize > 0 ? connect.MaximumPacketSize : long.MaxValue;
         _wantsProblemText = connect.RequestProblemInformation;
-        _broker.Resume(_client, answer, will);
+        _broker.Resume(_client, answer);
     }
 
     private async ValueTask OnPacketAsync(MqttPacket packet)

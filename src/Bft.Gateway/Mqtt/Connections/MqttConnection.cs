@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Net.WebSockets;
-using System.Threading.RateLimiting;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -10,6 +9,9 @@ namespace Bft.Gateway;
 /// <summary>The two directions of a connection, and what else its transport can do.</summary>
 internal sealed record Transport(PipeReader Input, PipeWriter Output, string Address)
 {
+    /// <summary>Tells whether bytes have arrived that <see cref="Input"/> has not taken yet.</summary>
+    public Func<bool>? HasInput { get; init; }
+
     /// <summary>Makes the input end after what has arrived so far.</summary>
     public Action? StopInput { get; init; }
 
@@ -19,8 +21,11 @@ internal sealed record Transport(PipeReader Input, PipeWriter Output, string Add
 /// <summary>One MQTT connection over any transport: its life cycle, and the loop that reads its packets.</summary>
 internal sealed partial class MqttConnection : IDisposable
 {
-    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
+    /// <summary>After a restart, a whole fleet connects at once, and waits for handshakes and the slow hashes of passwords.</summary>
+    public static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(30);
+
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan InputPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan LingerSilence = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How long a large packet, or the messages of a client that has gone, may make no progress.</summary>
@@ -37,8 +42,9 @@ internal sealed partial class MqttConnection : IDisposable
     private readonly CancellationTokenSource _reading = new();
     private readonly CancellationTokenSource _publishing;
     private PublishPipeline<Ack>? _pipeline;
-    private RateLimitLease? _upload;
+    private UploadBudget.Upload? _upload;
     private volatile MqttRefusal? _leaving;
+    private long _reads; // odd while the connection waits for input
     private TimeSpan _silenceMax = ConnectTimeout;
     private SequencePosition? _unread; // the end of the input that is being handled
     private string? _clientId;
@@ -74,18 +80,31 @@ internal sealed partial class MqttConnection : IDisposable
 
     private void End(MqttRefusal? refusal) => _broker.End(_client, refusal);
 
-    /// <summary>The client's last messages and its DISCONNECT may have arrived without being read yet.</summary>
+    /// <summary>The client's last messages and its DISCONNECT may still be arriving, so reading goes on until the input pauses.</summary>
     private void Leave(MqttRefusal reason)
     {
-        if (_transport.StopInput is null || !_client.IsAccepted)
+        if (!_client.IsAccepted)
         {
             End(reason);
         }
         else if (Interlocked.CompareExchange(ref _leaving, reason, null) is null)
         {
-            _transport.StopInput();
             _reading.CancelAfter(GoodbyeTimeout);
+            _ = LeaveAsync(reason);
         }
+    }
+
+    private async Task LeaveAsync(MqttRefusal reason)
+    {
+        long reads;
+        do
+        {
+            reads = _reads;
+            await Task.Delay(InputPause, CancellationToken.None);
+        }
+        while (!_client.IsEnded && (reads != _reads || reads % 2 == 0 || _transport.HasInput?.Invoke() == true));
+
+        (_client.IsEnded ? null : _transport.StopInput ?? (() => End(reason)))?.Invoke();
     }
 
     private async Task RunAsync()
@@ -140,14 +159,14 @@ internal sealed partial class MqttConnection : IDisposable
         {
             await _writer.RunAsync(_client, cancellationToken);
         }
-        catch (Exception error) when (!IsDisconnection(error))
+        catch (Exception error) when (!IsDisconnection(error) && error is not NotSupportedException)
         {
             _hub.Monitoring.Log.Defect(error);
             End(null);
         }
-        catch (Exception error) when (IsDisconnection(error))
+        catch (Exception error) when (IsDisconnection(error) || error is NotSupportedException)
         {
-            // The reading loop comes to the end of the input.
+            // A closed WebSocket throws the second kind. The reading loop comes to the end of the input.
         }
     }
 
@@ -180,7 +199,9 @@ internal sealed partial class MqttConnection : IDisposable
         {
             for (ReadResult read = default; !read.IsCompleted;)
             {
+                _reads++;
                 read = await _input.ReadAsync(silence.Token);
+                _reads++;
                 ReadOnlySequence<byte> buffer = read.Buffer;
                 _unread = buffer.End;
 
@@ -200,11 +221,12 @@ internal sealed partial class MqttConnection : IDisposable
                     _upload = null;
                 }
 
+                long partial = buffer.Length;
                 _input.AdvanceTo(buffer.Start, buffer.End);
                 _unread = null;
-                if (_codec.AwaitedBytes > Limits.GuaranteedBytes && !read.IsCompleted)
+                if (partial > Limits.GuaranteedBytes && !read.IsCompleted)
                 {
-                    _upload ??= await _hub.AdmitUploadAsync(_codec.AwaitedBytes, silence.Token);
+                    await (_upload ??= new(_hub.Uploads)).OnReceivedAsync(partial, silence.Token);
                 }
 
                 Expect(_upload is not null && (_silenceMax < TimeSpan.Zero || _silenceMax > StallTimeout) ? StallTimeout : _silenceMax);

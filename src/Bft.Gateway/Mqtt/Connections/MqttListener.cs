@@ -16,7 +16,6 @@ internal sealed class MqttListener : IDisposable
     private const int TcpLevel = 6;
     private const int TcpNotSentLowWater = 25;
     private const int BufferBytes = 16 * 1024;
-    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly Broker _broker;
@@ -83,17 +82,24 @@ internal sealed class MqttListener : IDisposable
 
     public void Dispose() => _socket.Dispose();
 
-    private static void StopInput(Socket socket)
+    /// <summary>Uses a socket that may be closed already, in which case its input ends anyway.</summary>
+    private static bool IfOpen(Func<bool> use)
     {
         try
         {
-            socket.Shutdown(SocketShutdown.Receive);
+            return use();
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // The connection is closed already, so its input ends anyway.
+            return false;
         }
     }
+
+    private static void StopInput(Socket socket) => IfOpen(() =>
+    {
+        socket.Shutdown(SocketShutdown.Receive);
+        return true;
+    });
 
     private async Task ServeAsync(Socket socket)
     {
@@ -112,6 +118,7 @@ internal sealed class MqttListener : IDisposable
             // Only Linux goes on reading what it has received after a shutdown.
             await MqttConnection.ServeAsync(_broker, new(input, output, address)
             {
+                HasInput = () => IfOpen(() => socket.Available > 0),
                 StopInput = OperatingSystem.IsLinux() ? () => StopInput(socket) : null,
                 Close = stream.Dispose,
             });
@@ -123,6 +130,10 @@ internal sealed class MqttListener : IDisposable
         catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
             // The client has gone before its first packet.
+        }
+        catch (Exception error)
+        {
+            _broker.Hub.Monitoring.Log.Defect(error);
         }
         finally
         {
@@ -151,7 +162,7 @@ internal sealed class MqttListener : IDisposable
         try
         {
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_broker.Hub.Stopping);
-            limit.CancelAfter(HandshakeTimeout);
+            limit.CancelAfter(MqttConnection.ConnectTimeout);
             await secure.AuthenticateAsServerAsync(new() { ServerCertificateContext = certificate }, limit.Token);
             return secure;
         }

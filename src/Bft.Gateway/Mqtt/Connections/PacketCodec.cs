@@ -20,9 +20,6 @@ internal sealed class PacketCodec(int packetBytesMax)
     /// <summary>Whether a CONNECT has shown that the client speaks MQTT.</summary>
     public bool HasVersion { get; private set; }
 
-    /// <summary>The size of the packet that is not complete yet, or 0 if that is not known.</summary>
-    public int AwaitedBytes { get; private set; }
-
     public bool IsV5 => _formatter.ProtocolVersion == MqttProtocolVersion.V500;
 
     /// <summary>Whether the packet that was read last has a property.</summary>
@@ -61,7 +58,7 @@ internal sealed class PacketCodec(int packetBytesMax)
             throw new MqttRefusal(Reason.PacketTooLarge, $"The packet has {total} bytes, but the limit is {max}. --limit packet-bytes sets it.");
         }
 
-        if ((AwaitedBytes = reader.Remaining < length ? total : 0) > 0)
+        if (reader.Remaining < length)
         {
             return null;
         }

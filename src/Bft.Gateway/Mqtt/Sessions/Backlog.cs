@@ -24,6 +24,11 @@ internal sealed class Backlog : ISaved
 
     public FeedReader Reader { get; }
 
+    /// <summary>Where the topic's feed is now.</summary>
+    public Cursor Head => _feed.Head.Copy();
+
+    public bool IsRemoved { get; private set; }
+
     public bool HasGap { get; private set; }
 
     /// <summary>The messages that it has read in its present turn.</summary>
@@ -37,7 +42,7 @@ internal sealed class Backlog : ISaved
     public void Begin(string filter, Cursor? start = null)
     {
         _queue.Router.Positions += _starts.ContainsKey(filter) ? 0 : 1;
-        _starts[filter] = start ?? _feed.Head.Copy();
+        _starts[filter] = start ?? Head;
         OnChanged();
     }
 
@@ -56,6 +61,7 @@ internal sealed class Backlog : ISaved
     public void Remove()
     {
         Reader.Stop();
+        IsRemoved = true;
         _queue.Router.Positions -= 1 + _starts.Count;
         if (_queue.IsSaved)
         {

@@ -70,7 +70,7 @@ internal sealed class Broker
 
     /// <summary>Gives a connection its session. The task completes when the disk agrees with the answer.</summary>
     /// <exception cref="MqttRefusal">The session belongs to another user, or there are too many.</exception>
-    public (bool IsPresent, Task Saved) Connect(Attachment client, string clientId, bool isClean, uint expiry, int window)
+    public (bool IsPresent, Task Saved) Connect(Attachment client, string clientId, bool isClean, uint expiry, int window, Will? will)
     {
         using (Hub.State.Enter())
         {
@@ -93,18 +93,24 @@ internal sealed class Broker
             }
 
             MqttSession session = client.Session = _sessions[clientId] = isPresent ? old! : new(_router, clientId, user, isDurable: expiry > 0);
-            bool isUnchanged = isPresent ? session.ExpirySeconds == expiry : old?.Queue.IsSaved != true && expiry == 0;
-            _wills.Cancel(clientId);
+            bool isUnchanged = isPresent ? session.ExpirySeconds == expiry && session.Unreleased.Count == 0
+                : old?.Queue.IsSaved != true && expiry == 0;
+            isUnchanged &= !_wills.Cancel(clientId) && will is null;
             _expiring.Remove(session);
             (session.ExpirySeconds, client.Predecessor) = (expiry, _wills.Predecessor(clientId));
             session.SetUser(user);
             session.Attach(client, window);
+            if (will is not null)
+            {
+                _wills.Register(client.Will = will with { Origin = session.Queue.IsSaved ? session.Queue.Origin : null });
+            }
+
             return (isPresent, isUnchanged ? Task.CompletedTask : Hub.State.SaveAsync());
         }
     }
 
-    /// <summary>Sends an answer that has waited for the disk, and lets messages follow it. A will counts from its CONNACK on.</summary>
-    public void Resume(Attachment client, MqttPacket answer, Will? will = null)
+    /// <summary>Sends an answer that has waited for the disk, and lets messages follow it.</summary>
+    public void Resume(Attachment client, MqttPacket answer)
     {
         using (Hub.State.Enter())
         {
@@ -112,10 +118,6 @@ internal sealed class Broker
             {
                 (client.IsAccepted, client.IsDelivering) = (true, true);
                 client.Writer.Send(answer);
-                if (will is not null)
-                {
-                    _wills.Register(client.Will = will with { Origin = client.Session!.Queue is { IsSaved: true } queue ? queue.Origin : null });
-                }
             }
         }
     }
@@ -175,7 +177,10 @@ internal sealed class Broker
     {
         using (Hub.State.Enter())
         {
-            session.OnChanged();
+            if (session.Client is null)
+            {
+                session.OnChanged();
+            }
         }
     }
 
@@ -238,7 +243,8 @@ internal sealed class Broker
             {
                 client.Session = null;
                 session.Detach();
-                _wills.OnEnded(session.ClientId, client.Drained.Task, client.Will);
+                _wills.Discard(client.IsAccepted ? null : client.Will); // A will counts from its CONNACK on.
+                _wills.OnEnded(session.ClientId, client.Drained.Task, client.IsAccepted ? client.Will : null);
                 _ = session.ExpirySeconds != uint.MaxValue && _expiring.Add(session);
                 if (session.ExpirySeconds == 0 || session.IsLost)
                 {
@@ -266,7 +272,6 @@ internal sealed class Broker
                 }
 
                 session.Unreleased.Remove(id);
-                session.OnChanged();
                 return new MqttPubCompPacket { PacketIdentifier = id };
             default:
                 session.OnAcknowledged(id, isComplete: true);
@@ -274,7 +279,8 @@ internal sealed class Broker
         }
     }
 
-    private bool MayTake(MqttSession session, User user) => session.User.Name == user.Name || Hub.Access.Users is null || session.User.Name is "";
+    private bool MayTake(MqttSession session, User user) =>
+        session.User.Name == user.Name || Hub.Access.Users?.Find(session.User.Name) is null;
 
     private void OnUsersChanged()
     {

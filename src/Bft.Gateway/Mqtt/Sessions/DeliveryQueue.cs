@@ -71,6 +71,10 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     private Backlog[] Backlogs => _backlogs is null ? [] : [.. _backlogs.Values];
 
+    /// <summary>A retained message is the newest of its name, so it must not overtake older ones in a backlog.</summary>
+    private bool IsRetainedDue => _retained?.Count > 0 && Array.TrueForAll(
+        _retained.GetAt(0).Value.After, older => older.Backlog.IsRemoved || older.Backlog.Reader.Position.Covers(older.End));
+
     private StateStore State => router.Hub.State;
 
     /// <summary>Tells whether a new message of a topic belongs here now.</summary>
@@ -123,9 +127,10 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     public void SendRetained(Filter filter)
     {
         EndRetained(filter.Text);
-        RetainedRun run = new(filter, router.Hub.NextNumber());
+        RetainedRun run = new(filter, router.Hub.NextNumber(), [
+            .. Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)).Select(backlog => (backlog, backlog.Head))]);
         (_retained ??= new(StringComparer.Ordinal))[filter.Text] = run;
-        for (int steps = 0; _retained.Count > 0 && _bytes < Allowance && steps < StepsPerTurn; steps++)
+        for (int steps = 0; IsRetainedDue && _bytes < Allowance && steps < StepsPerTurn; steps++)
         {
             StepRetained();
         }
@@ -217,7 +222,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
                 return;
             }
 
-            if (_retained?.Count > 0)
+            if (IsRetainedDue)
             {
                 StepRetained();
             }
@@ -297,7 +302,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     internal sealed record SavedRetained(string Queue, string Filter);
 
     /// <summary>The retained messages that a new filter has still to get. Newer ones come as ordinary messages.</summary>
-    private sealed record RetainedRun(Filter Filter, long Before)
+    private sealed record RetainedRun(Filter Filter, long Before, (Backlog Backlog, Cursor End)[] After)
     {
         public Queue<string>? Names { get; set; }
 

@@ -11,6 +11,7 @@ internal sealed class MqttSession : ISaved
     private readonly Queue<Outgoing> _assigned = new(); // bound: Limits.SharedInFlight
     private int _window;
     private int _shared;
+    private bool _wasShared;
     private long _bytesInFlight;
 
     // A late acknowledgement from before a crash must not fit a new message.
@@ -129,17 +130,19 @@ internal sealed class MqttSession : ISaved
     /// <summary>Returns the next message to send, or null if there is none or the client's window is full.</summary>
     public Outgoing? TryTake()
     {
-        // Repeats go first, so that no new message takes one of their identifiers.
+        // Repeats go first, so that no new message takes one of their identifiers. Own and shared messages take turns.
+        bool isOwnTurn = Queue.HasReturned || _wasShared;
         Outgoing? next = _inFlight.Count >= _window ? null
-            : _assigned.Count > 0 && (!Queue.HasReturned || !HasRoom) ? _assigned.Dequeue()
-            : HasRoom ? Queue.TryTake()
+            : (isOwnTurn || _assigned.Count == 0) && HasRoom && Queue.TryTake() is { } own ? own
+            : _assigned.TryDequeue(out Outgoing? shared) ? shared
             : null;
         if (next is null)
         {
             return null;
         }
 
-        _bytesInFlight += next.Queue.IsShared ? 0 : next.Entry.Bytes;
+        _wasShared = next.Queue.IsShared;
+        _bytesInFlight += _wasShared ? 0 : next.Entry.Bytes;
         if (next.Qos == 0)
         {
             Release(next);
@@ -174,9 +177,10 @@ internal sealed class MqttSession : ISaved
         return true;
     }
 
+    /// <remarks>A connected client may reuse an identifier at once. If it were saved, a crash would make its new message a repeat.</remarks>
     public void Save() => State.Put(Kind, ClientId, new Saved(
         User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin,
-        [.. Unreleased.Where(message => message.Value.IsCompletedSuccessfully).Select(message => message.Key)]));
+        [.. Unreleased.Where(message => Client is null && message.Value.IsCompletedSuccessfully).Select(message => message.Key)]));
 
     private void Release(Outgoing sent)
     {

@@ -29,7 +29,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
     }
 
-    /// <summary>Completes when all that a client's earlier connections sent or left has been handed to the publishers.</summary>
+    /// <summary>Completes when all that a client's earlier connections sent or left has reached its subscribers.</summary>
     public Task Predecessor(string clientId) => _last.GetValueOrDefault(clientId, Task.CompletedTask);
 
     public void Register(Will will) => hub.State.Put(Will.Kind, KeyOf(will), will);
@@ -58,8 +58,12 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
     }
 
-    /// <summary>The client has come back in time.</summary>
-    public void Cancel(string clientId) => Discard(_delayed.Remove(clientId, out Will? will) ? will : null);
+    /// <summary>The client has come back in time. Returns whether a will was waiting.</summary>
+    public bool Cancel(string clientId)
+    {
+        Discard(_delayed.Remove(clientId, out Will? will) ? will : null);
+        return will is not null;
+    }
 
     public void SendDue() => _delayed.Values.Where(will => will.DueAt <= DateTimeOffset.UtcNow).ToList().ForEach(will => Send(will.ClientId));
 
@@ -77,12 +81,11 @@ internal sealed class Wills(Hub hub, MessageMap messages)
             return;
         }
 
-        TaskCompletionSource submitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Task predecessor = Predecessor(clientId);
-        Task sending = hub.Run(() => SendAsync(will, isLeftOver, predecessor, submitted));
+        Task sending = hub.Run(() => SendAsync(will, isLeftOver, predecessor));
         _sending.Add(sending);
         After(sending, () => _sending.Remove(sending));
-        Follow(clientId, submitted.Task);
+        Follow(clientId, sending);
     }
 
     private static string KeyOf(Will will) => will.Number.ToString(CultureInfo.InvariantCulture);
@@ -112,14 +115,14 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         },
         TaskScheduler.Default);
 
-    private async Task SendAsync(Will will, bool isLeftOver, Task predecessor, TaskCompletionSource submitted)
+    private async Task SendAsync(Will will, bool isLeftOver, Task predecessor)
     {
         try
         {
             await predecessor;
             if (!isLeftOver || !await IsOutdatedAsync(will))
             {
-                await PublishAsync(will, submitted);
+                await PublishAsync(will);
             }
         }
         catch (Exception error) when (hub.Stopped.IsCancellationRequested && error is BftException or OperationCanceledException or ObjectDisposedException)
@@ -130,10 +133,6 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         {
             hub.Monitoring.OnRefused($"'{will.ClientId}'", $"Its will was not published. {error.Message}");
         }
-        finally
-        {
-            submitted.TrySetResult();
-        }
 
         using (hub.State.Enter())
         {
@@ -141,14 +140,16 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
     }
 
-    private async Task PublishAsync(Will will, TaskCompletionSource submitted)
+    private async Task PublishAsync(Will will)
     {
         if (will.ToPublication(messages, hub.Access.Find(will.User) ?? new User(will.User, [], [])) is { } publication)
         {
             await hub.Writer.Prepare(publication.Topic).WaitAsync(hub.Stopped);
             PublishTicket ticket = await hub.Writer.SendAsync(publication, hub.Stopped);
-            submitted.SetResult();
             hub.Writer.OnCertified(await ticket.Certified.WaitAsync(hub.Stopped));
+            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopped);
+            limit.CancelAfter(MqttConnection.SettleTimeout);
+            await hub.Topics.WhenCurrentAsync([publication.Topic.Name], limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
