@@ -76,11 +76,12 @@ public sealed class BenchRunTests : IBenchOutput
         Assert.True(Of(_cases[0], "ratio") > 0);
     }
 
-    [Fact]
-    public async Task The_gateway_is_measured_beside_the_library()
+    [ProgramFact("mosquitto")]
+    public async Task The_gateway_is_measured_beside_the_library_and_Mosquitto()
     {
-        await BenchRun.RunAsync(Options("gateway") with { Counts = [20] }, this, _deadline.Token);
+        await BenchRun.RunAsync(Options("gateway") with { Counts = [20], HasPeers = true }, this, _deadline.Token);
 
+        Assert.True(Of(_cases[0], "mosquittoPerSecond") > 0);
         Assert.Equal(Of(_cases[0], "ackedPerSecond") / Of(_cases[0], "libraryPerSecond"), Of(Assert.Single(_cases), "ofLibrary"), 6);
         Assert.True(Of(_cases[0], "ackedPerSecond") > 0);
     }

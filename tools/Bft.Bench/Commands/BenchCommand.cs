@@ -27,7 +27,7 @@ internal static class BenchCommand
     {
         Description = "For throughput and latency: also send the same messages through NATS JetStream (three replicas) "
             + "and RabbitMQ (a quorum queue on three nodes), if they are installed, and show the ratios. "
-            + "For queues: do so with RabbitMQ.",
+            + "For queues: do so with RabbitMQ. For gateway: with Mosquitto.",
     };
 
     private static readonly Option<SmartBuild?> BftSmart = new("--bft-smart")
@@ -165,7 +165,7 @@ internal static class BenchCommand
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
-            "--peers works only with throughput and latency, and with queues.");
+            "--peers works only with throughput and latency, and with queues and gateway.");
         Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart needs --peers.");
         HelpWithExamples.Add(command, """
             Examples:

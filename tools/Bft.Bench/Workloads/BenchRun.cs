@@ -31,7 +31,8 @@ public static class BenchRun
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];
 
     /// <summary>Those that can go through peers, too.</summary>
-    public static IReadOnlyList<string> WorkloadsOfPeers { get; } = [PeersWorkload.Throughput, PeersWorkload.Latency, QueuesWorkload.Name];
+    public static IReadOnlyList<string> WorkloadsOfPeers { get; } =
+        [PeersWorkload.Throughput, PeersWorkload.Latency, QueuesWorkload.Name, GatewayWorkload.Name];
 
     public static IReadOnlyList<string> Faults { get; } = [.. Fault.All.Select(fault => fault.Name)];
 
@@ -42,14 +43,15 @@ public static class BenchRun
         ArgumentNullException.ThrowIfNull(output);
         if (options.HasPeers)
         {
-            if (options.Workloads.Any(name => name != QueuesWorkload.Name))
+            string[] own = [.. options.Workloads.Where(name => name is QueuesWorkload.Name or GatewayWorkload.Name)];
+            if (options.Workloads.Count > own.Length)
             {
                 await PeersWorkload.RunAsync(options, output, cancellationToken);
             }
 
-            if (options.Workloads.Contains(QueuesWorkload.Name, StringComparer.Ordinal))
+            foreach (string name in own.Distinct(StringComparer.Ordinal))
             {
-                await QueuesWorkload.RunAsync(options, output, cancellationToken);
+                await All.Single(workload => workload.Name == name).Run(options, output, cancellationToken);
             }
 
             return;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Bft.Bench.Load;
 using Bft.Bench.Measuring;
+using Bft.Bench.Peers;
 using Bft.Bench.Results;
 using Bft.Bench.Running;
 using Bft.Cli.Processes;
@@ -34,7 +35,7 @@ internal static class GatewayWorkload
             await gateway.WhenReadyAsync(cancellationToken);
             await BenchRun.WarmUpAsync(Name, group, options, output, cancellationToken);
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            limit.CancelAfter((3 * options.RunTime) + Slack);
+            limit.CancelAfter((5 * options.RunTime) + Slack);
             for (int i = 0; i < Publishers; i++)
             {
                 await ConnectAsync(subscribes: false, limit.Token);
@@ -43,6 +44,7 @@ internal static class GatewayWorkload
             output.Doing($"{Name}: MQTT", options.RunTime + options.WarmUp);
             await RateAsync(clients, 2 * options.WarmUp, limit.Token);
             double mqtt = await RateAsync(clients, options.Time, limit.Token);
+            double? mosquitto = options.HasPeers ? await MosquittoRateAsync(options, cluster, payloads, output, limit.Token) : null;
             output.Doing($"{Name}: the library", options.RunTime);
             Sustained library = await group.RunFastAsync(options.WarmUp, options.Time, cancellationToken);
 
@@ -64,6 +66,11 @@ internal static class GatewayWorkload
                 new("ackedPerSecond", "acknowledged/s, four connections", mqtt),
                 new("libraryPerSecond", "certified/s with the library", library.CertifiedPerSecond),
                 new("ofLibrary", "MQTT, of the library", mqtt / library.CertifiedPerSecond, "P0"),
+                .. mosquitto is not { } peer ? [] : new Figure[]
+                {
+                    new("mosquittoPerSecond", "acknowledged/s by one Mosquitto", peer),
+                    new("ofMosquitto", "MQTT, of Mosquitto", mqtt / peer, "P0"),
+                },
                 new("receivers", "subscribers", count),
                 new("peakMebibytesGateway", "peak memory of the gateway (MiB)", (ProcessUsage.Of(gateway.Id)?.PeakBytes ?? double.NaN) / MiB),
             ]));
@@ -82,6 +89,33 @@ internal static class GatewayWorkload
         {
             clients.Add(new MqttLoadClient(payloads));
             return clients[^1].ConnectAsync(port, subscribes, token);
+        }
+    }
+
+    private static async Task<double?> MosquittoRateAsync(
+        BenchOptions options, BenchCluster cluster, Payloads payloads, IBenchOutput output, CancellationToken cancellationToken)
+    {
+        if (MosquittoServer.Program is null)
+        {
+            output.Noted(MosquittoServer.LeftOut);
+            return null;
+        }
+
+        output.Noted("mosquitto is one server with persistence and no subscriber. It acknowledges a message without storing it.");
+        output.Doing($"{Name}: Mosquitto", options.RunTime);
+        int port = FreePorts.Take(1)[0];
+        await using ServerProcess server = MosquittoServer.Start(Path.GetDirectoryName(cluster.ClusterPath)!, port);
+        await server.WhenListeningAsync(port, Slack, cancellationToken);
+        List<MqttLoadClient> clients = [.. Enumerable.Range(0, Publishers).Select(_ => new MqttLoadClient(payloads))];
+        try
+        {
+            await Task.WhenAll(clients.Select(client => client.ConnectAsync(port, subscribes: false, cancellationToken)));
+            await RateAsync(clients, options.WarmUp, cancellationToken);
+            return await RateAsync(clients, options.Time, cancellationToken);
+        }
+        finally
+        {
+            clients.ForEach(client => client.Dispose());
         }
     }
 
