@@ -8,8 +8,8 @@ namespace Bft.Client;
 /// </summary>
 internal static class DialPermits
 {
-    /// <summary>At once. Where the way is long, 32 dials that take half a second each are 64 sessions a second.</summary>
-    private const int AtOnceMax = 32;
+    /// <summary>A witness lets a connection open 32 at once. The rest is for questions, and for calls that were just cancelled.</summary>
+    private const int AtOnceMax = 24;
 
     private static readonly ConcurrentDictionary<Uri, SemaphoreSlim> Free = new(); // bound: witnesses of the cluster files that the process has read
 
