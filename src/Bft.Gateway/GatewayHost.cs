@@ -98,16 +98,14 @@ internal static class GatewayHost
 
     private static async Task<MqttListener?> ListenAsync(WebApplication? http, Func<MqttListener?> listen)
     {
-        string option = "--http";
         try
         {
             await (http?.StartAsync(CancellationToken.None) ?? Task.CompletedTask);
-            option = "--mqtt";
             return listen();
         }
         catch (Exception error) when (error is IOException or SocketException)
         {
-            throw new GatewayException($"{option}: {error.Message.TrimEnd('.')}. Choose another address with --mqtt or --http.", error);
+            throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with --mqtt or --http.", error);
         }
     }
 

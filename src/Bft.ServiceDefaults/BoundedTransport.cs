@@ -14,7 +14,7 @@ namespace Bft.ServiceDefaults;
 /// Kestrel applies its own limit after it has accepted a connection, so a burst could use up the file descriptors that
 /// the journal needs. Here the excess waits in the kernel's backlog. Each further listener can exceed the limit by one.
 /// </remarks>
-internal sealed class BoundedTransport(SocketTransportFactory transport, int socketsMax) : IConnectionListenerFactory
+internal sealed class BoundedTransport(IConnectionListenerFactory transport, int socketsMax) : IConnectionListenerFactory
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
@@ -22,10 +22,14 @@ internal sealed class BoundedTransport(SocketTransportFactory transport, int soc
     private readonly List<Socket> _accepted = []; // bound: socketsMax, and one for each further listener
 
     /// <summary>Replaces the transport of a host that uses Kestrel.</summary>
-    public static void AddTo(IServiceCollection services, int socketsMax) => services
+    public static void AddTo(IServiceCollection services, int socketsMax) => AddTo<SocketTransportFactory>(services, socketsMax);
+
+    /// <summary>Does so with another transport, whose connections must have their sockets as a feature.</summary>
+    public static void AddTo<TTransport>(IServiceCollection services, int socketsMax)
+        where TTransport : IConnectionListenerFactory => services
         .RemoveAll<IConnectionListenerFactory>()
         .AddSingleton<IConnectionListenerFactory>(provider =>
-            new BoundedTransport(ActivatorUtilities.CreateInstance<SocketTransportFactory>(provider), socketsMax));
+            new BoundedTransport(ActivatorUtilities.CreateInstance<TTransport>(provider), socketsMax));
 
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
         new Listener(this, await transport.BindAsync(endpoint, cancellationToken));

@@ -94,6 +94,7 @@ internal sealed class PublishPipeline<TAck>
             catch (Exception error) when (IsFailure(error))
             {
                 hasFailed = true;
+                _hub.Writer.OnFailed(error);
                 onFailed(error);
             }
 

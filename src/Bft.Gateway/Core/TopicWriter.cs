@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Storage;
 
 namespace Bft.Gateway;
 
@@ -11,7 +12,25 @@ internal sealed record Publication(Topic Topic, Message Message);
 /// <summary>Publishes for all clients, and sees to it that they can read what they wrote. Thread-safe.</summary>
 internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
 {
+    private const int FailureMs = 10_000;
+
     private volatile CertifiedBatch? _last;
+    private long _failingUntil;
+
+    /// <summary>Whether a publisher's journal has failed lately. That wears off, because a gateway that is not ready gets no new try.</summary>
+    public bool IsDiskFailing => Environment.TickCount64 < Volatile.Read(ref _failingUntil);
+
+    /// <summary>Notes why a message was not published, and returns whether the disk is the cause.</summary>
+    public bool OnFailed(Exception error)
+    {
+        bool isDisk = error is DiskException || (error.InnerException is { } cause && OnFailed(cause));
+        if (isDisk)
+        {
+            Volatile.Write(ref _failingUntil, Environment.TickCount64 + FailureMs);
+        }
+
+        return isDisk;
+    }
 
     /// <summary>Tells whether the gateway serves a topic, and its key may publish in it.</summary>
     public bool MayPublish(Topic topic) => hub.Names.Serves(topic) && hub.Client.Cluster.MayPublish(topic, hub.Client.Identity);

@@ -78,7 +78,7 @@ internal sealed class Readiness(Hub hub)
         hub.Stopping.IsCancellationRequested ? "stopping"
         : !_hasQuorum ? "no quorum"
         : !AreTopicsReady() ? "reading its topics"
-        : hub.State.Failure is not null ? "cannot save its state"
+        : hub.State.Failure is not null || hub.Writer.IsDiskFailing ? "cannot write to its disk"
         : _addresses is null ? "starting"
         : null;
 

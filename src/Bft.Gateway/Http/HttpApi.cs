@@ -39,6 +39,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
                 hub.Monitoring.Log.Defect(error);
             }
 
+            hub.Writer.OnFailed(error);
             hub.Monitoring.OnRefused(AddressOf(http), detail);
             http.Response.StatusCode = status;
             await http.AnswerAsync(

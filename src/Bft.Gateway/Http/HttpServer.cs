@@ -33,8 +33,7 @@ internal static class HttpServer
                 }
             });
         });
-        builder.WebHost.UseSockets(sockets => (sockets.MaxReadBufferSize, sockets.Backlog) = (64 * 1024, int.MaxValue));
-        BoundedTransport.AddTo(builder.Services, connectionsMax);
+        BoundedTransport.AddTo<DrainingTransport>(builder.Services, connectionsMax);
         WebApplication server = builder.Build();
         server.UseWebSockets();
         server.Run(api.ServeAsync);

@@ -56,6 +56,7 @@ internal sealed class Mailboxes(Hub hub)
             message = null;
         }
 
+        _ = message is null ? null : Open(hub.Access.Renew(user) ?? throw Problem.Revoked);
         http.Response.StatusCode = message is null ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
         await (message is null ? Task.CompletedTask : http.AnswerAsync(fields =>
         {

@@ -36,7 +36,14 @@ internal sealed class Queues(Hub hub)
         try
         {
             Consumer consumer = await member.Opened.WaitAsync(limit.Token);
-            jobs = [.. (await consumer.FetchAsync(count, limit.Token)).Select(job => (Lend(member, user, job), job))];
+            IReadOnlyList<Job> fetched = await consumer.FetchAsync(count, limit.Token);
+            if (hub.Access.Renew(user) is not { } present || !present.MayRead(topic) || !present.MayRead(new Topic($"group/{group}")))
+            {
+                await Task.WhenAll(fetched.Select(job => job.NakAsync(reason: "The user who fetched the job had lost the right.")));
+                throw Problem.Revoked;
+            }
+
+            jobs = [.. fetched.Select(job => (Lend(member, user, job), job))];
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {

@@ -140,7 +140,8 @@ internal sealed class MessageMap(Hub hub)
         packet.SubscriptionIdentifiers = outgoing.SubscriptionIds;
         packet.ContentType = entry.Message.ContentType is { Length: > 0 } type && NameMap.IsText(type) ? type : null;
         packet.ResponseTopic = entry.Header(ResponseHeader).Span is var to && IsText(to) && Encoding.UTF8.GetString(to) is var name && NameMap.IsName(name) ? name : null;
-        packet.CorrelationData = entry.Header(CorrelationHeader) is { Length: > 0 and <= ushort.MaxValue } data ? data.ToArray() : null;
+        packet.CorrelationData = entry.Message.Headers?.FirstOrDefault(header => header.Name == CorrelationHeader)
+            is { Name: not null, Value: { Length: <= ushort.MaxValue } data } ? data.ToArray() : null;
         packet.PayloadFormatIndicator = entry.Header(Utf8Header).IsEmpty ? MqttPayloadFormatIndicator.Unspecified : MqttPayloadFormatIndicator.CharacterData;
         packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - DateTimeOffset.UtcNow).TotalSeconds), 1, uint.MaxValue) : 0;
         bool isCloudEvent = !entry.Header($"{CloudEventPrefix}specversion").IsEmpty;

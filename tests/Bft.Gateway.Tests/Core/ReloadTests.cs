@@ -27,6 +27,7 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
         await Task.WhenAll(clients.Select(client => client.SubscribeAsync("#")));
         gateway.Http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("removed:old"u8));
         await using Stream events = await gateway.Http.GetStreamAsync($"/topics/{gateway.Name}");
+        Task<HttpStatusCode> fetch = gateway.PostAsync($"/queues/{gateway.Name}?group=reloaded&timeout=90s");
 
         await File.WriteAllTextAsync(path, "users: 7");
         _reload.Set();
@@ -44,7 +45,9 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
             Assert.Equal(MqttDisconnectReasonCode.NotAuthorized, (await ended.ReadAsync<MqttDisconnectPacket>()).ReasonCode);
         }
 
-        await clients[0].PingAsync();
+        await gateway.PublishAsOtherAsync(Of("", "job"));
+        Assert.Equal(["job"], await clients[0].TakeAsync(1));
+        Assert.Equal(HttpStatusCode.Forbidden, await fetch);
         RawMqtt[] again = [await ConnectAsync("rotated", "old"), await ConnectAsync("rotated", "new"), await ConnectAsync("narrowed", "old"), await ConnectAsync("added", "old")];
         Assert.Equal(
             [(false, false), (true, true), (true, false), (true, false)],

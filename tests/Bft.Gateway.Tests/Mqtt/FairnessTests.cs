@@ -70,11 +70,17 @@ public sealed class FairnessTests(GatewayCluster cluster)
         await hub.SendAsync(new MqttSubscribePacket
         {
             PacketIdentifier = 1,
-            TopicFilters = [.. Enumerable.Range(0, Count).Select(i => new MqttTopicFilter { Topic = $"{gateway.Name}/{i}/+" })],
+            TopicFilters = [.. Enumerable.Range(0, Count).Select(i => new MqttTopicFilter
+            {
+                Topic = $"{gateway.Name}/{i}/+",
+                QualityOfServiceLevel = MqttQualityOfServiceLevel.AtLeastOnce,
+            })],
         });
 
-        Assert.All((await hub.ReadAsync<MqttSubAckPacket>()).ReasonCodes, code => Assert.Equal(MqttSubscribeReasonCode.GrantedQoS0, code));
-        Assert.Equal(Count, (await hub.TakeAsync(Count)).Distinct().Count());
+        Assert.All((await hub.ReadAsync<MqttSubAckPacket>()).ReasonCodes, code => Assert.Equal(MqttSubscribeReasonCode.GrantedQoS1, code));
+        await gateway.PublishAsOtherAsync(Of($"{Count - 1}/state", "newer"));
+        List<string> texts = await hub.TakeAsync(Count + 1);
+        Assert.Equal((Count + 1, "newer"), (texts.Distinct().Count(), texts[^1]));
     }
 
     [Fact]

@@ -1,3 +1,7 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Net.WebSockets;
+using MQTTnet.Formatter;
 using MQTTnet.Packets;
 using static Bft.Gateway.Tests.TestMessages;
 
@@ -28,6 +32,36 @@ public sealed class OrderTests(GatewayCluster cluster)
 
         ILookup<string, string> seen = (await watcher.TakeAsync(Devices * 3 / 2)).ToLookup(text => text.Split(' ')[0], text => text.Split(' ')[1]);
         Assert.All(Enumerable.Range(0, Devices), i => Assert.Equal(i % 2 == 0 ? ["online", "offline"] : ["online"], seen[$"{i}"]));
+    }
+
+    [Fact]
+    public async Task A_WebSocket_that_is_reset_loses_neither_its_last_message_nor_its_DISCONNECT()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher");
+        await watcher.SubscribeAsync("#");
+        MqttPacketFormatterAdapter formatter = new(MqttProtocolVersion.V311, new MqttBufferWriter(256, 4096));
+
+        for (int i = 0; i < Devices; i++)
+        {
+            using Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+            await socket.ConnectAsync(IPAddress.Loopback, gateway.Http.BaseAddress!.Port);
+            using HttpMessageInvoker invoker = new(new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, _) => new(new NetworkStream(socket)) });
+            using ClientWebSocket device = new();
+            device.Options.AddSubProtocol("mqtt");
+            await device.ConnectAsync(new Uri("ws://localhost/"), invoker, default);
+            MqttConnectPacket connect = new() { ClientId = $"device{i}", CleanSession = true };
+            Will(gateway.Name, "offline")(connect);
+            await SendAsync(device, connect);
+            await device.ReceiveAsync(new byte[4], default);
+            await SendAsync(device, MqttPingReqPacket.Instance, RawMqtt.Publish(gateway.Name, "last"), new MqttDisconnectPacket());
+            socket.Close(0);
+        }
+
+        Assert.Equal(Enumerable.Repeat("last", Devices), await watcher.TakeAsync(Devices));
+
+        Task SendAsync(WebSocket device, params MqttPacket[] packets) =>
+            device.SendAsync(packets.SelectMany(packet => formatter.Encode(packet).ToArray()).ToArray(), WebSocketMessageType.Binary, true, default);
     }
 
     [Theory]
@@ -144,6 +178,22 @@ public sealed class OrderTests(GatewayCluster cluster)
         await back.PingAsync();
         await gateway.StopAsync();
         Assert.Empty(gateway.SavedKinds().Intersect(["will", "delivery"]));
+    }
+
+    [Fact]
+    public async Task A_will_that_the_disk_refuses_is_published_when_the_disk_works_again()
+    {
+        await using LocalGateway gateway = await StartAsync("refused-*");
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher"), device = await gateway.ConnectAsync("device", change: Will("refused-1", "offline"));
+        await watcher.SubscribeAsync("#");
+        string obstacle = Path.Combine(gateway.StateFolder, "..", "..", "journal");
+        await File.WriteAllTextAsync(obstacle, "");
+
+        device.Dispose();
+        await gateway.LogsAsync("will be tried again");
+        File.Delete(obstacle);
+
+        Assert.Equal(["offline"], await watcher.TakeAsync(1));
     }
 
     [ProgramFact("mosquitto")]

@@ -15,7 +15,7 @@ public sealed class GatewayCluster : IAsyncLifetime
         new()
         {
             Clients = Clients,
-            Groups = ["workers", "others"],
+            Groups = ["workers", "others", "reloaded"],
             Topics = [$"brief-*: {{publish: [{string.Join(", ", Clients)}], read: [{string.Join(", ", Clients)}], retainAge: 1s}}"],
         });
 

@@ -7,16 +7,9 @@ using System.Security.Authentication;
 namespace Bft.Gateway;
 
 /// <summary>Accepts MQTT connections over TCP and TLS.</summary>
-/// <remarks>
-/// It does not use Kestrel, which discards what it has received when a connection is reset. A client that closes with an
-/// unread acknowledgement resets it, and would lose its last messages and its DISCONNECT.
-/// </remarks>
 internal sealed class MqttListener : IDisposable
 {
-    private const int TcpLevel = 6;
-    private const int TcpNotSentLowWater = 25;
     private const int BufferBytes = 16 * 1024;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly Broker _broker;
     private readonly Socket _socket;
@@ -24,27 +17,11 @@ internal sealed class MqttListener : IDisposable
     private readonly Signal _closed = new();
     private int _connections;
 
-    /// <exception cref="SocketException">The address is taken, or is not this machine's.</exception>
+    /// <exception cref="IOException">The address is taken, or is not this machine's.</exception>
     public MqttListener(Broker broker, IPEndPoint address, int connectionsMax)
     {
-        (_broker, _connectionsMax) = (broker, connectionsMax);
-        _socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            if (address.Address.Equals(IPAddress.IPv6Any))
-            {
-                _socket.DualMode = true;
-            }
-
-            _socket.Bind(address);
-            _socket.Listen();
-            Address = _socket.LocalEndPoint!;
-        }
-        catch
-        {
-            _socket.Dispose();
-            throw;
-        }
+        (_broker, _connectionsMax, _socket) = (broker, connectionsMax, Sockets.Listen(address));
+        Address = _socket.LocalEndPoint!;
     }
 
     public EndPoint Address { get; }
@@ -53,18 +30,10 @@ internal sealed class MqttListener : IDisposable
     public async Task RunAsync()
     {
         Hub hub = _broker.Hub;
-        while (!hub.Stopping.IsCancellationRequested)
+        while (await Sockets.AcceptAsync(_socket, hub.Stopping) is { } accepted)
         {
-            try
-            {
-                Socket accepted = await _socket.AcceptAsync(hub.Stopping);
-                Interlocked.Increment(ref _connections);
-                _ = hub.Run(() => ServeAsync(accepted));
-            }
-            catch (Exception error) when (error is SocketException or OperationCanceledException)
-            {
-                await Task.Delay(RetryDelay, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
+            Interlocked.Increment(ref _connections);
+            _ = hub.Run(() => ServeAsync(accepted));
 
             // Those that are being refused need descriptors too, so further ones wait in the kernel.
             while (Volatile.Read(ref _connections) > _connectionsMax)
@@ -82,24 +51,12 @@ internal sealed class MqttListener : IDisposable
 
     public void Dispose() => _socket.Dispose();
 
-    /// <summary>Uses a socket that may be closed already, in which case its input ends anyway.</summary>
-    private static bool IfOpen(Func<bool> use)
+    private static bool HasInput(Socket socket)
     {
-        try
-        {
-            return use();
-        }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException)
-        {
-            return false;
-        }
+        int bytes = 0;
+        Sockets.IfOpen(() => bytes = socket.Available);
+        return bytes > 0;
     }
-
-    private static void StopInput(Socket socket) => IfOpen(() =>
-    {
-        socket.Shutdown(SocketShutdown.Receive);
-        return true;
-    });
 
     private async Task ServeAsync(Socket socket)
     {
@@ -118,8 +75,8 @@ internal sealed class MqttListener : IDisposable
             // Only Linux goes on reading what it has received after a shutdown.
             await MqttConnection.ServeAsync(_broker, new(input, output, address)
             {
-                HasInput = () => IfOpen(() => socket.Available > 0),
-                StopInput = OperatingSystem.IsLinux() ? () => StopInput(socket) : null,
+                HasInput = () => HasInput(socket),
+                StopInput = OperatingSystem.IsLinux() ? () => Sockets.IfOpen(() => socket.Shutdown(SocketShutdown.Receive)) : null,
                 Close = stream.Dispose,
             });
         }
@@ -145,13 +102,6 @@ internal sealed class MqttListener : IDisposable
 
     private async Task<Stream> OpenAsync(Socket socket)
     {
-        socket.NoDelay = true;
-        if (OperatingSystem.IsLinux())
-        {
-            // On a slow line, the answer to a ping must not wait behind megabytes in the kernel.
-            socket.SetRawSocketOption(TcpLevel, TcpNotSentLowWater, BitConverter.GetBytes(4 * BufferBytes));
-        }
-
         NetworkStream plain = new(socket, ownsSocket: true);
         if (_broker.Hub.Access.Certificate is not { } certificate)
         {

@@ -82,7 +82,8 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     public void Offer(TopicFeed feed, Outgoing outgoing)
     {
-        if (_bytes < Allowance)
+        // A new message must not overtake an older retained one that is still to come.
+        if (_bytes < Allowance && !(_retained?.Count > 0))
         {
             Add(outgoing);
         }

@@ -7,6 +7,8 @@ namespace Bft.Gateway;
 /// <remarks>A will stays saved until it is certified, so neither a crash nor a lost quorum leaves a dead device "online".</remarks>
 internal sealed class Wills(Hub hub, MessageMap messages)
 {
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+
     private readonly Dictionary<string, Will> _delayed = new(StringComparer.Ordinal); // bound: the sessions
     private readonly Dictionary<string, Task> _last = new(StringComparer.Ordinal); // bound: the connections, and _sending
     private readonly HashSet<Task> _sending = []; // bound: the limit on sessions
@@ -120,9 +122,9 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         try
         {
             await predecessor;
-            if (!isLeftOver || !await IsOutdatedAsync(will))
+            for (bool isDone = isLeftOver && await IsOutdatedAsync(will); !isDone;)
             {
-                await PublishAsync(will);
+                isDone = await TryPublishAsync(will);
             }
         }
         catch (Exception error) when (hub.Stopped.IsCancellationRequested && error is BftException or OperationCanceledException or ObjectDisposedException)
@@ -137,6 +139,22 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         using (hub.State.Enter())
         {
             Discard(will);
+        }
+    }
+
+    /// <summary>A failure of the disk may pass, so the will is then tried again.</summary>
+    private async Task<bool> TryPublishAsync(Will will)
+    {
+        try
+        {
+            await PublishAsync(will);
+            return true;
+        }
+        catch (Exception error) when (hub.Writer.OnFailed(error))
+        {
+            hub.Monitoring.OnRefused($"'{will.ClientId}'", $"Its will is not published yet, and will be tried again. {error.Message}");
+            await Task.Delay(RetryDelay, hub.Stopped);
+            return false;
         }
     }
 
