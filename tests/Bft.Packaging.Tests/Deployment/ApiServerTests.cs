@@ -34,6 +34,11 @@ public sealed class ApiServerTests : IDisposable
         string refusal = await Child.RunAsync(await EvictionAsync("bft-0"), exitCode: 1);
         Assert.Contains("would violate the pod's disruption budget", refusal, StringComparison.Ordinal);
         await Child.RunAsync(await EvictionAsync("bft-gateway-0"));
+
+        // A lone witness that is not ready must not block the drain of its node.
+        const string NotReady = """{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]}}""";
+        await Child.RunAsync(_kubernetes.Kubectl("patch", "-n", "defaults", "pod", "bft-0", "--subresource=status", "-p", NotReady));
+        await Child.RunAsync(await EvictionAsync("bft-0", "defaults"));
     }
 
     private async Task InstallAsync(string space, string[] expectedPods, params string[] values)
@@ -63,10 +68,10 @@ public sealed class ApiServerTests : IDisposable
             "trial", "poddisruptionbudgets", budgets => budgets[0].Text("status.currentHealthy") == "4");
     }
 
-    private async Task<ProcessStartInfo> EvictionAsync(string pod)
+    private async Task<ProcessStartInfo> EvictionAsync(string pod, string space = "trial")
     {
         string request = $$"""{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "{{pod}}"} }""";
         string file = await _kubernetes.WriteAsync("eviction.json", request);
-        return _kubernetes.Kubectl("create", $"--raw=/api/v1/namespaces/trial/pods/{pod}/eviction", "-f", file);
+        return _kubernetes.Kubectl("create", $"--raw=/api/v1/namespaces/{space}/pods/{pod}/eviction", "-f", file);
     }
 }

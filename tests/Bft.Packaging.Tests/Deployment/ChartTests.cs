@@ -48,6 +48,31 @@ public sealed class ChartTests
     }
 
     [ProgramTheory("helm")]
+    [InlineData("1.26.9", "")]
+    [InlineData("1.27.0-eks-1", "AlwaysAllow")]
+    public async Task The_disruption_budget_has_an_eviction_policy_where_Kubernetes_knows_it(string version, string policy)
+    {
+        JsonNode budget = (await Chart.RenderAsync($"--kube-version={version}")).Find("PodDisruptionBudget", "bft");
+
+        Assert.Equal(policy, budget.Text("spec.unhealthyPodEvictionPolicy"));
+    }
+
+    [ProgramTheory("helm")]
+    [InlineData("1.33.4-gke.1", "minReadySeconds=30", "30")]
+    [InlineData("1.33.4", "probes.readiness.initialDelaySeconds=45", "45")]
+    [InlineData("1.34.0", "minReadySeconds=30", "")]
+    public async Task The_readiness_probe_makes_the_pause_between_restarts_before_Kubernetes_1_34(
+        string version, string setting, string delay)
+    {
+        const string Delay = "spec.template.spec.containers.0.readinessProbe.initialDelaySeconds";
+
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Trial, $"--kube-version={version}", $"--set={setting}");
+
+        Assert.Equal(delay, manifests.Find("StatefulSet", "bft").Text(Delay));
+        Assert.NotEqual("30", manifests.Find("StatefulSet", "bft-gateway").Text(Delay));
+    }
+
+    [ProgramTheory("helm")]
     [InlineData("disruptionBudget.maxUnavailable=2", "at most 1 in a cluster of 4")]
     [InlineData("disruptionBudget.maxUnavailable=50%", "maxUnavailable")]
     [InlineData("witnesses[0].keySecret=a,witnesses[1].keySecret=a", "Two witnesses use the Secret a")]

@@ -83,9 +83,13 @@ startupProbe:
 livenessProbe:
   httpGet: {path: /healthz, port: metrics}
   {{- toYaml .Values.probes.liveness | nindent 2 }}
+{{- end }}
+
+{{/* The argument is the probe's settings. */}}
+{{- define "bft.readiness" -}}
 readinessProbe:
   httpGet: {path: /readyz, port: metrics}
-  {{- toYaml .Values.probes.readiness | nindent 2 }}
+  {{- toYaml . | nindent 2 }}
 {{- end }}
 
 {{/* The argument is a persistence block of the values. */}}

@@ -31,6 +31,7 @@ spec:
       containers:
         - name: gateway
           {{- include "bft.container" . | nindent 10 }}
+          {{- include "bft.readiness" .Values.probes.readiness | nindent 10 }}
           args:
             - gateway
             - --cluster=/etc/bft/cluster/cluster.yaml

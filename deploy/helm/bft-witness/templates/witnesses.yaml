@@ -4,6 +4,12 @@
   {{- /* A witness reads the tiering file only when it starts. */}}
   {{- $_ := set $annotations "checksum/tiering" (toJson .Values.tiering | sha256sum) }}
 {{- end }}
+{{- $readiness := deepCopy .Values.probes.readiness }}
+{{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
+  {{- /* These versions ignore minReadySeconds when they upgrade a Parallel StatefulSet, so the probe makes the pause. */}}
+  {{- $delay := max (int .Values.minReadySeconds) (int $readiness.initialDelaySeconds) }}
+  {{- $_ := set $readiness "initialDelaySeconds" $delay }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -46,6 +52,7 @@ spec:
       containers:
         - name: witness
           {{- include "bft.container" . | nindent 10 }}
+          {{- include "bft.readiness" $readiness | nindent 10 }}
           args:
             - node
             - --cluster=/etc/bft/cluster/cluster.yaml
