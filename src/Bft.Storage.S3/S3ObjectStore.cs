@@ -12,14 +12,20 @@ namespace Bft.Storage.S3;
 /// </remarks>
 internal sealed class S3ObjectStore : IObjectStore, IDisposable
 {
-    /// <summary>An upload is given up if it is slower than this.</summary>
-    private const int BytesPerSecondMin = 128 * 1024;
+    /// <summary>A call is given up when it has made no progress for this long.</summary>
+    public const int StallSeconds = 10;
 
-    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(10);
+    /// <summary>A store answers an upload only when it has made the whole object durable.</summary>
+    public const int UploadStallSeconds = 30;
+
+    /// <summary>What the store may send in one call beside an object's bytes. A page of a listing has about 1 MiB.</summary>
+    private const int AnswerBytesMax = 16 << 20;
 
     private readonly TieringFile _settings;
     private readonly CancellationToken _stopping;
+    private readonly StoreConnections _connections = new();
     private readonly AmazonS3Client _client;
+    private long _bytesRead;
 
     /// <summary>Sends no request yet.</summary>
     public S3ObjectStore(TieringFile settings, AWSCredentials? credentials, CancellationToken stopping)
@@ -36,7 +42,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             // This mode repeats throttled requests (503 SlowDown) and transient failures, with back-off and jitter.
             RetryMode = RequestRetryMode.Standard,
             MaxErrorRetry = 2,
-            HttpClientFactory = new Connections(),
+            HttpClientFactory = _connections,
             BufferSize = 256 * 1024,
             IgnoreConfiguredEndpointUrls = true,
         };
@@ -60,7 +66,12 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     /// <summary>The most keys in one page of a listing. S3 allows 1,000.</summary>
     public int PageSize { get; init; } = 1000;
 
-    public Task PutAsync(string key, Stream content, byte[] md5) => CallAsync("write", content.Length, timeout =>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Grows while any object is being downloaded.</summary>
+    public long BytesRead => Volatile.Read(ref _bytesRead);
+
+    public Task PutAsync(string key, Stream content, byte[] md5) => CallAsync("write", 0, timeout =>
         _client.PutObjectAsync(
             new PutObjectRequest
             {
@@ -104,8 +115,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             using GetObjectResponse response = await _client.GetObjectAsync(request, timeout).ConfigureAwait(false);
             return offset > 0 && response.HttpStatusCode != HttpStatusCode.PartialContent
                 ? throw new IOException("The store ignores the Range header.")
-                : await response.ResponseStream
-                    .ReadAtLeastAsync(destination, destination.Length, throwOnEndOfStream: false, timeout).ConfigureAwait(false);
+                : await FillAsync(destination, response.ResponseStream, timeout).ConfigureAwait(false);
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
         {
@@ -131,7 +141,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     });
 
     public Task<(IReadOnlyList<StoredObject> Objects, string? Next)> ListAsync(string prefix, string? token) =>
-        CallAsync<(IReadOnlyList<StoredObject>, string?)>("list", 1 << 20, async timeout =>
+        CallAsync<(IReadOnlyList<StoredObject>, string?)>("list", 0, async timeout =>
         {
             ListObjectsV2Request request = new()
             {
@@ -153,7 +163,11 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
                 : throw new IOException("The store gave no token for the next page of its listing.");
         });
 
-    public void Dispose() => _client.Dispose();
+    public void Dispose()
+    {
+        _client.Dispose();
+        _connections.Dispose();
+    }
 
     private static string Unquoted(string? eTag) => (eTag ?? "").Trim('"');
 
@@ -164,7 +178,20 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         _ => error.GetBaseException().Message.TrimEnd('.'),
     };
 
-    private async Task<T> CallAsync<T>(string action, long bytes, Func<CancellationToken, Task<T>> call)
+    private async Task<int> FillAsync(Memory<byte> destination, Stream body, CancellationToken timeout)
+    {
+        int total = 0;
+        while (total < destination.Length
+            && await body.ReadAsync(destination[total..], timeout).ConfigureAwait(false) is > 0 and int count)
+        {
+            total += count;
+            Interlocked.Add(ref _bytesRead, count);
+        }
+
+        return total;
+    }
+
+    private async Task<T> CallAsync<T>(string action, long readBytes, Func<CancellationToken, Task<T>> call)
     {
         if (!StoreWaiting.IsAllowed || action == "read")
         {
@@ -172,9 +199,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
 
-        TimeSpan limit = RequestTimeout + TimeSpan.FromSeconds(bytes / BytesPerSecondMin);
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopping);
-        timeout.CancelAfter(limit);
+        using StallTimeout timeout = new(
+            action == "write" ? UploadStallSeconds : StallSeconds, readBytes + AnswerBytesMax, Time, _stopping);
         try
         {
             return await call(timeout.Token).ConfigureAwait(false);
@@ -182,29 +208,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // The SDK has no common base class for what a store's malformed answer makes it throw.
-            string reason = timeout.IsCancellationRequested ? $"it did not answer within {limit.TotalSeconds:0} s" : Describe(error);
-            throw new ObjectStoreException($"Cannot {action} {Location}: {reason}.", error);
+            throw new ObjectStoreException($"Cannot {action} {Location}: {timeout.Reason ?? Describe(error)}.", error);
         }
-    }
-
-    private sealed class Connections : HttpClientFactory
-    {
-        public override HttpClient CreateHttpClient(IClientConfig clientConfig) => new(new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            UseProxy = false,
-            ActivityHeadersPropagator = null,
-            ConnectTimeout = TimeSpan.FromSeconds(5),
-
-            // A store's addresses change, and only a new connection looks its name up again.
-            PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-        })
-        {
-            Timeout = Timeout.InfiniteTimeSpan,
-        };
-
-        public override bool UseSDKHttpClientCaching(IClientConfig clientConfig) => true;
-
-        public override bool DisposeHttpClientsAfterUse(IClientConfig clientConfig) => false;
     }
 }

@@ -30,8 +30,9 @@ internal sealed class Tiering : IDisposable
         _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token);
         SegmentBytes = Math.Min(options.Edge.JournalSegmentBytes, settings.LocalBytes / 8);
         string owner = $"witness {identity.Index} of cluster {identity.Committee.Cluster}";
+        WaitingReads reads = new(() => _store.BytesRead, TimeSpan.FromSeconds(S3ObjectStore.StallSeconds));
         Tier = new SegmentTier(disk, new TierOptions(
-            _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), new WaitingReads().RunAsync));
+            _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), reads.RunAsync));
         _reserve = new DiskReserve(disk, SegmentBytes);
         _mover = new SegmentMover(Tier, SegmentBytes) { FoundEarlierFolder = folder => log.EarlierObjects(folder, _store.Location) };
         _thread = new MoverThread(Tier, _mover, log);

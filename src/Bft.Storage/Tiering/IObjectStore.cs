@@ -3,7 +3,7 @@ using Bft.Client;
 namespace Bft.Storage;
 
 /// <summary>One witness's bucket or prefix in an object store. Keys are relative to it. Thread-safe.</summary>
-/// <remarks>Each call ends within a time limit. A call that fails throws <see cref="ObjectStoreException"/>.</remarks>
+/// <remarks>A call that fails, or stops making progress, throws <see cref="ObjectStoreException"/>.</remarks>
 internal interface IObjectStore
 {
     /// <summary>Names the endpoint, bucket and prefix, without any secret.</summary>
