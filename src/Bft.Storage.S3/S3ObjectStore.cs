@@ -1,4 +1,5 @@
 using System.Net;
+using System.Runtime.ExceptionServices;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -20,6 +21,14 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
 
     /// <summary>What the store may send in one call beside an object's bytes. A page of a listing has about 1 MiB.</summary>
     private const int AnswerBytesMax = 16 << 20;
+
+    private const string ReadRights = "s3:GetObject, and s3:ListBucket to learn that an object is missing";
+
+    private static readonly Operation Write = new("write", "s3:PutObject", UploadStallSeconds);
+    private static readonly Operation Check = new("check", ReadRights);
+    private static readonly Operation Read = new("read", ReadRights);
+    private static readonly Operation Delete = new("delete", "s3:DeleteObject");
+    private static readonly Operation List = new("list", "s3:ListBucket");
 
     private readonly TieringFile _settings;
     private readonly CancellationToken _stopping;
@@ -71,7 +80,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     /// <summary>Grows while any object is being downloaded.</summary>
     public long BytesRead => Volatile.Read(ref _bytesRead);
 
-    public Task PutAsync(string key, Stream content, byte[] md5) => CallAsync("write", 0, timeout =>
+    public Task PutAsync(string key, Stream content, byte[] md5) => CallAsync(Write, key, 0, timeout =>
         _client.PutObjectAsync(
             new PutObjectRequest
             {
@@ -88,7 +97,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             },
             timeout));
 
-    public Task<StoredObject?> FindAsync(string key) => CallAsync("check", 0, async timeout =>
+    public Task<StoredObject?> FindAsync(string key) => CallAsync(Check, key, 0, async timeout =>
     {
         try
         {
@@ -100,9 +109,14 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         {
             return null;
         }
+        catch (AmazonS3Exception error) when (IsDenied(error))
+        {
+            await ThrowUnlessMissingAsync(key, error, timeout).ConfigureAwait(false);
+            return null;
+        }
     });
 
-    public Task<int?> ReadAsync(string key, long offset, Memory<byte> destination) => CallAsync<int?>("read", destination.Length, async timeout =>
+    public Task<int?> ReadAsync(string key, long offset, Memory<byte> destination) => CallAsync<int?>(Read, key, destination.Length, async timeout =>
     {
         try
         {
@@ -125,9 +139,14 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         {
             return 0;
         }
+        catch (AmazonS3Exception error) when (IsDenied(error))
+        {
+            await ThrowUnlessMissingAsync(key, error, timeout).ConfigureAwait(false);
+            return null;
+        }
     });
 
-    public Task DeleteAsync(string key) => CallAsync("delete", 0, async timeout =>
+    public Task DeleteAsync(string key) => CallAsync(Delete, key, 0, async timeout =>
     {
         try
         {
@@ -141,7 +160,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     });
 
     public Task<(IReadOnlyList<StoredObject> Objects, string? Next)> ListAsync(string prefix, string? token) =>
-        CallAsync<(IReadOnlyList<StoredObject>, string?)>("list", 0, async timeout =>
+        CallAsync<(IReadOnlyList<StoredObject>, string?)>(List, prefix, 0, async timeout =>
         {
             ListObjectsV2Request request = new()
             {
@@ -178,6 +197,37 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         _ => error.GetBaseException().Message.TrimEnd('.'),
     };
 
+    /// <summary>The answer to HEAD has no body, so the SDK makes its code from the status.</summary>
+    private static bool IsDenied(Exception error) =>
+        error is AmazonS3Exception { StatusCode: HttpStatusCode.Forbidden, ErrorCode: "AccessDenied" or "Forbidden" };
+
+    /// <summary>Stores differ in the status with which they protect a locked object.</summary>
+    private static bool IsRefusal(Exception error) => error is AmazonS3Exception
+    {
+        StatusCode: HttpStatusCode.BadRequest or HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed
+            or HttpStatusCode.Conflict or HttpStatusCode.Locked,
+    };
+
+    /// <summary>Some stores deny a missing object to credentials that may list only their prefix. A listing tells.</summary>
+    private async Task ThrowUnlessMissingAsync(string key, AmazonS3Exception denial, CancellationToken timeout)
+    {
+        ListObjectsV2Request request = new() { BucketName = _settings.Bucket, Prefix = _settings.Prefix + key, MaxKeys = 1 };
+        try
+        {
+            if (await _client.ListObjectsV2Async(request, timeout).ConfigureAwait(false) is
+                { IsTruncated: not true, S3Objects: null or [] })
+            {
+                return;
+            }
+        }
+        catch (AmazonS3Exception)
+        {
+            // The first answer is the one to report.
+        }
+
+        ExceptionDispatchInfo.Throw(denial);
+    }
+
     private async Task<int> FillAsync(Memory<byte> destination, Stream body, CancellationToken timeout)
     {
         int total = 0;
@@ -191,16 +241,15 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         return total;
     }
 
-    private async Task<T> CallAsync<T>(string action, long readBytes, Func<CancellationToken, Task<T>> call)
+    private async Task<T> CallAsync<T>(Operation operation, string key, long readBytes, Func<CancellationToken, Task<T>> call)
     {
-        if (!StoreWaiting.IsAllowed || action == "read")
+        if (!StoreWaiting.IsAllowed || operation == Read)
         {
             // The caller may be the core's thread, or hold the cache's lock.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
 
-        using StallTimeout timeout = new(
-            action == "write" ? UploadStallSeconds : StallSeconds, readBytes + AnswerBytesMax, Time, _stopping);
+        using StallTimeout timeout = new(operation.StallSeconds, readBytes + AnswerBytesMax, Time, _stopping);
         try
         {
             return await call(timeout.Token).ConfigureAwait(false);
@@ -208,7 +257,11 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             // The SDK has no common base class for what a store's malformed answer makes it throw.
-            throw new ObjectStoreException($"Cannot {action} {Location}: {timeout.Reason ?? Describe(error)}.", error);
+            string message = $"Cannot {operation.Verb} {Location}: {timeout.Reason ?? Describe(error)}."
+                + (IsDenied(error) ? $" For {_settings.Prefix}{key}, the credentials need {operation.Rights}." : "");
+            throw IsRefusal(error) ? new StoreRefusedException(message, error) : new ObjectStoreException(message, error);
         }
     }
+
+    private sealed record Operation(string Verb, string Rights, int StallSeconds = StallSeconds);
 }

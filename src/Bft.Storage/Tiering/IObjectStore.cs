@@ -34,5 +34,8 @@ internal sealed record StoredObject(string Key, long Length, string ETag);
 /// <summary>The object store did not answer, or refused. This says nothing about what it holds.</summary>
 internal class ObjectStoreException(string message, Exception? cause = null) : BftException(message, cause);
 
+/// <summary>The store works, but does not allow this request. Asking again at once does not help.</summary>
+internal sealed class StoreRefusedException(string message, Exception? cause = null) : ObjectStoreException(message, cause);
+
 /// <summary>The bucket or prefix is not the one that this witness may use.</summary>
 internal sealed class ForeignStoreException(string message) : ObjectStoreException(message);

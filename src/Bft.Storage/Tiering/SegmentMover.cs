@@ -21,6 +21,9 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
     /// <summary>Is told the folder of an earlier data directory of this witness, whose objects nothing uses.</summary>
     public Action<string>? FoundEarlierFolder { get; init; }
 
+    /// <summary>Is told why the store refused to delete an object. The next audit tries again.</summary>
+    public Action<string>? DeletionRefused { get; init; }
+
     private IDisk Disk => tier.Disk;
 
     /// <summary>Does some of the work that is due, and returns false if there was none.</summary>
@@ -47,7 +50,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
             hasWorked |= BringBack(plan);
             foreach (long segment in abandoned.Take(DeletionsMax))
             {
-                StoreWaiting.For(tier.Options.Store.DeleteAsync(tier.Manifest.KeyOf(segment)));
+                TryDelete(tier.Manifest.KeyOf(segment));
                 tier.OnObjectDeleted(segment);
             }
 
@@ -58,6 +61,21 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
             // The next step then asks the store even if it has nothing else to do, and so learns when it is back.
             tier.IsClaimed = false;
             throw;
+        }
+    }
+
+    /// <summary>Deletes an object that nothing needs. A refusal, as from a locked bucket, must not stop other work.</summary>
+    public bool TryDelete(string key)
+    {
+        try
+        {
+            StoreWaiting.For(tier.Options.Store.DeleteAsync(key));
+            return true;
+        }
+        catch (StoreRefusedException refusal)
+        {
+            DeletionRefused?.Invoke(refusal.Message);
+            return false;
         }
     }
 

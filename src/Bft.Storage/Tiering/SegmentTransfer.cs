@@ -21,7 +21,17 @@ internal static class SegmentTransfer
         {
             byte[] md5 = await HashAsync((offset, piece) => Task.FromResult<int?>(file.Read(offset, piece.Span)), content.Length)
                 .ConfigureAwait(false);
-            await store.PutAsync(key, content, md5).ConfigureAwait(false);
+            StoreRefusedException? refusal = null;
+            try
+            {
+                await store.PutAsync(key, content, md5).ConfigureAwait(false);
+            }
+            catch (StoreRefusedException error)
+            {
+                // A locked bucket refuses to replace the object of an earlier upload whose answer was lost.
+                refusal = error;
+            }
+
             StoredObject? stored = await store.FindAsync(key).ConfigureAwait(false);
 #if PLANTED
             if (Crypto.Planted.Is("tiering-trusts-upload") && stored is not null)
@@ -37,7 +47,8 @@ internal static class SegmentTransfer
                         .SequenceEqual(md5));
             return isSame
                 ? UploadedSegment.Of(stored!)
-                : throw new ObjectStoreException($"{store.Location} accepted the object {key}, but does not return the same bytes.");
+                : throw refusal
+                    ?? new ObjectStoreException($"{store.Location} accepted the object {key}, but does not return the same bytes.");
         }
     }
 

@@ -7,6 +7,9 @@ namespace Bft.Storage;
 /// </remarks>
 internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore store)
 {
+    /// <summary>After so many refusals in a row, only one in so many deletions is tried, because uploads wait meanwhile.</summary>
+    private const int RefusalsMax = 64;
+
     /// <summary>Returns the evicted segments in which it found records that cannot be read.</summary>
     /// <exception cref="ObjectStoreException">The store failed.</exception>
     /// <exception cref="DiskException">The disk refused.</exception>
@@ -54,6 +57,7 @@ internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore
         Dictionary<long, UploadedSegment> listed = []; // bound: the manifest
         string folder = manifest.Folder + "/";
         string? token = null;
+        long leftInRow = 0;
         do
         {
             (IReadOnlyList<StoredObject> objects, token) = StoreWaiting.For(tier.Options.Store.ListAsync(folder, token));
@@ -70,7 +74,8 @@ internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore
                 }
                 else
                 {
-                    StoreWaiting.For(tier.Options.Store.DeleteAsync(stored.Key));
+                    bool isTried = leftInRow < RefusalsMax || leftInRow % RefusalsMax == 0;
+                    leftInRow = isTried && mover.TryDelete(stored.Key) ? 0 : leftInRow + 1;
                 }
             }
         }
