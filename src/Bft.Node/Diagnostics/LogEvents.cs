@@ -191,6 +191,13 @@ internal static partial class LogEvents
         "Tiering is off, and all segments are local. You can delete the objects under {Folder}/ in {Store}.")]
     public static partial void TieringTurnedOff(this ILogger log, string folder, string store);
 
+    [LoggerMessage(609, LogLevel.Warning,
+        "Objects that are no longer needed stay in the store, and the witness tries again within an hour. {Reason}")]
+    public static partial void DeletionRefused(this ILogger log, string reason);
+
+    [LoggerMessage(610, LogLevel.Error, "Readers of old history must use another witness. {Reason}")]
+    public static partial void StoreReadFailed(this ILogger log, string reason);
+
     [LoggerMessage(700, LogLevel.Information, "The committee has changed. Epoch {Epoch} has the witnesses {Members}.")]
     public static partial void CommitteeChanged(this ILogger log, uint epoch, string members);
 

@@ -11,20 +11,23 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan AuditInterval = TimeSpan.FromHours(1);
     private static readonly TimeSpan AuditPauseMin = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan ReminderInterval = TimeSpan.FromMinutes(10);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly CauseLog _failures = new(log.StoreFailing, TimeProvider.System);
     private TimeSpan _auditDue;
     private TimeSpan _auditAllowed;
-    private TimeSpan _reminderDue;
     private long _damagesSeen;
     private volatile bool _isFailing;
     private volatile bool _isIdle;
+    private volatile bool _isAuditWanted;
 
     public bool IsFailing => _isFailing;
 
     /// <summary>Everything that can be in the store is there.</summary>
     public bool IsIdle => _isIdle;
+
+    /// <summary>Has the store checked soon. An idle mover would notice a failure only at the hourly audit.</summary>
+    public void CheckStore() => _isAuditWanted = true;
 
     public Task RunAsync(Journal journal, BatchStore store, CoreMailbox core, CancellationToken stopping) =>
         Task.Factory.StartNew(
@@ -51,6 +54,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                 if (_isFailing)
                 {
                     _isFailing = false;
+                    _failures.Reset();
                     log.StoreRecovered(tier.Options.Store.Location);
                 }
             }
@@ -58,10 +62,10 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
             {
                 done = null;
                 pause = TimeSpan.FromTicks(Math.Clamp(2 * pause.Ticks, 5 * Poll.Ticks, RetryMax.Ticks));
-                if (!stopping.IsCancellationRequested && (!_isFailing || _clock.Elapsed >= _reminderDue))
+                if (!stopping.IsCancellationRequested)
                 {
-                    (_isFailing, _reminderDue) = (true, _clock.Elapsed + ReminderInterval);
-                    log.StoreFailing(failure.Message);
+                    _isFailing = true;
+                    _failures.Report(failure.Message);
                 }
             }
         }
@@ -70,7 +74,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     /// <summary>A reader that meets damage finds one record. The audit finds the rest of a missing object.</summary>
     private bool IsAuditDue(BatchStore store) =>
         _clock.Elapsed >= _auditDue
-        || (_clock.Elapsed >= _auditAllowed && store.Damages.Mended + store.Damages.Count != _damagesSeen);
+        || (_clock.Elapsed >= _auditAllowed && (_isAuditWanted || store.Damages.Mended + store.Damages.Count != _damagesSeen));
 
     private void Audit(TierAudit audit, BatchStore store, CoreMailbox core)
     {
@@ -83,7 +87,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
             core.Post(new ScrubbedInput(damaged));
         }
 
-        _damagesSeen = damages;
+        (_damagesSeen, _isAuditWanted) = (damages, false);
         _auditDue = _clock.Elapsed + AuditInterval;
         _auditAllowed = _clock.Elapsed + AuditPauseMin + (10 * (_clock.Elapsed - begun));
     }

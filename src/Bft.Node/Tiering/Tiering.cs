@@ -19,6 +19,7 @@ internal sealed class Tiering : IDisposable
     private readonly SegmentMover _mover;
     private readonly MoverThread _thread;
     private readonly ILogger _log;
+    private readonly CauseLog _readFailures;
     private volatile bool _isBehind;
 
     private Tiering(NodeOptions options, NodeIdentity identity, IDisk disk, ILogger log, CancellationToken stopping)
@@ -27,14 +28,22 @@ internal sealed class Tiering : IDisposable
         Files = new FileWatch(options.TieringFile, settings.CredentialsFile);
         (_directory, _log) = (options.DataDirectory, log);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        _readFailures = new CauseLog(log.StoreReadFailed, TimeProvider.System);
         _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token);
         SegmentBytes = Math.Min(options.Edge.JournalSegmentBytes, settings.LocalBytes / 8);
         string owner = $"witness {identity.Index} of cluster {identity.Committee.Cluster}";
         WaitingReads reads = new(() => _store.BytesRead, TimeSpan.FromSeconds(S3ObjectStore.StallSeconds));
         Tier = new SegmentTier(disk, new TierOptions(
-            _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), reads.RunAsync));
+            _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), reads.RunAsync)
+        {
+            ReadFailed = OnReadFailed,
+        });
         _reserve = new DiskReserve(disk, SegmentBytes);
-        _mover = new SegmentMover(Tier, SegmentBytes) { FoundEarlierFolder = folder => log.EarlierObjects(folder, _store.Location) };
+        _mover = new SegmentMover(Tier, SegmentBytes)
+        {
+            FoundEarlierFolder = folder => log.EarlierObjects(folder, _store.Location),
+            DeletionRefused = new CauseLog(log.DeletionRefused, TimeProvider.System).Report,
+        };
         _thread = new MoverThread(Tier, _mover, log);
     }
 
@@ -150,6 +159,15 @@ internal sealed class Tiering : IDisposable
         catch (Exception failure) when (failure is TimeoutException or ObjectStoreException and not ForeignStoreException)
         {
             // The mover asks again before it writes anything, and reports the failure.
+        }
+    }
+
+    private void OnReadFailed(string reason)
+    {
+        if (!_stop.IsCancellationRequested)
+        {
+            _readFailures.Report(reason);
+            _thread.CheckStore();
         }
     }
 

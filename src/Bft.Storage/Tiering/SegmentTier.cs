@@ -13,6 +13,9 @@ internal sealed record TierOptions(
 {
     /// <summary>The size of one ranged read.</summary>
     public int BlockBytes { get; init; } = 1 << 20;
+
+    /// <summary>Is told why the store could not be read for a reader.</summary>
+    public Action<string>? ReadFailed { get; init; }
 }
 
 /// <summary>Knows which journal segments are in the object store, and reads the ones that are only there (S4).</summary>
@@ -110,7 +113,15 @@ internal sealed class SegmentTier
         await Options.RunWaiting(() =>
         {
             using StoreWaiting waiting = StoreWaiting.Allow();
-            result = read();
+            try
+            {
+                result = read();
+            }
+            catch (StoreDamageException failure) when (failure.Reading.Status == JournalReadStatus.Unavailable)
+            {
+                Options.ReadFailed?.Invoke(failure.Reading.Reason!);
+                throw;
+            }
         }).ConfigureAwait(false);
         return result;
     }
