@@ -1,9 +1,9 @@
 using System.Net;
 using System.Runtime.ExceptionServices;
-using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
+using Bft.Configuration;
 
 namespace Bft.Storage.S3;
 
@@ -32,45 +32,19 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
 
     private readonly TieringFile _settings;
     private readonly CancellationToken _stopping;
-    private readonly StoreConnections _connections = new();
-    private readonly AmazonS3Client _client;
+    private readonly Lock _lock = new();
+    private StoreClient? _client;
     private long _bytesRead;
 
     /// <summary>Sends no request yet.</summary>
+    /// <exception cref="ClusterFileException">The CA file is unreadable or invalid.</exception>
     public S3ObjectStore(TieringFile settings, AWSCredentials? credentials, CancellationToken stopping)
     {
         (_settings, _stopping) = (settings, stopping);
-        AmazonS3Config config = new()
-        {
-            ForcePathStyle = settings.IsPathStyle,
-
-            // The default adds a CRC trailer that several compatible stores refuse. Uploads carry Content-MD5 instead.
-            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
-            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
-
-            // This mode repeats throttled requests (503 SlowDown) and transient failures, with back-off and jitter.
-            RetryMode = RequestRetryMode.Standard,
-            MaxErrorRetry = 2,
-            HttpClientFactory = _connections,
-            BufferSize = 256 * 1024,
-            IgnoreConfiguredEndpointUrls = true,
-        };
-        if (settings.Endpoint is { } endpoint)
-        {
-            config.ServiceURL = endpoint.AbsoluteUri;
-            config.AuthenticationRegion = settings.Region;
-        }
-        else
-        {
-            config.RegionEndpoint = RegionEndpoint.GetBySystemName(settings.Region);
-        }
-
-        _client = credentials is null ? new AmazonS3Client(config) : new AmazonS3Client(credentials, config);
-        Location = $"s3://{settings.Bucket}/{settings.Prefix}"
-            + (settings.Endpoint is null ? "" : $" at {settings.Endpoint.GetLeftPart(UriPartial.Authority)}");
+        _client = new StoreClient(settings, credentials);
     }
 
-    public string Location { get; }
+    public string Location => _settings.Location;
 
     /// <summary>The most keys in one page of a listing. S3 allows 1,000.</summary>
     public int PageSize { get; init; } = 1000;
@@ -80,8 +54,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     /// <summary>Grows while any object is being downloaded.</summary>
     public long BytesRead => Volatile.Read(ref _bytesRead);
 
-    public Task PutAsync(string key, Stream content, byte[] md5) => CallAsync(Write, key, 0, timeout =>
-        _client.PutObjectAsync(
+    public Task PutAsync(string key, Stream content, byte[] md5) => CallAsync(Write, key, 0, (s3, timeout) =>
+        s3.PutObjectAsync(
             new PutObjectRequest
             {
                 BucketName = _settings.Bucket,
@@ -97,12 +71,12 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             },
             timeout));
 
-    public Task<StoredObject?> FindAsync(string key) => CallAsync(Check, key, 0, async timeout =>
+    public Task<StoredObject?> FindAsync(string key) => CallAsync(Check, key, 0, async (s3, timeout) =>
     {
         try
         {
             GetObjectMetadataResponse found =
-                await _client.GetObjectMetadataAsync(_settings.Bucket, _settings.Prefix + key, timeout).ConfigureAwait(false);
+                await s3.GetObjectMetadataAsync(_settings.Bucket, _settings.Prefix + key, timeout).ConfigureAwait(false);
             return new StoredObject(key, found.ContentLength, Unquoted(found.ETag));
         }
         catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.NotFound)
@@ -111,46 +85,47 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         }
         catch (AmazonS3Exception error) when (IsDenied(error))
         {
-            await ThrowUnlessMissingAsync(key, error, timeout).ConfigureAwait(false);
+            await ThrowUnlessMissingAsync(s3, key, error, timeout).ConfigureAwait(false);
             return null;
         }
     });
 
-    public Task<int?> ReadAsync(string key, long offset, Memory<byte> destination) => CallAsync<int?>(Read, key, destination.Length, async timeout =>
-    {
-        try
+    public Task<int?> ReadAsync(string key, long offset, Memory<byte> destination) =>
+        CallAsync<int?>(Read, key, destination.Length, async (s3, timeout) =>
         {
-            GetObjectRequest request = new()
+            try
             {
-                BucketName = _settings.Bucket,
-                Key = _settings.Prefix + key,
-                ByteRange = new ByteRange(offset, offset + destination.Length - 1),
-            };
-            using GetObjectResponse response = await _client.GetObjectAsync(request, timeout).ConfigureAwait(false);
-            return offset > 0 && response.HttpStatusCode != HttpStatusCode.PartialContent
-                ? throw new IOException("The store ignores the Range header.")
-                : await FillAsync(destination, response.ResponseStream, timeout).ConfigureAwait(false);
-        }
-        catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
-        {
-            return null;
-        }
-        catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.RequestedRangeNotSatisfiable)
-        {
-            return 0;
-        }
-        catch (AmazonS3Exception error) when (IsDenied(error))
-        {
-            await ThrowUnlessMissingAsync(key, error, timeout).ConfigureAwait(false);
-            return null;
-        }
-    });
+                GetObjectRequest request = new()
+                {
+                    BucketName = _settings.Bucket,
+                    Key = _settings.Prefix + key,
+                    ByteRange = new ByteRange(offset, offset + destination.Length - 1),
+                };
+                using GetObjectResponse response = await s3.GetObjectAsync(request, timeout).ConfigureAwait(false);
+                return offset > 0 && response.HttpStatusCode != HttpStatusCode.PartialContent
+                    ? throw new IOException("The store ignores the Range header.")
+                    : await FillAsync(destination, response.ResponseStream, timeout).ConfigureAwait(false);
+            }
+            catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
+            {
+                return null;
+            }
+            catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.RequestedRangeNotSatisfiable)
+            {
+                return 0;
+            }
+            catch (AmazonS3Exception error) when (IsDenied(error))
+            {
+                await ThrowUnlessMissingAsync(s3, key, error, timeout).ConfigureAwait(false);
+                return null;
+            }
+        });
 
-    public Task DeleteAsync(string key) => CallAsync(Delete, key, 0, async timeout =>
+    public Task DeleteAsync(string key) => CallAsync(Delete, key, 0, async (s3, timeout) =>
     {
         try
         {
-            return await _client.DeleteObjectAsync(_settings.Bucket, _settings.Prefix + key, timeout).ConfigureAwait(false);
+            return await s3.DeleteObjectAsync(_settings.Bucket, _settings.Prefix + key, timeout).ConfigureAwait(false);
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
         {
@@ -160,7 +135,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     });
 
     public Task<(IReadOnlyList<StoredObject> Objects, string? Next)> ListAsync(string prefix, string? token) =>
-        CallAsync<(IReadOnlyList<StoredObject>, string?)>(List, prefix, 0, async timeout =>
+        CallAsync<(IReadOnlyList<StoredObject>, string?)>(List, prefix, 0, async (s3, timeout) =>
         {
             ListObjectsV2Request request = new()
             {
@@ -169,7 +144,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
                 ContinuationToken = token,
                 MaxKeys = PageSize,
             };
-            ListObjectsV2Response page = await _client.ListObjectsV2Async(request, timeout).ConfigureAwait(false);
+            ListObjectsV2Response page = await s3.ListObjectsV2Async(request, timeout).ConfigureAwait(false);
             StoredObject[] objects =
             [
                 .. (page.S3Objects ?? []).Select(found =>
@@ -182,10 +157,27 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
                 : throw new IOException("The store gave no token for the next page of its listing.");
         });
 
+    /// <summary>Makes later calls with new settings and secrets for the same <see cref="Location"/>.</summary>
+    /// <exception cref="ClusterFileException">The CA file is unreadable or invalid. Nothing has changed.</exception>
+    public void Reload(TieringFile settings, AWSCredentials? credentials)
+    {
+        lock (_lock)
+        {
+            if (_client is { } before)
+            {
+                _client = new StoreClient(settings, credentials);
+                before.Dispose();
+            }
+        }
+    }
+
     public void Dispose()
     {
-        _client.Dispose();
-        _connections.Dispose();
+        lock (_lock)
+        {
+            _client?.Dispose();
+            _client = null;
+        }
     }
 
     private static string Unquoted(string? eTag) => (eTag ?? "").Trim('"');
@@ -209,12 +201,13 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     };
 
     /// <summary>Some stores deny a missing object to credentials that may list only their prefix. A listing tells.</summary>
-    private async Task ThrowUnlessMissingAsync(string key, AmazonS3Exception denial, CancellationToken timeout)
+    private async Task ThrowUnlessMissingAsync(
+        AmazonS3Client s3, string key, AmazonS3Exception denial, CancellationToken timeout)
     {
         ListObjectsV2Request request = new() { BucketName = _settings.Bucket, Prefix = _settings.Prefix + key, MaxKeys = 1 };
         try
         {
-            if (await _client.ListObjectsV2Async(request, timeout).ConfigureAwait(false) is
+            if (await s3.ListObjectsV2Async(request, timeout).ConfigureAwait(false) is
                 { IsTruncated: not true, S3Objects: null or [] })
             {
                 return;
@@ -241,7 +234,16 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         return total;
     }
 
-    private async Task<T> CallAsync<T>(Operation operation, string key, long readBytes, Func<CancellationToken, Task<T>> call)
+    private StoreClient ShareClient()
+    {
+        lock (_lock)
+        {
+            return _client?.Share() ?? throw new ObjectStoreException($"Cannot use {Location}: the witness is stopping.");
+        }
+    }
+
+    private async Task<T> CallAsync<T>(
+        Operation operation, string key, long readBytes, Func<AmazonS3Client, CancellationToken, Task<T>> call)
     {
         if (!StoreWaiting.IsAllowed || operation == Read)
         {
@@ -249,10 +251,11 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
 
+        using StoreClient client = ShareClient();
         using StallTimeout timeout = new(operation.StallSeconds, readBytes + AnswerBytesMax, Time, _stopping);
         try
         {
-            return await call(timeout.Token).ConfigureAwait(false);
+            return await call(client.S3, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -1,5 +1,8 @@
 using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Amazon.Runtime;
+using Bft.Configuration;
 
 namespace Bft.Storage.S3;
 
@@ -11,14 +14,18 @@ internal sealed class StoreConnections : HttpClientFactory, IDisposable
 
     private readonly HttpClient _http;
 
-    public StoreConnections()
+    /// <param name="caFile">The certificate authorities to trust. Null means the system's.</param>
+    /// <exception cref="ClusterFileException">That file is unreadable or has no certificate.</exception>
+    public StoreConnections(string? caFile)
     {
+        X509ChainPolicy? trust = caFile is null ? null : TrustOf(caFile);
         SocketsHttpHandler handler = new()
         {
             AllowAutoRedirect = false,
             UseProxy = false,
             ActivityHeadersPropagator = null,
             ConnectCallback = ConnectAsync,
+            SslOptions = { CertificateChainPolicy = trust },
 
             // A store's addresses change, and only a new connection looks its name up again.
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),
@@ -33,6 +40,28 @@ internal sealed class StoreConnections : HttpClientFactory, IDisposable
     public override bool DisposeHttpClientsAfterUse(IClientConfig clientConfig) => false;
 
     public void Dispose() => _http.Dispose();
+
+    private static X509ChainPolicy TrustOf(string path)
+    {
+        X509ChainPolicy policy = new()
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
+        try
+        {
+            policy.CustomTrustStore.ImportFromPem(SettingsFile.Read(path, "Check caFile in the tiering file."));
+        }
+        catch (CryptographicException error)
+        {
+            throw new ClusterFileException(path, 0, "a certificate in the file is malformed.", error);
+        }
+
+        return policy.CustomTrustStore.Count > 0
+            ? policy
+            : throw new ClusterFileException(path, 0, "the file must have at least one certificate in PEM format.");
+    }
 
     private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {

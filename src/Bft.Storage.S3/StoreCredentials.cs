@@ -7,7 +7,11 @@ namespace Bft.Storage.S3;
 /// <summary>Finds the credentials for the object store.</summary>
 internal static class StoreCredentials
 {
-    /// <summary>Returns null if the SDK should look for an AWS role, which it does only for Amazon S3 itself.</summary>
+    private const string Id = "AWS_ACCESS_KEY_ID";
+    private const string Secret = "AWS_SECRET_ACCESS_KEY";
+    private const string Token = "AWS_SESSION_TOKEN";
+
+    /// <summary>Returns null if the SDK should look for the machine's role, which it does only for Amazon S3 itself.</summary>
     /// <exception cref="ClusterFileException">There are none, or their file is invalid.</exception>
     public static AWSCredentials? Of(TieringFile settings)
     {
@@ -16,14 +20,34 @@ internal static class StoreCredentials
             return Read(path);
         }
 
-        // A Secret made from a file often ends with a line break.
-        static string? Variable(string name) => Environment.GetEnvironmentVariable(name)?.Trim();
-        return Of(Variable("AWS_ACCESS_KEY_ID"), Variable("AWS_SECRET_ACCESS_KEY"), Variable("AWS_SESSION_TOKEN"))
+        if (settings.CredentialsDirectory is { } directory)
+        {
+            return ReadDirectory(directory);
+        }
+
+        return Of(Variable(Id), Variable(Secret), Variable(Token))
             ?? (settings.Endpoint is null
                 ? null
                 : throw new ClusterFileException(
                     settings.Path, 0, "the store needs credentials. Set credentialsFile, or the environment variables "
                     + "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."));
+    }
+
+    /// <summary>Returns the files with credentials or certificates that the settings name.</summary>
+    public static string?[] FilesOf(TieringFile settings) => settings.CredentialsDirectory is { } directory
+        ? [settings.CaFile, Path.Combine(directory, Id), Path.Combine(directory, Secret), Path.Combine(directory, Token)]
+        : [settings.CaFile, settings.CredentialsFile];
+
+    /// <summary>A Secret made from a file often ends with a line break.</summary>
+    public static string? Variable(string name) => Environment.GetEnvironmentVariable(name)?.Trim() is { Length: > 0 } value ? value : null;
+
+    private static AWSCredentials ReadDirectory(string directory)
+    {
+        string Text(string name) =>
+            SettingsFile.Read(Path.Combine(directory, name), "Check credentialsDirectory in the tiering file.").Trim();
+
+        return Of(Text(Id), Text(Secret), File.Exists(Path.Combine(directory, Token)) ? Text(Token) : null)
+            ?? throw new ClusterFileException(directory, 0, $"the files {Id} and {Secret} must not be empty.");
     }
 
     private static AWSCredentials? Of(string? id, string? secret, string? token) =>

@@ -11,7 +11,7 @@ internal sealed record TieringFile(string Bucket, long LocalBytes)
     public const long LocalBytesMin = 64L << 20;
 
     private static readonly string[] Keys =
-        ["bucket", "prefix", "endpoint", "region", "pathStyle", "localBytes", "credentialsFile"];
+        ["bucket", "prefix", "endpoint", "region", "pathStyle", "localBytes", "credentialsFile", "credentialsDirectory", "caFile"];
 
     /// <summary>Empty, or ends with a slash.</summary>
     public string Prefix { get; init; } = "";
@@ -24,6 +24,16 @@ internal sealed record TieringFile(string Bucket, long LocalBytes)
     public bool IsPathStyle { get; init; }
 
     public string? CredentialsFile { get; init; }
+
+    /// <summary>Has one file for each of the AWS_ variables, as a mounted Kubernetes Secret does.</summary>
+    public string? CredentialsDirectory { get; init; }
+
+    /// <summary>The certificate authorities to trust. Null means the system's.</summary>
+    public string? CaFile { get; init; }
+
+    /// <summary>Names the endpoint, bucket and prefix. Only a start can change it.</summary>
+    public string Location =>
+        $"s3://{Bucket}/{Prefix}" + (Endpoint is null ? "" : $" at {Endpoint.GetLeftPart(UriPartial.Authority)}");
 
     /// <summary>The file that these settings came from.</summary>
     public string Path { get; init; } = "";
@@ -42,6 +52,11 @@ internal sealed record TieringFile(string Bucket, long LocalBytes)
             throw yaml.Fault(fields["localBytes"]!, "localBytes must be at least 64MiB.");
         }
 
+        if (fields["credentialsFile"] is not null && fields["credentialsDirectory"] is { } second)
+        {
+            throw yaml.Fault(second, "set either credentialsFile or credentialsDirectory, and not both.");
+        }
+
         Uri? endpoint = fields["endpoint"] is { } address ? EndpointOf(yaml, address) : null;
         return new TieringFile(BucketOf(yaml, fields.Required("bucket")), localBytes)
         {
@@ -50,8 +65,12 @@ internal sealed record TieringFile(string Bucket, long LocalBytes)
             Prefix = fields["prefix"] is { } prefix ? PrefixOf(yaml, prefix) : "",
             Region = fields["region"] is { } region ? RegionOf(yaml, region) : "us-east-1",
             IsPathStyle = fields["pathStyle"] is { } style ? FlagOf(yaml, style) : endpoint is not null,
-            CredentialsFile = fields["credentialsFile"] is { } file ? BesideOf(path, yaml, file) : null,
+            CredentialsFile = PathOf("credentialsFile"),
+            CredentialsDirectory = PathOf("credentialsDirectory"),
+            CaFile = PathOf("caFile"),
         };
+
+        string? PathOf(string key) => fields[key] is { } node ? BesideOf(path, yaml, node, key) : null;
     }
 
     private static bool IsName(string text, string marks) =>
@@ -91,7 +110,7 @@ internal sealed record TieringFile(string Bucket, long LocalBytes)
         _ => throw yaml.Fault(node, "pathStyle must be true or false."),
     };
 
-    private static string BesideOf(string path, StrictYaml yaml, YamlNode node) => yaml.Text(node).Any(char.IsControl)
-        ? throw yaml.Fault(node, "credentialsFile must be a path.")
+    private static string BesideOf(string path, StrictYaml yaml, YamlNode node, string key) => yaml.Text(node).Any(char.IsControl)
+        ? throw yaml.Fault(node, $"{key} must be a path.")
         : System.IO.Path.GetFullPath(yaml.Text(node), System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))!);
 }

@@ -198,6 +198,13 @@ internal static partial class LogEvents
     [LoggerMessage(610, LogLevel.Error, "Readers of old history must use another witness. {Reason}")]
     public static partial void StoreReadFailed(this ILogger log, string reason);
 
+    [LoggerMessage(611, LogLevel.Information, "Read {File} and the object store's credentials again.")]
+    public static partial void TieringReloaded(this ILogger log, string file);
+
+    [LoggerMessage(612, LogLevel.Error,
+        "Reload failed; keeping the previous tiering file and the object store's credentials: {Reason}")]
+    public static partial void TieringReloadFailed(this ILogger log, string reason);
+
     [LoggerMessage(700, LogLevel.Information, "The committee has changed. Epoch {Epoch} has the witnesses {Members}.")]
     public static partial void CommitteeChanged(this ILogger log, uint epoch, string members);
 

@@ -55,7 +55,7 @@ internal sealed class StatusReport(
         (WitnessState state, bool hasReloadFailed) = (State, reload.HasFailed);
         return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed, Tiering?.Warning ?? ""))
         {
-            HasReloadFailed = hasReloadFailed,
+            HasReloadFailed = hasReloadFailed || Tiering?.Reload.HasFailed == true,
             Load = load.Now,
             Epoch = identity.Committee.Epoch,
             Run = run,

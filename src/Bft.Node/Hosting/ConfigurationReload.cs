@@ -15,8 +15,8 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
     /// <summary>Is called after each reload, as the followers and the addresses of peers may have changed.</summary>
     public Action? Reloaded { get; init; }
 
-    /// <summary>The tiering file and the store's credentials, which only a start reads.</summary>
-    public FileWatch? TieringFiles { get; init; }
+    /// <summary>Null if tiering is off.</summary>
+    public TieringReload? Tiering { get; init; }
 
     /// <summary>Watches all that a reload reads, for hosts that cannot send SIGHUP.</summary>
     public static FileWatch WatchFiles(NodeOptions options)
@@ -55,6 +55,7 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
     {
         try
         {
+            Tiering?.Run();
             ClusterFile before = identity.Cluster;
             identity.Reload(options);
             limiter.KeepOnly(identity.Certificate.Pin);
@@ -66,7 +67,7 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
             [
                 .. identity.SettingsForRestart(options),
                 .. identity.KeysForRestart(options),
-                .. TieringFiles?.Differs == true ? ["the tiering file or its credentials"] : Array.Empty<string>(),
+                .. Tiering?.NeedsRestart == true ? ["the tiering file"] : Array.Empty<string>(),
             ];
             if (later.Length > 0)
             {

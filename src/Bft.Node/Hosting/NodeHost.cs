@@ -136,7 +136,7 @@ public static class NodeHost
         ConfigurationReload reload = new(options, identity, lifetime, limiter, log)
         {
             Reloaded = () => peers.Update(reconnects: false),
-            TieringFiles = tiering?.Files,
+            Tiering = tiering?.Reload,
         };
         peers.OnEnded = catchUp.Disconnect;
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
@@ -174,6 +174,10 @@ public static class NodeHost
                 if (watch?.HasChanged() == true)
                 {
                     sighup.Reload();
+                }
+                else if (watch is not null)
+                {
+                    tiering?.Reload.RunIfSecretsChanged();
                 }
             }),
             lifetime.EverySecondAsync(slowReaders.Relieve),

@@ -37,12 +37,12 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     {
         using StoreWaiting waiting = StoreWaiting.Allow();
         TierAudit audit = new(tier, mover, store);
-        (long, TierPlan, TierManifest)? done = null;
+        (long, long, TierPlan, TierManifest)? done = null;
         for (TimeSpan pause = TimeSpan.Zero; !stopping.WaitHandle.WaitOne(pause);)
         {
             try
             {
-                (long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.Plan, tier.Manifest);
+                (long, long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.LocalBytes, tier.Plan, tier.Manifest);
                 _isIdle = state == done;
                 done = _isIdle || !mover.Step() ? state : null;
                 if (IsAuditDue(store))

@@ -25,7 +25,7 @@ internal sealed class Tiering : IDisposable
     private Tiering(NodeOptions options, NodeIdentity identity, IDisk disk, ILogger log, CancellationToken stopping)
     {
         TieringFile settings = TieringFile.Load(options.TieringFile!);
-        Files = new FileWatch(options.TieringFile, settings.CredentialsFile);
+        Reload = new TieringReload(settings, Apply, log);
         (_directory, _log) = (options.DataDirectory, log);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         _readFailures = new CauseLog(log.StoreReadFailed, TimeProvider.System);
@@ -49,8 +49,7 @@ internal sealed class Tiering : IDisposable
 
     public SegmentTier Tier { get; }
 
-    /// <summary>Tells whether the settings or the credentials were edited since they were read.</summary>
-    public FileWatch Files { get; }
+    public TieringReload Reload { get; }
 
     public long SegmentBytes { get; }
 
@@ -58,6 +57,7 @@ internal sealed class Tiering : IDisposable
     public string Warning =>
         _thread.IsFailing ? "The object store is failing, so old segments stay on the disk. The witness's log has the reason"
         : _isBehind ? "Uploads to the object store are slower than publishing, so the disk is filling up"
+        : Reload.HasFailed ? "The last reload of the tiering file or its credentials failed. The witness's log has the reason"
         : "";
 
     private long FreeBytes => StatusReport.FreeBytesIn(_directory);
@@ -162,6 +162,15 @@ internal sealed class Tiering : IDisposable
         }
     }
 
+    private void Apply(TieringFile settings)
+    {
+        _store.Reload(settings, StoreCredentials.Of(settings));
+        Tier.LocalBytes = settings.LocalBytes;
+
+        // The operator learns now whether the new secrets work, and not at the next upload.
+        _thread.CheckStore();
+    }
+
     private void OnReadFailed(string reason)
     {
         if (!_stop.IsCancellationRequested)
@@ -173,7 +182,7 @@ internal sealed class Tiering : IDisposable
 
     private void WatchBacklog()
     {
-        long local = Tier.Options.LocalBytes;
+        long local = Tier.LocalBytes;
         long excess = _thread.IsIdle ? 0 : StatusReport.BytesIn(_directory) - local;
         bool isBehind = excess > (_isBehind ? 0 : Math.Min(local / 2, FreeBytes));
         if (isBehind && !_isBehind)

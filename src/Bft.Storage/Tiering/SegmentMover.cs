@@ -45,7 +45,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
             long bytes = Survey(plan) + _pinnedBodies.Values.Sum();
 
             // Freeing the disk comes first, and uploading second. The rest must not hold them up if the store refuses it.
-            bool hasWorked = Evict(plan, bytes - tier.Options.LocalBytes);
+            bool hasWorked = Evict(plan, bytes - tier.LocalBytes);
             hasWorked |= Upload();
             hasWorked |= BringBack(plan);
             foreach (long segment in abandoned.Take(DeletionsMax))

@@ -37,7 +37,7 @@ internal sealed class SegmentTier
     /// <exception cref="JournalDamageException">The manifest is damaged, or is all that is left of the journal.</exception>
     public SegmentTier(IDisk disk, TierOptions options)
     {
-        (Disk, Options) = (disk, options);
+        (Disk, Options, LocalBytes) = (disk, options, options.LocalBytes);
         _cache = new BlockCache(options.Store, options.BlockBytes);
         _manifest = TierManifest.Load(disk)
             ?? new TierManifest(options.NewFolder, options.Store.Location, ImmutableSortedDictionary<long, UploadedSegment>.Empty);
@@ -54,6 +54,13 @@ internal sealed class SegmentTier
     public IDisk Disk { get; }
 
     public TierOptions Options { get; }
+
+    /// <summary>The size of the segments that stay on the disk. A reload may change it.</summary>
+    public long LocalBytes
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
 
     /// <summary>The manifest as it should be. The mover makes it durable.</summary>
     public TierManifest Manifest => _manifest;
