@@ -180,14 +180,14 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         }
     }
 
-    private static string Unquoted(string? eTag) => (eTag ?? "").Trim('"');
-
-    private static string Describe(Exception error) => error switch
+    public static string Describe(Exception error) => error switch
     {
         AmazonServiceException { StatusCode: >= HttpStatusCode.Continue } refusal =>
             $"it answered {(int)refusal.StatusCode} {refusal.ErrorCode}: {refusal.Message.TrimEnd('.')}",
         _ => error.GetBaseException().Message.TrimEnd('.'),
     };
+
+    private static string Unquoted(string? eTag) => (eTag ?? "").Trim('"');
 
     /// <summary>The answer to HEAD has no body, so the SDK makes its code from the status.</summary>
     private static bool IsDenied(Exception error) =>
@@ -252,6 +252,11 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         }
 
         using StoreClient client = ShareClient();
+        if (client.Role is { } role)
+        {
+            await role.EnsureValidAsync(_stopping).ConfigureAwait(false);
+        }
+
         using StallTimeout timeout = new(operation.StallSeconds, readBytes + AnswerBytesMax, Time, _stopping);
         try
         {

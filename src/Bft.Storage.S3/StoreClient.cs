@@ -14,6 +14,7 @@ internal sealed class StoreClient : IDisposable
     public StoreClient(TieringFile settings, AWSCredentials? credentials)
     {
         _connections = new StoreConnections(settings.CaFile);
+        Role = credentials as WebIdentityRole;
         AmazonS3Config config = new()
         {
             ForcePathStyle = settings.IsPathStyle,
@@ -43,6 +44,9 @@ internal sealed class StoreClient : IDisposable
     }
 
     public AmazonS3Client S3 { get; }
+
+    /// <summary>Null if the credentials are of another kind.</summary>
+    public WebIdentityRole? Role { get; }
 
     /// <summary>Adds a user, who disposes the client once.</summary>
     public StoreClient Share()

@@ -26,6 +26,7 @@ internal static class StoreCredentials
         }
 
         return Of(Variable(Id), Variable(Secret), Variable(Token))
+            ?? WebIdentityRole.FromEnvironment(settings)
             ?? (settings.Endpoint is null
                 ? null
                 : throw new ClusterFileException(
