@@ -83,6 +83,9 @@ log:
 extraArgs: []
 extraEnv: []
 
+# An existing service account for the witnesses, such as one with a role for the object store.
+serviceAccountName: ""
+
 # Moves old history to an S3-compatible store. docs/tiering.md explains the settings.
 tiering:
   enabled: false
@@ -96,8 +99,14 @@ tiering:
   pathStyle: auto
   # A size such as 10GiB. It must be at least 64MiB, and well below persistence.size.
   localBytes: ""
-  # The name of a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+  # The name of a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. The witnesses
+  # reload it when it changes. Without it, they use roleArn, or the role of their service account or node.
   credentialsSecret: ""
+  # A role that trusts the token of serviceAccountName. The chart mounts that token, for the audience sts.amazonaws.com.
+  # Leave it empty if EKS gives the service account its role.
+  roleArn: ""
+  # The name of a ConfigMap with ca.crt, if the store's certificate comes from an authority of your own.
+  caConfigMap: ""
 
 # Serves MQTT and HTTP clients. docs/gateway.md explains the settings.
 gateway:

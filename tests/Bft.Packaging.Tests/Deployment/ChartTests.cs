@@ -84,6 +84,8 @@ public sealed class ChartTests
     [InlineData("persistence.size=10GB", "size")]
     [InlineData("replicas=4", "replicas")]
     [InlineData("tiering.enabled=true,tiering.bucket=b", "Tiering needs tiering.localBytes")]
+    [InlineData("tiering.enabled=true,tiering.bucket=b,tiering.localBytes=1GiB,tiering.endpoint=http://s", "With an endpoint")]
+    [InlineData("tiering.enabled=true,tiering.bucket=b,tiering.localBytes=1GiB,tiering.roleArn=r,tiering.credentialsSecret=s", "not both")]
     [InlineData("gateway.enabled=true", "The gateway needs a topic")]
     [InlineData("gateway.enabled=true,gateway.root=a,gateway.tlsSecret=tls", "Set both")]
     [InlineData("gateway.enabled=true,gateway.root=a,gateway.service.type=NodePort", "gets a Service only with")]
@@ -129,6 +131,17 @@ public sealed class ChartTests
         Assert.Equal(["bft-0.yaml", "bft-1.yaml"], files.Keys);
         Assert.Equal(["audit/bft-0", "audit/bft-1"], files.Values.Select(file => Chart.Parse(file)[0].Text("prefix")));
         Assert.Equal("false", Chart.Parse(files["bft-0.yaml"])[0].Text("pathStyle"));
+    }
+
+    [ProgramFact("helm")]
+    public async Task A_service_account_replaces_the_keys_and_only_witnesses_get_it()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(
+            Chart.Trial, "--set=serviceAccountName=history,tiering.enabled=true,tiering.bucket=b,tiering.localBytes=1GiB");
+
+        Assert.Equal("history", manifests.Find("StatefulSet", "bft").Text("spec.template.spec.serviceAccountName"));
+        Assert.Null(manifests.Find("StatefulSet", "bft-gateway").At("spec.template.spec.serviceAccountName"));
+        Assert.DoesNotContain("credentials", manifests.Find("ConfigMap", "bft-tiering").Text("data"), StringComparison.Ordinal);
     }
 
     [ProgramFact("helm")]

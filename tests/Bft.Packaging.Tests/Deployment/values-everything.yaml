@@ -22,6 +22,7 @@ tiering:
   pathStyle: false
   localBytes: 10GiB
   credentialsSecret: store
+  caConfigMap: store-ca
 gateway:
   enabled: true
   topics: [rates, "a: b"]

@@ -34,9 +34,16 @@
 {{- end }}
 
 {{- if .Values.tiering.enabled }}
-  {{- range list "bucket" "localBytes" "credentialsSecret" }}
+  {{- range list "bucket" "localBytes" }}
     {{- if not (get $.Values.tiering .) }}
       {{- fail (printf "Tiering needs tiering.%s." .) }}
+    {{- end }}
+  {{- end }}
+  {{- with .Values.tiering }}
+    {{- if and .credentialsSecret .roleArn }}
+      {{- fail "Set either tiering.credentialsSecret or tiering.roleArn, and not both." }}
+    {{- else if and .endpoint (not (or .credentialsSecret .roleArn $.Values.serviceAccountName)) }}
+      {{- fail "With an endpoint, tiering needs tiering.credentialsSecret, tiering.roleArn or serviceAccountName." }}
     {{- end }}
   {{- end }}
 {{- end }}

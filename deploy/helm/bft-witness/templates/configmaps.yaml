@@ -26,6 +26,12 @@ data:
     {{- with $tiering.endpoint }}
     endpoint: {{ quote . }}
     {{- end }}
+    {{- if $tiering.credentialsSecret }}
+    credentialsDirectory: ../store-credentials
+    {{- end }}
+    {{- if $tiering.caConfigMap }}
+    caFile: ../store-ca/ca.crt
+    {{- end }}
     {{- if kindIs "bool" $tiering.pathStyle }}
     pathStyle: {{ $tiering.pathStyle }}
     {{- end }}

@@ -1,9 +1,11 @@
 {{- $component := list . "witness" }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
 {{- if .Values.tiering.enabled }}
-  {{- /* A witness reads the tiering file only when it starts. */}}
-  {{- $_ := set $annotations "checksum/tiering" (toJson .Values.tiering | sha256sum) }}
+  {{- /* A witness applies these settings only when it starts. */}}
+  {{- $place := pick .Values.tiering "bucket" "prefix" "endpoint" }}
+  {{- $_ := set $annotations "checksum/tiering" (toJson $place | sha256sum) }}
 {{- end }}
+{{- $tiering := .Values.tiering.enabled | ternary .Values.tiering dict }}
 {{- $readiness := deepCopy .Values.probes.readiness }}
 {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
   {{- /* These versions ignore minReadySeconds when they upgrade a Parallel StatefulSet, so the probe makes the pause. */}}
@@ -38,6 +40,9 @@ spec:
       {{- end }}
     spec:
       {{- include "bft.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       affinity:
         podAntiAffinity:
           {{- $selector := dict "matchLabels" (include "bft.selector" $component | fromYaml) }}
@@ -78,15 +83,9 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            {{- if .Values.tiering.enabled }}
-            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
-            - name: {{ . }}
-              valueFrom:
-                secretKeyRef:
-                  name: {{ quote $.Values.tiering.credentialsSecret }}
-                  key: {{ . }}
-                  optional: {{ eq . "AWS_SESSION_TOKEN" }}
-            {{- end }}
+            {{- with $tiering.roleArn }}
+            - {name: AWS_ROLE_ARN, value: {{ quote . }}}
+            - {name: AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/bft/store-token/token}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
@@ -101,6 +100,15 @@ spec:
             - {name: keys, mountPath: /etc/bft/keys, readOnly: true}
             {{- if .Values.tiering.enabled }}
             - {name: tiering, mountPath: /etc/bft/tiering, readOnly: true}
+            {{- end }}
+            {{- if $tiering.credentialsSecret }}
+            - {name: store-credentials, mountPath: /etc/bft/store-credentials, readOnly: true}
+            {{- end }}
+            {{- if $tiering.roleArn }}
+            - {name: store-token, mountPath: /etc/bft/store-token, readOnly: true}
+            {{- end }}
+            {{- if $tiering.caConfigMap }}
+            - {name: store-ca, mountPath: /etc/bft/store-ca, readOnly: true}
             {{- end }}
             - {name: data, mountPath: /var/lib/bft}
       volumes:
@@ -130,5 +138,34 @@ spec:
         - name: tiering
           configMap:
             name: {{ .Release.Name }}-tiering
+        {{- end }}
+        {{- with $tiering.credentialsSecret }}
+        # The kubelet updates the files of a Secret, but never a variable.
+        - name: store-credentials
+          projected:
+            defaultMode: 288
+            sources:
+              - secret:
+                  name: {{ quote . }}
+                  items:
+                    - {key: AWS_ACCESS_KEY_ID, path: AWS_ACCESS_KEY_ID}
+                    - {key: AWS_SECRET_ACCESS_KEY, path: AWS_SECRET_ACCESS_KEY}
+              - secret:
+                  name: {{ quote . }}
+                  optional: true
+                  items:
+                    - {key: AWS_SESSION_TOKEN, path: AWS_SESSION_TOKEN}
+        {{- end }}
+        {{- if $tiering.roleArn }}
+        - name: store-token
+          projected:
+            defaultMode: 288
+            sources:
+              - serviceAccountToken: {audience: sts.amazonaws.com, expirationSeconds: 3600, path: token}
+        {{- end }}
+        {{- with $tiering.caConfigMap }}
+        - name: store-ca
+          configMap:
+            name: {{ quote . }}
         {{- end }}
   volumeClaimTemplates: {{- include "bft.claim" .Values.persistence | nindent 4 }}
