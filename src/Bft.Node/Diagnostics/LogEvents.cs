@@ -166,7 +166,7 @@ internal static partial class LogEvents
 
     [LoggerMessage(602, LogLevel.Warning,
         "Uploads to the object store are behind: the data directory exceeds localBytes by {ExcessMiB} MiB, and the disk "
-        + "has {FreeMiB} MiB free. The witness stops when the disk is full.")]
+        + "has {FreeMiB} MiB free. The witness slows publishers down before the disk is full.")]
     public static partial void UploadsBehind(this ILogger log, long excessMiB, long freeMiB);
 
     [LoggerMessage(603, LogLevel.Information, "Uploads to the object store have caught up.")]
@@ -204,6 +204,10 @@ internal static partial class LogEvents
     [LoggerMessage(612, LogLevel.Error,
         "Reload failed; keeping the previous tiering file and the object store's credentials: {Reason}")]
     public static partial void TieringReloadFailed(this ILogger log, string reason);
+
+    [LoggerMessage(613, LogLevel.Warning,
+        "The disk has only {FreeMiB} MiB free, so the witness takes new batches no faster than it uploads old ones.")]
+    public static partial void Throttling(this ILogger log, long freeMiB);
 
     [LoggerMessage(700, LogLevel.Information, "The committee has changed. Epoch {Epoch} has the witnesses {Members}.")]
     public static partial void CommitteeChanged(this ILogger log, uint epoch, string members);

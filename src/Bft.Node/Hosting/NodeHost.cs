@@ -110,13 +110,14 @@ public static class NodeHost
         AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone))
         {
             Instruments = instruments,
+            Throttle = tiering?.Throttle,
         };
         PublisherCalls publishers = new(options.Edge);
         TopicSignals topics = new();
         SlowReaders slowReaders = new(options.Edge);
         PeerDialer dialer = new(identity, options.Edge, log, options.Proxy);
         using PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
-        PeerFetches fetches = new(dialer, mailbox, input, options.Edge);
+        PeerFetches fetches = new(dialer, mailbox, input, options.Edge) { Throttle = tiering?.Throttle };
         using CatchUp catchUp = new(identity, dialer, fetches, mailbox, options.Edge, log, lifetime.Stopping);
         RepairFetches repairs = new(identity, store, dialer, fetches, mailbox, log, lifetime.Stopping);
         StoredOffers offers = new(new StoredAnswers(store, new BatchVerifier(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance)), publishers);

@@ -42,6 +42,9 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
 
     public NodeInstruments? Instruments { get; init; }
 
+    /// <summary>Null if tiering is off.</summary>
+    public DiskThrottle? Throttle { get; init; }
+
     /// <summary>The frames that wait for admission.</summary>
     public int WaitingCount
     {
@@ -111,6 +114,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             // A small frame at the head does not wait for the rate that a large one before it used: 64 KiB at 5 MB/s
             // take 13 ms. It is still charged, and it waits too once the debt exceeds the burst.
             wait -= _order.First is { IsSmall: true } ? RateLimiter.BurstMicroseconds : 0;
+            wait = Throttle is { IsOpen: false } ? Math.Max(wait, (long)DiskThrottle.Pause.TotalMicroseconds) : wait;
             if (wait > 0)
             {
                 Pause(wait);
@@ -125,6 +129,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
 
             _messages.Take(next.Cost.Messages, all.MessagesPerSecond, now);
             _bytes.Take(next.Cost.Bytes - next.Cost.Answer, all.BytesPerSecond, now);
+            Throttle?.Take(next.Cost.Bytes - next.Cost.Answer);
             Instruments?.OnWaited(Stage.Admission, next.AskedAt);
             next.Give();
         }

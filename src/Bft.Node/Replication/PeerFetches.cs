@@ -14,6 +14,9 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>Null if tiering is off.</summary>
+    public DiskThrottle? Throttle { get; init; }
+
     /// <summary>Runs a catch-up fetch, and tells the core how many bytes arrive, so that it can judge the progress.</summary>
     public async Task RunAsync(FetchOrder order, PeerChannel channel, IFetchValidator validator, CancellationToken cancellationToken)
     {
@@ -52,6 +55,7 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
 
             if (taken.Input is { } arrived)
             {
+                await (Throttle?.TakeAsync(arrived.Bytes, cancellationToken) ?? ValueTask.CompletedTask);
                 await core.PostAsync(arrived, budget, cancellationToken);
             }
         }

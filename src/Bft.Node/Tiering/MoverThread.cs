@@ -17,6 +17,8 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     private TimeSpan _auditDue;
     private TimeSpan _auditAllowed;
     private long _damagesSeen;
+    private long _stepBegun;
+    private long _stepTicks;
     private volatile bool _isFailing;
     private volatile bool _isIdle;
     private volatile bool _isAuditWanted;
@@ -25,6 +27,10 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
 
     /// <summary>Everything that can be in the store is there.</summary>
     public bool IsIdle => _isIdle;
+
+    /// <summary>How long the last step that moved something took, or the running one if that is longer.</summary>
+    public TimeSpan StepTime => TimeSpan.FromTicks(Math.Max(
+        Volatile.Read(ref _stepTicks), Volatile.Read(ref _stepBegun) is > 0 and long begun ? _clock.Elapsed.Ticks - begun : 0));
 
     /// <summary>Has the store checked soon. An idle mover would notice a failure only at the hourly audit.</summary>
     public void CheckStore() => _isAuditWanted = true;
@@ -44,7 +50,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
             {
                 (long, long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.LocalBytes, tier.Plan, tier.Manifest);
                 _isIdle = state == done;
-                done = _isIdle || !mover.Step() ? state : null;
+                done = _isIdle || !Step() ? state : null;
                 if (IsAuditDue(store))
                 {
                     Audit(audit, store, core);
@@ -68,6 +74,22 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                     _failures.Report(failure.Message);
                 }
             }
+        }
+    }
+
+    private bool Step()
+    {
+        long begun = _clock.Elapsed.Ticks;
+        Volatile.Write(ref _stepBegun, begun);
+        try
+        {
+            bool hasWorked = mover.Step();
+            Volatile.Write(ref _stepTicks, hasWorked ? _clock.Elapsed.Ticks - begun : _stepTicks);
+            return hasWorked;
+        }
+        finally
+        {
+            Volatile.Write(ref _stepBegun, 0);
         }
     }
 

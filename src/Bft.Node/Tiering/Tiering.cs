@@ -38,6 +38,7 @@ internal sealed class Tiering : IDisposable
         {
             ReadFailed = OnReadFailed,
         });
+        Throttle = new DiskThrottle(SegmentBytes);
         _reserve = new DiskReserve(disk, SegmentBytes);
         _mover = new SegmentMover(Tier, SegmentBytes)
         {
@@ -51,11 +52,14 @@ internal sealed class Tiering : IDisposable
 
     public TieringReload Reload { get; }
 
+    public DiskThrottle Throttle { get; }
+
     public long SegmentBytes { get; }
 
     /// <summary>What the status says about the store; empty if all is well. Only the log has the store's own words.</summary>
     public string Warning =>
         _thread.IsFailing ? "The object store is failing, so old segments stay on the disk. The witness's log has the reason"
+        : Throttle.IsLimiting ? "Uploads to the object store lag and the disk is nearly full, so the witness slows publishers down"
         : _isBehind ? "Uploads to the object store are slower than publishing, so the disk is filling up"
         : Reload.HasFailed ? "The last reload of the tiering file or its credentials failed. The witness's log has the reason"
         : "";
@@ -129,14 +133,14 @@ internal sealed class Tiering : IDisposable
     public async Task RunAsync(Journal journal, BatchStore batches, CoreMailbox core, NodeLifetime lifetime)
     {
         await using CancellationTokenRegistration ending = lifetime.Stopping.Register(_stop.Cancel);
-        await Task.WhenAll(
-            _thread.RunAsync(journal, batches, core, _stop.Token), lifetime.EverySecondAsync(_ => WatchBacklog()));
+        await Task.WhenAll(_thread.RunAsync(journal, batches, core, _stop.Token), WatchDiskAsync());
     }
 
     public void Register(Meter meter)
     {
         Gauge("bft_tiering_failing", "1 while the object store is down or refuses requests, otherwise 0.", () => _thread.IsFailing ? 1 : 0);
         Gauge("bft_tiering_behind", "1 while uploads lag so far that the disk is filling up, otherwise 0.", () => _isBehind ? 1 : 0);
+        Gauge("bft_tiering_throttling", "1 while the witness slows publishers down to keep its disk from filling, otherwise 0.", () => Throttle.IsLimiting ? 1 : 0);
         Gauge("bft_tiering_objects", "Journal segments in the object store.", () => Tier.Manifest.Segments.Count);
         Gauge("bft_tiering_stored_bytes", "Total size of those segments.", () => Tier.Manifest.Segments.Values.Sum(segment => segment.Length));
         Gauge("bft_tiering_evicted_segments", "Journal segments that are only in the object store.", () => Tier.Evicted.Count);
@@ -180,11 +184,32 @@ internal sealed class Tiering : IDisposable
         }
     }
 
+    private async Task WatchDiskAsync()
+    {
+        CauseLog throttling = new(_ => _log.Throttling(FreeBytes >> 20), TimeProvider.System);
+        using PeriodicTimer timer = new(DiskThrottle.Interval);
+        for (long tick = 0; await timer.WaitForNextTickAsync(_stop.Token); tick++)
+        {
+            // Measuring the whole directory ten times a second is worth its cost only on a nearly full disk.
+            long free = FreeBytes;
+            if (free < Throttle.StartBytes || tick % 10 == 0)
+            {
+                WatchBacklog();
+            }
+
+            Throttle.Update(_isBehind, free, _thread.StepTime);
+            if (Throttle.IsLimiting)
+            {
+                throttling.Report("");
+            }
+        }
+    }
+
     private void WatchBacklog()
     {
         long local = Tier.LocalBytes;
         long excess = _thread.IsIdle ? 0 : StatusReport.BytesIn(_directory) - local;
-        bool isBehind = excess > (_isBehind ? 0 : Math.Min(local / 2, FreeBytes));
+        bool isBehind = excess > (_isBehind ? 0 : Math.Clamp(FreeBytes - Throttle.StopBytes, 0, local / 2));
         if (isBehind && !_isBehind)
         {
             _log.UploadsBehind(excess >> 20, FreeBytes >> 20);
