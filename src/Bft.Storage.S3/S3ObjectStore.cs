@@ -90,8 +90,19 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         }
     });
 
-    public Task<int?> ReadAsync(string key, long offset, Memory<byte> destination) =>
-        CallAsync<int?>(Read, key, destination.Length, async (s3, timeout) =>
+    public Task<int?> ReadAsync(string key, long offset, Memory<byte> destination) => ReadPieces(key, offset, [destination])[0];
+
+    public Task<int?>[] ReadPieces(string key, long offset, Memory<byte>[] pieces)
+    {
+        TaskCompletionSource<int?>[] arrivals =
+            [.. pieces.Select(_ => new TaskCompletionSource<int?>(TaskCreationOptions.RunContinuationsAsynchronously))];
+        int length = pieces.Sum(piece => piece.Length);
+        _ = CallAsync(Read, key, length, ReadAllAsync).ContinueWith(
+            call => Array.ForEach(arrivals, arrival => arrival.TrySetFromTask(call)), TaskScheduler.Default);
+        return [.. arrivals.Select(arrival => arrival.Task)];
+
+        // It returns the result of the pieces that have none of their own.
+        async Task<int?> ReadAllAsync(AmazonS3Client s3, CancellationToken timeout)
         {
             try
             {
@@ -99,12 +110,20 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
                 {
                     BucketName = _settings.Bucket,
                     Key = _settings.Prefix + key,
-                    ByteRange = new ByteRange(offset, offset + destination.Length - 1),
+                    ByteRange = new ByteRange(offset, offset + length - 1),
                 };
                 using GetObjectResponse response = await s3.GetObjectAsync(request, timeout).ConfigureAwait(false);
-                return offset > 0 && response.HttpStatusCode != HttpStatusCode.PartialContent
-                    ? throw new IOException("The store ignores the Range header.")
-                    : await FillAsync(destination, response.ResponseStream, timeout).ConfigureAwait(false);
+                if (offset > 0 && response.HttpStatusCode != HttpStatusCode.PartialContent)
+                {
+                    throw new IOException("The store ignores the Range header.");
+                }
+
+                for (int i = 0; i < pieces.Length - 1; i++)
+                {
+                    arrivals[i].SetResult(await FillAsync(pieces[i], response.ResponseStream, timeout).ConfigureAwait(false));
+                }
+
+                return await FillAsync(pieces[^1], response.ResponseStream, timeout).ConfigureAwait(false);
             }
             catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
             {
@@ -119,7 +138,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
                 await ThrowUnlessMissingAsync(s3, key, error, timeout).ConfigureAwait(false);
                 return null;
             }
-        });
+        }
+    }
 
     public Task DeleteAsync(string key) => CallAsync(Delete, key, 0, async (s3, timeout) =>
     {

@@ -2,12 +2,18 @@ namespace Bft.Storage;
 
 /// <summary>Reads objects in blocks, keeps the blocks used last, and reads ahead of a sequential reader. Thread-safe.</summary>
 /// <param name="store">Where the objects are.</param>
-/// <param name="blockBytes">The size of one ranged read.</param>
+/// <param name="blockBytes">The size of the smallest ranged read.</param>
 internal sealed class BlockCache(IObjectStore store, int blockBytes)
 {
     public const int BlocksMax = 48;
 
-    private const int ReadAheadBlocks = 8;
+    /// <summary>One request reads so many blocks ahead, because it costs both ends about as much as a block's bytes.</summary>
+    private const int RunBlocks = 8;
+
+    private const int ReadAheadBlocks = 16;
+
+    /// <summary>With more blocks that nobody has read yet, readers would push each other's out of the cache.</summary>
+    private const int UnreadMax = 32;
 
     /// <summary>The most reads that nobody waits for. The other blocks are left to the threads that wait.</summary>
     private const int BackgroundMax = 16;
@@ -71,7 +77,7 @@ internal sealed class BlockCache(IObjectStore store, int blockBytes)
         {
             Block? block = Find(key, index);
             bool mayRead = StoreWaiting.IsAllowed || block?.Loading.IsCompleted == true;
-            block ??= Load(key, length, index, isBackground: !mayRead);
+            block ??= mayRead || HasRoomInBackground(1) ? Load(key, length, index, 1) : null;
             if (block is not null)
             {
                 _blocks.Remove(block);
@@ -86,10 +92,7 @@ internal sealed class BlockCache(IObjectStore store, int blockBytes)
             block.Readers++;
             if (!block.WasRead && Find(key, index - 1) is { WasRead: true })
             {
-                for (long next = index + 1; next <= index + ReadAheadBlocks && next * blockBytes < length; next++)
-                {
-                    _ = Find(key, next) ?? Load(key, length, next, isBackground: true);
-                }
+                ReadAhead(key, length, index);
             }
 
             block.WasRead = true;
@@ -111,25 +114,53 @@ internal sealed class BlockCache(IObjectStore store, int blockBytes)
         return null;
     }
 
-    private Block? Load(string key, long length, long index, bool isBackground)
+    private bool HasRoomInBackground(int count) => _blocks.Count(block => !block.Loading.IsCompleted) + count <= BackgroundMax;
+
+    /// <summary>Starts the runs of missing blocks that fit wholly into the window after a block.</summary>
+    private void ReadAhead(string key, long length, long index)
     {
-        if (isBackground && _blocks.Count(block => !block.Loading.IsCompleted) >= BackgroundMax)
+        long end = (length + blockBytes - 1) / blockBytes;
+        for (long first = index + 1; first < end && first + RunBlocks <= index + 1 + ReadAheadBlocks; first++)
+        {
+            int count = 0;
+            while (count < RunBlocks && first + count < end && Find(key, first + count) is null)
+            {
+                count++;
+            }
+
+            if (count > 0 && (!HasRoomInBackground(count) || _blocks.Count(block => !block.WasRead) + count > UnreadMax
+                || Load(key, length, first, count) is null))
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>Starts one request for as many of the blocks as the cache has room for, and returns the first.</summary>
+    private Block? Load(string key, long length, long first, int count)
+    {
+        List<byte[]> buffers = [];
+        while (buffers.Count < count)
+        {
+            Block? unused = _blocks.Find(block => block.IsFree && (block.Key is null || block.HasFailed));
+            if (unused is null && _blocks.Count + buffers.Count == BlocksMax && (unused = _blocks.Find(block => block.IsFree)) is null)
+            {
+                break;
+            }
+
+            _blocks.Remove(unused!);
+            buffers.Add(unused?.Bytes ?? GC.AllocateUninitializedArray<byte>(blockBytes));
+        }
+
+        if (buffers.Count == 0)
         {
             return null;
         }
 
-        Block? unused = _blocks.Find(block => block.IsFree && (block.Key is null || block.HasFailed));
-        if (unused is null && _blocks.Count == BlocksMax && (unused = _blocks.Find(block => block.IsFree)) is null)
-        {
-            return null;
-        }
-
-        _blocks.Remove(unused!);
-        byte[] bytes = unused?.Bytes ?? GC.AllocateUninitializedArray<byte>(blockBytes);
-        long offset = index * blockBytes;
-        Task<int?> loading = store.ReadAsync(key, offset, bytes.AsMemory(0, (int)Math.Min(blockBytes, length - offset)));
-        _blocks.Add(new Block(index, bytes, loading) { Key = key });
-        return _blocks[^1];
+        Task<int?>[] loading = store.ReadPieces(key, first * blockBytes,
+            [.. buffers.Select((bytes, i) => bytes.AsMemory(0, (int)Math.Min(blockBytes, length - ((first + i) * blockBytes))))]);
+        _blocks.AddRange(buffers.Select((bytes, i) => new Block(first + i, bytes, loading[i]) { Key = key }));
+        return _blocks[^buffers.Count];
     }
 
     private sealed class Block(long index, byte[] bytes, Task<int?> loading)

@@ -19,6 +19,10 @@ internal interface IObjectStore
     /// <returns>The number of bytes read, or null if there is no such object.</returns>
     Task<int?> ReadAsync(string key, long offset, Memory<byte> destination);
 
+    /// <summary>Reads adjacent pieces of an object, with one request if it can. Each task ends when its piece has arrived.</summary>
+    Task<int?>[] ReadPieces(string key, long offset, Memory<byte>[] pieces) =>
+        [.. pieces.Select((piece, index) => ReadAsync(key, offset + pieces[..index].Sum(before => before.Length), piece))];
+
     /// <summary>Succeeds also if there is no such object.</summary>
     Task DeleteAsync(string key);
 
