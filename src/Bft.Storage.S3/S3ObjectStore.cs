@@ -200,12 +200,15 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         }
     }
 
-    public static string Describe(Exception error) => error switch
+    public static string Describe(Exception error) => Shortened(error switch
     {
         AmazonServiceException { StatusCode: >= HttpStatusCode.Continue } refusal =>
-            $"it answered {(int)refusal.StatusCode} {refusal.ErrorCode}: {refusal.Message.TrimEnd('.')}",
-        _ => error.GetBaseException().Message.TrimEnd('.'),
-    };
+            $"it answered {(int)refusal.StatusCode} {refusal.ErrorCode}: {refusal.Message}",
+        _ => error.GetBaseException().Message,
+    });
+
+    /// <summary>The store chooses the words, which go into one line of the log.</summary>
+    private static string Shortened(string text) => text[..Math.Min(text.Length, 1000)].ReplaceLineEndings(" ").TrimEnd('.');
 
     private static string Unquoted(string? eTag) => (eTag ?? "").Trim('"');
 

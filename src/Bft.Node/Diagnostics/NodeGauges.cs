@@ -26,7 +26,7 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
         Gauge("bft_epoch", "The newest epoch that the witness knows. Each change of committee adds 1.", () => committee().Epoch.Value);
         Gauge("bft_behind_batches", "Batches that are known to be certified and are not stored here yet.", () => _status.Load.BehindBatches);
         Gauge("bft_connections", "Open incoming connections from clients, peers and unauthenticated callers.", () => limiter.ConnectionCount);
-        Gauge("bft_reload_failed", "1 from a failed reload of cluster.yaml until one succeeds, otherwise 0.", () => _status.HasReloadFailed ? 1 : 0);
+        Gauge("bft_reload_failed", "1 from a failed reload of cluster.yaml or the tiering file until one succeeds, otherwise 0.", () => _status.HasReloadFailed ? 1 : 0);
         Counter("bft_log_dropped_lines_total", "Log lines that were dropped because the log was blocked or could not be written.", () => log.Dropped);
         Gauge("bft_offenders", "Witnesses and publishers that are proven faulty. See bft evidence.", () => _status.EvidenceCount);
         Counter("bft_signatures_total", "Signatures created.", () => _status.Work.Signatures);

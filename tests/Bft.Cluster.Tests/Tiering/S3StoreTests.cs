@@ -22,8 +22,8 @@ public sealed class S3StoreTests
         TieringFile settings = TieringFile.Load(tiered.Server.SettingsFor("w0"));
         using S3ObjectStore noBucket = new(settings with { Bucket = "absent" }, StoreCredentials.Of(settings), CancellationToken.None);
         using S3ObjectStore wrongKey = new(settings, new BasicAWSCredentials(ObjectStoreServer.AccessKey, "wrong"), CancellationToken.None);
-        Assert.Contains("404 NoSuchBucket", (await Assert.ThrowsAsync<ObjectStoreException>(() => noBucket.ReadAsync("a", 0, new byte[1]))).Message, StringComparison.Ordinal);
-        Assert.Contains("403 SignatureDoesNotMatch", (await Assert.ThrowsAsync<ObjectStoreException>(() => wrongKey.ReadAsync("a", 0, new byte[1]))).Message, StringComparison.Ordinal);
+        Assert.Contains("404 NoSuchBucket", (await Assert.ThrowsAnyAsync<ObjectStoreException>(() => noBucket.ReadAsync("a", 0, new byte[1]))).Message, StringComparison.Ordinal);
+        Assert.Contains("403 SignatureDoesNotMatch", (await Assert.ThrowsAnyAsync<ObjectStoreException>(() => wrongKey.ReadAsync("a", 0, new byte[1]))).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -79,7 +79,7 @@ public sealed class S3StoreTests
         Assert.Equal(bytes[800..], part[..200]);
         Assert.Equal(0, await store.ReadAsync(keys[0], 2000, part));
         using MemoryStream content = new(bytes);
-        await Assert.ThrowsAsync<ObjectStoreException>(() => store.PutAsync("contract/wrong", content, Md5Of([1])));
+        await Assert.ThrowsAnyAsync<ObjectStoreException>(() => store.PutAsync("contract/wrong", content, Md5Of([1])));
 
         foreach (string key in keys.Append(keys[0]))
         {

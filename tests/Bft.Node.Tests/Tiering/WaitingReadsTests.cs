@@ -1,6 +1,6 @@
 using Bft.Client;
 
-namespace Bft.Node.Tests;
+namespace Bft.Node.Tests.Tiering;
 
 public sealed class WaitingReadsTests
 {
