@@ -119,6 +119,13 @@ internal sealed class BlockCache(IObjectStore store, int blockBytes)
     /// <summary>Starts the runs of missing blocks that fit wholly into the window after a block.</summary>
     private void ReadAhead(string key, long length, long index)
     {
+        // What was fetched for this reader must outlast the blocks that readers have left behind.
+        foreach (Block ahead in _blocks.FindAll(block => block.Index > index && !block.WasRead && block.Key == key))
+        {
+            _blocks.Remove(ahead);
+            _blocks.Add(ahead);
+        }
+
         long end = (length + blockBytes - 1) / blockBytes;
         for (long first = index + 1; first < end && first + RunBlocks <= index + 1 + ReadAheadBlocks; first++)
         {

@@ -25,6 +25,8 @@ public sealed class TieringMeasurement
         MeasurementFactAttribute.Report($"publishing: {Median(pair => pair.Local.Seconds / pair.Tiered.Seconds):0.00}");
         MeasurementFactAttribute.Report($"publishing, by processor time without the store's: {Median(pair => pair.Local.Cpu / pair.Tiered.Cpu):0.00}");
         MeasurementFactAttribute.Report($"replay: {Median(pair => pair.Local.Replay / pair.Tiered.Replay):0.00}");
+        MeasurementFactAttribute.Report(
+            $"replay, by processor time of the witness and the store: {Median(pair => pair.Local.ReplayCpu / pair.Tiered.ReplayCpu):0.00}");
         MeasurementFactAttribute.Report($"more memory: {Median(pair => pair.Tiered.PeakMiB - pair.Local.PeakMiB):0} MiB");
 
         double Median(Func<(Figures Local, Figures Tiered), double> of) => MeasurementFactAttribute.Median(rounds.Select(of));
@@ -44,6 +46,7 @@ public sealed class TieringMeasurement
         await UploadedAsync();
         (cpu, double seconds) = (Cpu() - cpu, time.Elapsed.TotalSeconds);
 
+        double replayCpu = CpuOf(cluster[0].Id) + CpuOf(made.Server.ProcessId);
         time.Restart();
         using RawClient raw = new(cluster, 0);
         using RawCall<ISubscribeRequest, ISubscribeReply> call = await raw.SubscribeAsync(old.Topic);
@@ -52,17 +55,20 @@ public sealed class TieringMeasurement
             bytes += (await call.NextAsync<BodyFrame>()).Body.Length;
         }
 
-        return new Figures(seconds, cpu, time.Elapsed.TotalSeconds, MemoryWatch.PeakOf(cluster[0]) >> 20);
+        replayCpu = CpuOf(cluster[0].Id) + CpuOf(made.Server.ProcessId) - replayCpu;
+        return new Figures(seconds, cpu, time.Elapsed.TotalSeconds, replayCpu, MemoryWatch.PeakOf(cluster[0]) >> 20);
 
         Task UploadedAsync() => Task.WhenAll(Enumerable.Range(0, tiered).Select(witness => made.EvictedAsync(witness, 256)));
 
         double Cpu() => Enumerable.Range(0, ProcessCluster.Count).Select(witness => cluster[witness].Id).Append(Environment.ProcessId)
-            .Sum(id =>
-            {
-                using Process process = Process.GetProcessById(id);
-                return process.TotalProcessorTime.TotalSeconds;
-            });
+            .Sum(CpuOf);
     }
 
-    private sealed record Figures(double Seconds, double Cpu, double Replay, long PeakMiB);
+    private static double CpuOf(int id)
+    {
+        using Process process = Process.GetProcessById(id);
+        return process.TotalProcessorTime.TotalSeconds;
+    }
+
+    private sealed record Figures(double Seconds, double Cpu, double Replay, double ReplayCpu, long PeakMiB);
 }
