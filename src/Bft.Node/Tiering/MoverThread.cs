@@ -102,6 +102,9 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     {
         TimeSpan begun = _clock.Elapsed;
 
+        // Uploads wait meanwhile, so a backlog can grow.
+        _isIdle = false;
+
         // Damage that this audit finds calls for another, which sees whether the repair is complete.
         long damages = store.Damages.Mended + store.Damages.Count;
         foreach (Scrubbed damaged in audit.Run())

@@ -66,6 +66,29 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
     }
 
     [MountFact("minio")]
+    public async Task S4_a_witness_takes_no_more_than_its_disk_holds_while_uploads_lag_and_catches_up_afterwards()
+    {
+        await using TieredCluster tiered = await TieredCluster.MadeAsync();
+        ProcessCluster cluster = tiered.Cluster;
+        tiered.Mount(0, "160m");
+        Assert.Null(OutsideProgram.ErrorOf("kill", "-STOP", $"{tiered.Server.ProcessId}"));
+        await cluster.StartAsync();
+        Blobs blobs = new(cluster);
+
+        // The other three certify it all, and witness 0 tries to fetch from them what it did not take.
+        await blobs.PublishAsync(170);
+        await cluster[0].SaysAsync("warning[613]");
+
+        // Without witness 3, a publisher needs witness 0, and so has to wait for the uploads.
+        await cluster.KillAsync(3);
+        Task publishing = blobs.PublishAsync(1);
+        Assert.Null(OutsideProgram.ErrorOf("kill", "-CONT", $"{tiered.Server.ProcessId}"));
+        await publishing;
+        await cluster.StartAsync(3);
+        await blobs.AssertServedByAsync(0);
+    }
+
+    [MountFact("minio")]
     public async Task S4_a_witness_whose_disk_filled_during_an_outage_starts_again_when_the_store_is_back()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
@@ -75,13 +98,19 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         await cluster.StartAsync();
         Blobs blobs = new(cluster);
         await blobs.PublishAsync(170);
-        Assert.Equal(NodeExitCode.Disk, await cluster[0].EndedAsync());
+        await cluster[0].SaysAsync("warning[613]");
         await cluster.KillAsync(0);
+
+        // The witness leaves some space free, which another program takes.
+        string disk = Path.GetDirectoryName(cluster.DataOf(0))!;
+        await File.WriteAllBytesAsync(Path.Combine(disk, "other"), new byte[new DriveInfo(disk).AvailableFreeSpace]);
         await tiered.AssertRefusedAsync(NodeExitCode.Disk, "The disk is full, and no segment can be moved");
         await tiered.AssertRefusedAsync(NodeExitCode.Disk, "The disk is full, and no segment can be moved");
 
         await tiered.Server.StartAsync();
         await cluster.StartAsync(0);
+        await tiered.EvictedAsync();
+        File.Delete(Path.Combine(disk, "other"));
         await blobs.AssertServedByAsync(0);
     }
 

@@ -45,6 +45,20 @@ public sealed class AdmissionQueueTests
     }
 
     [Fact]
+    public async Task Nothing_is_admitted_until_uploads_have_freed_a_full_disk()
+    {
+        DiskThrottle throttle = new(segmentBytes: 1 << 20);
+        throttle.Update(isBehind: true, throttle.StopBytes, TimeSpan.Zero);
+        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Throttle = throttle };
+
+        using AdmissionQueue.Admission admission = await admissions.AskAsync(_keys[0], new PublishCost(1, 1), null, CancellationToken.None);
+
+        Assert.False(admission.Given.IsCompleted);
+        throttle.Update(isBehind: true, 2 * throttle.StopBytes, TimeSpan.Zero);
+        await admission.Given.WaitAsync(Patience);
+    }
+
+    [Fact]
     public async Task Weights_count_from_the_moment_when_they_are_read()
     {
         using IDisposable first = await EnterAsync(2);
