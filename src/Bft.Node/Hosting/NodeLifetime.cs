@@ -46,6 +46,11 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
             OnCallFailed?.Invoke(StatusCode.Unavailable);
             throw new RpcException(new Status(StatusCode.Unavailable, "This witness cannot read its object store right now. Use another witness."));
         }
+        catch (StoreDamageException deleted) when (deleted.Reading.Status == JournalReadStatus.Dropped)
+        {
+            OnCallFailed?.Invoke(StatusCode.Unavailable);
+            throw new RpcException(new Status(StatusCode.Unavailable, "Retention deleted a record while it was being read. Open the call again."));
+        }
         catch (StoreDamageException damage)
         {
             log.DamageRead(damage.Message);

@@ -191,9 +191,12 @@ internal sealed class WitnessService(
         }
         catch (StoreDamageException failure)
         {
-            string what = failure.Reading.Status == JournalReadStatus.Unavailable
-                ? "this witness cannot read its object store right now"
-                : "a stored record is damaged on this witness";
+            string what = failure.Reading.Status switch
+            {
+                JournalReadStatus.Unavailable => "this witness cannot read its object store right now",
+                JournalReadStatus.Dropped => "retention deleted a record while it was being read",
+                _ => "a stored record is damaged on this witness",
+            };
             await writer.WriteAsync(new EndFrame(EndReason.Faulted, $"{what}; resume at another witness"));
             throw;
         }

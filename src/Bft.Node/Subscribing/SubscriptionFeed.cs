@@ -290,7 +290,7 @@ internal sealed class SubscriptionFeed
                     _range = Served<ISubscribeReply>.Range(Log, range, range.To).GetEnumerator();
                 }
 
-                if (_range.MoveNext())
+                if (MoveNext(_range))
                 {
                     next = _range.Current;
                     Next = next.Frame is BodyFrame ? Next.Following : Next;
@@ -302,6 +302,19 @@ internal sealed class SubscriptionFeed
             }
 
             return true;
+        }
+
+        /// <summary>S2: retention may delete a record while it is being read, above all from the object store. The floor follows.</summary>
+        private bool MoveNext(IEnumerator<Served<ISubscribeReply>> range)
+        {
+            try
+            {
+                return range.MoveNext();
+            }
+            catch (StoreDamageException failure) when (failure.Reading.Status != JournalReadStatus.Damaged && Next < Log.Floor)
+            {
+                return false;
+            }
         }
     }
 }

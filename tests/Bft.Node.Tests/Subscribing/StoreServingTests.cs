@@ -155,6 +155,39 @@ public sealed class StoreServingTests : IDisposable
     }
 
     [Fact]
+    public void S2_a_subscription_whose_record_is_deleted_during_the_read_is_told_the_floor()
+    {
+        CountingDisk disk = new(new SimulatedDisk());
+        _witness.Dispose();
+        _witness = new StoringWitness(_cluster, disk, new RetentionPolicy { Bytes = 0 });
+        Store(_stream, 40, new string('x', 3000));
+        SubscriptionFeed feed = new(_witness.Store, () => _file, new StartFrame(new Topic("orders"), StartPosition.Earliest, [], WithBodies: true));
+        using IEnumerator<Served<ISubscribeReply>> frames = feed.NextRound().GetEnumerator();
+        Assert.True(frames.MoveNext());
+        disk.Reading = () =>
+        {
+            disk.Reading = null;
+            _witness.Pass(60_000);
+            throw new DiskException("the segment", "read", 2);
+        };
+
+        Assert.True(frames.MoveNext());
+
+        Assert.Equal(new Sequence(40), Assert.IsType<FloorFrame>(frames.Current.Frame).Slot.Sequence);
+    }
+
+    [Fact]
+    public async Task S2_a_call_whose_record_is_deleted_during_the_read_reports_no_damage()
+    {
+        using NodeLifetime lifetime = new(Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
+        StoreDamageException deleted = new(_stream.Id, new JournalRead(JournalReadStatus.Dropped));
+
+        RpcException end = await Assert.ThrowsAsync<RpcException>(() => lifetime.RunCallAsync(_ => throw deleted, CancellationToken.None));
+
+        Assert.Equal(StatusCode.Unavailable, end.StatusCode);
+    }
+
+    [Fact]
     public void S2_a_subscription_that_begins_one_slot_below_the_floor_is_told_the_floor()
     {
         Use(new RetentionPolicy { Bytes = 0 });
