@@ -22,6 +22,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     /// <summary>What the store may send in one call beside an object's bytes. A page of a listing has about 1 MiB.</summary>
     private const int AnswerBytesMax = 16 << 20;
 
+    private const int SlowBytesPerSecond = 1 << 20;
+
     private const string ReadRights = "s3:GetObject, and s3:ListBucket to learn that an object is missing";
 
     private static readonly Operation Write = new("write", "s3:PutObject", UploadStallSeconds);
@@ -35,6 +37,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     private readonly Lock _lock = new();
     private StoreClient? _client;
     private long _bytesRead;
+    private volatile bool _isSlow;
 
     /// <summary>Sends no request yet.</summary>
     /// <exception cref="ClusterFileException">The CA file is unreadable or invalid.</exception>
@@ -50,6 +53,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
     public int PageSize { get; init; } = 1000;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    public bool IsSlow => _isSlow;
 
     /// <summary>Grows while any object is being downloaded.</summary>
     public long BytesRead => Volatile.Read(ref _bytesRead);
@@ -246,7 +251,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
 
     private async Task<int> FillAsync(Memory<byte> destination, Stream body, CancellationToken timeout)
     {
-        int total = 0;
+        (int total, long begun) = (0, Time.GetTimestamp());
         while (total < destination.Length
             && await body.ReadAsync(destination[total..], timeout).ConfigureAwait(false) is > 0 and int count)
         {
@@ -254,6 +259,7 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             Interlocked.Add(ref _bytesRead, count);
         }
 
+        _isSlow = Time.GetElapsedTime(begun).TotalSeconds > Math.Max(1, (double)total / SlowBytesPerSecond);
         return total;
     }
 

@@ -126,11 +126,12 @@ internal sealed class BlockCache(IObjectStore store, int blockBytes)
             _blocks.Add(ahead);
         }
 
+        (int run, int window) = store.IsSlow ? (1, 1) : (RunBlocks, ReadAheadBlocks);
         long end = (length + blockBytes - 1) / blockBytes;
-        for (long first = index + 1; first < end && first + RunBlocks <= index + 1 + ReadAheadBlocks; first++)
+        for (long first = index + 1; first < end && first + run <= index + 1 + window; first++)
         {
             int count = 0;
-            while (count < RunBlocks && first + count < end && Find(key, first + count) is null)
+            while (count < run && first + count < end && Find(key, first + count) is null)
             {
                 count++;
             }

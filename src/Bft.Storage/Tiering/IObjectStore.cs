@@ -9,6 +9,9 @@ internal interface IObjectStore
     /// <summary>Names the endpoint, bucket and prefix, without any secret.</summary>
     string Location { get; }
 
+    /// <summary>The last read took so long that reading far ahead would take the line from what readers wait for.</summary>
+    bool IsSlow => false;
+
     /// <summary>Stores a whole object. The store should refuse it if its MD5 hash differs.</summary>
     Task PutAsync(string key, Stream content, byte[] md5);
 

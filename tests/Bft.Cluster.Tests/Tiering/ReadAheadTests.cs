@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Amazon.Runtime;
 using Bft.Storage;
 using Bft.Storage.S3;
 
@@ -43,5 +44,38 @@ public sealed class ReadAheadTests
                 }
             }
         }
+    }
+
+    [Fact]
+    public async Task A_slow_store_is_read_only_one_block_ahead()
+    {
+        await using MockStore mock = await MockStore.StartedAsync();
+        mock.Objects["w0/a"] = new byte[100 * BlockBytes];
+        using S3ObjectStore store = new(
+            TieringFile.Load(mock.WriteSettings()), new BasicAWSCredentials(mock.Key, "secret"), CancellationToken.None)
+        {
+            Time = new HastyTime(),
+        };
+        BlockCache cache = new(store, BlockBytes);
+
+        await Task.Factory.StartNew(
+            () =>
+            {
+                using StoreWaiting waiting = StoreWaiting.Allow();
+                cache.Read("a", 100 * BlockBytes, 0, new byte[20 * BlockBytes]);
+            },
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default);
+
+        Assert.InRange(store.BytesRead, 20 * BlockBytes, 21 * BlockBytes);
+    }
+
+    /// <summary>Whatever is measured with it takes at least two seconds.</summary>
+    private sealed class HastyTime : TimeProvider
+    {
+        private long _now;
+
+        public override long GetTimestamp() => Interlocked.Add(ref _now, 2 * TimestampFrequency);
     }
 }
