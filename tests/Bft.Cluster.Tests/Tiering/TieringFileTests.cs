@@ -28,6 +28,7 @@ public sealed class TieringFileTests : IDisposable
     [InlineData("bucket: history\nlocalBytes: 1GiB\nendpoint: minio:9000", "endpoint must be an address")]
     [InlineData("bucket: history\nlocalBytes: 1GiB\nendpoint: https://me:hunter2@minio", "endpoint must be an address")]
     [InlineData("bucket: history\nlocalBytes: 1GiB\nsecretKey: hunter2", "unknown key 'secretKey'")]
+    [InlineData("bucket: history\nlocalBytes: 1GiB\ncredentialsFile: a\ncredentialsDirectory: b", "not both")]
     public void A_mistake_is_explained_without_repeating_a_secret(string text, string words)
     {
         string message = Assert.Throws<ClusterFileException>(() => Load(text)).Message;

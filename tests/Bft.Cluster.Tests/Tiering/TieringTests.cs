@@ -129,6 +129,20 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    public async Task A_reload_applies_a_smaller_localBytes()
+    {
+        await using TieredCluster tiered = await TieredCluster.MadeAsync(localBytes: "96MiB");
+        await tiered.Cluster.StartAsync();
+        await new Blobs(tiered.Cluster).PublishAsync(80);
+        await Levels.ReachedAsync(tiered.Cluster);
+
+        tiered.Server.SettingsFor("w0", "64MiB");
+        await tiered.Cluster[0].HangUpAsync("Reloaded ");
+
+        await tiered.EvictedAsync();
+    }
+
+    [ProgramFact("minio")]
     public async Task S4_turning_tiering_off_is_refused_until_the_segments_are_brought_back()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();

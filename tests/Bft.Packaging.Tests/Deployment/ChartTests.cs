@@ -145,6 +145,19 @@ public sealed class ChartTests
     }
 
     [ProgramFact("helm")]
+    public async Task A_role_gets_the_token_that_the_chart_mounts()
+    {
+        JsonNode pod = (await Chart.RenderAsync("--set=tiering.enabled=true,tiering.bucket=b,tiering.localBytes=1GiB,tiering.roleArn=r"))
+            .Find("StatefulSet", "bft").At("spec.template.spec")!;
+        JsonNode Named(string list, string name) => Assert.Single(pod.Items(list), item => item.Text("name") == name);
+
+        string folder = Named("containers.0.volumeMounts", "store-token").Text("mountPath");
+        string file = Named("volumes", "store-token").Text("projected.sources.0.serviceAccountToken.path");
+        Assert.Equal($"{folder}/{file}", Named("containers.0.env", "AWS_WEB_IDENTITY_TOKEN_FILE").Text("value"));
+        Assert.Equal("r", Named("containers.0.env", "AWS_ROLE_ARN").Text("value"));
+    }
+
+    [ProgramFact("helm")]
     public async Task The_default_image_has_the_version_of_the_program()
     {
         JsonNode witnesses = (await Chart.RenderAsync()).Find("StatefulSet", "bft");

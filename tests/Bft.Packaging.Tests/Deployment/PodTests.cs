@@ -87,6 +87,27 @@ public sealed class PodTests : IDisposable
         Assert.Equal(HttpStatusCode.OK, await PostAsync(http, address));
     }
 
+    [ProgramFact("helm", "setpriv", "minio")]
+    public async Task A_witness_follows_the_Secret_of_its_object_store()
+    {
+        await using ObjectStoreServer store = await ObjectStoreServer.StartedAsync();
+        JsonNode[] manifests = await Chart.RenderAsync(
+            Chart.Trial,
+            $"--set=tiering.enabled=true,tiering.endpoint={store.Endpoint},tiering.bucket={ObjectStoreServer.Bucket}",
+            "--set=tiering.localBytes=64MiB,tiering.credentialsSecret=store",
+            "--set-string=extraEnv[0].name=AWS_EC2_METADATA_DISABLED,extraEnv[0].value=true");
+        _objects["bft-tiering"] = manifests.Find("ConfigMap", "bft-tiering").Map("data");
+        _objects["store"] = new() { ["AWS_ACCESS_KEY_ID"] = ObjectStoreServer.AccessKey, ["AWS_SECRET_ACCESS_KEY"] = "revoked" };
+        await CreateClusterAsync(manifests);
+        _witnesses[0].Start();
+        await _witnesses[0].Process.WaitForAsync("SignatureDoesNotMatch");
+
+        _objects["store"]["AWS_SECRET_ACCESS_KEY"] = $"{ObjectStoreServer.SecretKey}\n";
+        _witnesses[0].Project(_objects);
+
+        await _witnesses[0].Process.WaitForAsync($"{store.Endpoint.Port} works again");
+    }
+
     private static async Task<HttpStatusCode> PostAsync(HttpClient http, string gateway)
     {
         using StringContent body = new("1.08");
