@@ -46,6 +46,13 @@ public sealed class TieringMeasurement
         await UploadedAsync();
         (cpu, double seconds) = (Cpu() - cpu, time.Elapsed.TotalSeconds);
 
+        // The newest segments are still being uploaded, which would take the processors from the replay.
+        await Levels.ReachedAsync(cluster);
+        for (double before = 0, now; (now = Cpu() + CpuOf(made.Server.ProcessId)) - before > 0.3; before = now)
+        {
+            await Wait.PassAsync(TimeSpan.FromSeconds(2));
+        }
+
         double replayCpu = CpuOf(cluster[0].Id) + CpuOf(made.Server.ProcessId);
         time.Restart();
         using RawClient raw = new(cluster, 0);
