@@ -91,7 +91,7 @@ groups:
         expr: bft_reload_failed == 1
         labels: {severity: warning}
         annotations:
-          summary: The last reload of cluster.yaml failed, so a removed client may still be admitted.
+          summary: The last reload of cluster.yaml or the tiering file failed, so a removed client or an old key may still be in use.
 
       - alert: BftLogDropped
         expr: increase(bft_log_dropped_lines_total[10m]) > 0
