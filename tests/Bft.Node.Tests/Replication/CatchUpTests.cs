@@ -110,6 +110,25 @@ public sealed class CatchUpTests : IAsyncDisposable
         await next.WaitAsync(LocalCluster.Patience);
     }
 
+    [Fact]
+    public async Task S4_what_a_fetch_brings_counts_against_a_nearly_full_disk()
+    {
+        await _cluster.StartAsync(1);
+        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log);
+        using PeerChannel channel = dialer.ChannelTo(Order.Peer);
+        DiskThrottle throttle = new(segmentBytes: 1 << 20);
+        throttle.Update(isBehind: true, 2 * throttle.StopBytes, TimeSpan.Zero);
+        PeerFetches fetches = new(dialer, _core, new ByteBudget(long.MaxValue), EdgeLimits.Default) { Throttle = throttle };
+        Taking Batch() => new(ValidatedFrame.Of(new PeerConnectedInput(Order.Peer) { Bytes = 1 << 20 }));
+
+        await fetches.RunAsync(channel, Batch(), CancellationToken.None);
+
+        Assert.False(throttle.IsOpen);
+        Task next = fetches.RunAsync(channel, Batch(), CancellationToken.None);
+        throttle.Update(isBehind: false, throttle.StartBytes, TimeSpan.Zero);
+        await next.WaitAsync(LocalCluster.Patience);
+    }
+
     private PeerFetches FetchesOf(PeerDialer dialer, EdgeLimits limits) => new(dialer, _core, new ByteBudget(long.MaxValue), limits);
 
     /// <summary>Takes whatever comes first for the same, and wants no more.</summary>
