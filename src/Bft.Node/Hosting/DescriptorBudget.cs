@@ -20,7 +20,7 @@ internal static class DescriptorBudget
     private const int StrangersMin = 4;
     private const int SegmentsMin = 4;
 
-    /// <summary>Twice the number of connections that one client process opens at a time.</summary>
+    /// <summary>More than twice the number of connections that one client process opens at a time.</summary>
     private const int FewStrangers = 64;
 
     /// <summary>Refuses a limit that is too low for the smallest cluster, while the runtime can still load assemblies.</summary>

@@ -118,7 +118,7 @@ public sealed class PublishMemoryTests
         Uri one = new($"https://witness-{Guid.NewGuid()}");
         Uri other = new($"https://witness-{Guid.NewGuid()}");
         List<DialPermits.Permit> turns = [];
-        for (int i = 0; i < 32; i++)
+        for (int i = 0; i < DialPermits.AtOnceMax; i++)
         {
             turns.Add(await DialPermits.TakeAsync(one, default).WaitAsync(TimeSpan.FromSeconds(30)));
         }

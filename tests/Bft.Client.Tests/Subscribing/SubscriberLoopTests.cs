@@ -82,7 +82,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
         await using ByzantineWitness next = await ByzantineWitness.StartAsync(_cluster, 1);
         CancellationToken deadline = Clients.Deadline;
         List<DialPermits.Permit> others = [];
-        while (others.Count < 32)
+        while (others.Count < DialPermits.AtOnceMax)
         {
             others.Add(await DialPermits.TakeAsync(_cluster.File.Witnesses[Server.Value].Address, deadline));
         }

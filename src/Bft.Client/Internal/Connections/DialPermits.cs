@@ -9,7 +9,7 @@ namespace Bft.Client;
 internal static class DialPermits
 {
     /// <summary>A witness lets a connection open 32 at once. The rest is for questions, and for calls that were just cancelled.</summary>
-    private const int AtOnceMax = 24;
+    public const int AtOnceMax = 24;
 
     private static readonly ConcurrentDictionary<Uri, SemaphoreSlim> Free = new(); // bound: witnesses of the cluster files that the process has read
 
