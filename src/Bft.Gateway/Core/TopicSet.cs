@@ -44,6 +44,9 @@ internal sealed class TopicSet : IDisposable
 
     public bool IsReady => IsListed && _starting.Count == 0;
 
+    /// <summary>Completes when the first positions are on disk. A crash before that would begin at the topics' ends again.</summary>
+    public Task Saved { get; private set; } = Task.CompletedTask;
+
     public bool MayRead(Topic topic) => _hub.Names.Serves(topic) && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
 
     public void Load()
@@ -143,6 +146,7 @@ internal sealed class TopicSet : IDisposable
         if (IsReady)
         {
             _hub.State.Put(ServedKind, "", _hub.Options.Patterns.Select(pattern => pattern.Name).ToArray());
+            Saved = _hub.State.SaveAsync();
         }
 
         _changed.Set();

@@ -72,7 +72,7 @@ internal sealed class Readiness(Hub hub)
             && (await asking).Count(witness => witness.Status?.State == WitnessState.Serving) >= hub.Client.Cluster.Committee.Size.Quorum;
     }
 
-    private bool AreTopicsReady() => hub.State.Locked(() => hub.Topics.IsReady);
+    private bool AreTopicsReady() => hub.State.Locked(() => hub.Topics.IsReady && hub.Topics.Saved.IsCompleted);
 
     private string? WhyNotReady() =>
         hub.Stopping.IsCancellationRequested ? "stopping"

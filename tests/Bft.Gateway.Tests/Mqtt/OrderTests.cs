@@ -220,16 +220,21 @@ public sealed class OrderTests(GatewayCluster cluster)
     public async Task What_a_crash_would_need_is_on_disk_when_a_client_gets_its_answer()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
+        string path = Path.Combine(gateway.StateFolder, StateLog.Name);
+        Assert.Contains($"topic/{gateway.Name}", await File.ReadAllTextAsync(path), StringComparison.Ordinal);
         using RawMqtt writer = await gateway.ConnectAsync("writer", isDurable: true);
         await writer.SendAsync(RawMqtt.Publish(gateway.Name, "first", qos: 2));
         await writer.ReadAsync<MqttPubRecPacket>();
         await writer.SubscribeAsync($"{gateway.Name}/saves");
         using RawMqtt device = await gateway.ConnectAsync("device", change: Will($"{gateway.Name}/status", "offline"));
 
-        string saved = await File.ReadAllTextAsync(Path.Combine(gateway.StateFolder, StateLog.Name));
+        string saved = await File.ReadAllTextAsync(path);
 
         Assert.Contains($"{gateway.Name}/status", saved, StringComparison.Ordinal);
         Assert.DoesNotContain("\"unreleased\":[1]", saved, StringComparison.Ordinal);
+        await device.SendAsync(new MqttDisconnectPacket());
+        await device.WhenClosedAsync();
+        Assert.Matches("\"will/[0-9]+\"]", await File.ReadAllTextAsync(path));
     }
 
     [Fact]

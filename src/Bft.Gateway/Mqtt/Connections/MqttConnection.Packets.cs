@@ -80,7 +80,8 @@ internal sealed partial class MqttConnection
                 break;
             case MqttDisconnectPacket disconnect:
                 uint? expiry = _codec.Has(MqttPropertyId.SessionExpiryInterval) ? disconnect.SessionExpiryInterval : null;
-                _broker.Disconnect(_client, expiry, keepsWill: disconnect.ReasonCode != MqttDisconnectReasonCode.NormalDisconnection);
+                bool keepsWill = disconnect.ReasonCode != MqttDisconnectReasonCode.NormalDisconnection;
+                await _broker.DisconnectAsync(_client, expiry, keepsWill).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 break;
             case MqttPacketWithIdentifier acknowledgement:
                 _broker.Acknowledge(_client, acknowledgement);

@@ -7,7 +7,7 @@ using MQTTnet.Protocol;
 namespace Bft.Gateway;
 
 /// <summary>The two directions of a connection, and what else its transport can do.</summary>
-internal sealed record Transport(PipeReader Input, PipeWriter Output, string Address)
+internal sealed record MqttTransport(PipeReader Input, PipeWriter Output, string Address)
 {
     /// <summary>Tells whether bytes have arrived that <see cref="Input"/> has not taken yet.</summary>
     public Func<bool>? HasInput { get; init; }
@@ -33,7 +33,7 @@ internal sealed partial class MqttConnection : IDisposable
 
     private readonly Broker _broker;
     private readonly Hub _hub;
-    private readonly Transport _transport;
+    private readonly MqttTransport _transport;
     private readonly PipeReader _input;
     private readonly PacketCodec _codec;
     private readonly PacketWriter _writer;
@@ -49,7 +49,7 @@ internal sealed partial class MqttConnection : IDisposable
     private SequencePosition? _unread; // the end of the input that is being handled
     private string? _clientId;
 
-    private MqttConnection(Broker broker, Transport transport)
+    private MqttConnection(Broker broker, MqttTransport transport)
     {
         (_broker, _hub, _transport, _input) = (broker, broker.Hub, transport, transport.Input);
         _codec = new PacketCodec(_hub.Limits.PacketBytes);
@@ -61,7 +61,7 @@ internal sealed partial class MqttConnection : IDisposable
 
     private string Name => _clientId is null ? _transport.Address : $"'{_clientId}' at {_transport.Address}";
 
-    public static async Task ServeAsync(Broker broker, Transport transport)
+    public static async Task ServeAsync(Broker broker, MqttTransport transport)
     {
         using MqttConnection connection = new(broker, transport);
         await connection.RunAsync();

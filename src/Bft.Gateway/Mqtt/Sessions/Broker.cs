@@ -211,22 +211,22 @@ internal sealed class Broker
         }
     }
 
-    /// <summary>Applies a DISCONNECT packet, which may change the session's expiry.</summary>
-    public void Disconnect(Attachment client, uint? expiry, bool keepsWill)
+    /// <summary>Applies a DISCONNECT packet, which may change the expiry. The task completes when its will is gone from the disk.</summary>
+    public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => Hub.State.Locked(() =>
     {
-        using (Hub.State.Enter())
+        if (client.Session is not { } session)
         {
-            if (client.Session is { } session)
-            {
-                session.ExpirySeconds = expiry > 0 && session.ExpirySeconds == 0
-                    ? throw new MqttRefusal(Reason.ProtocolError, "A session that began without an expiry interval cannot get one.")
-                    : expiry ?? session.ExpirySeconds;
-                _wills.Discard(keepsWill ? null : client.Will);
-                client.Will = keepsWill ? client.Will : null;
-                End(client, null);
-            }
+            return Task.CompletedTask;
         }
-    }
+
+        session.ExpirySeconds = expiry > 0 && session.ExpirySeconds == 0
+            ? throw new MqttRefusal(Reason.ProtocolError, "A session that began without an expiry interval cannot get one.")
+            : expiry ?? session.ExpirySeconds;
+        (Will? discarded, client.Will) = keepsWill ? (null, client.Will) : (client.Will, (Will?)null);
+        _wills.Discard(discarded);
+        End(client, null);
+        return discarded is null ? Task.CompletedTask : Hub.State.SaveAsync();
+    });
 
     /// <summary>Ends a connection, unless it has ended already.</summary>
     public void End(Attachment? client, MqttRefusal? refusal)
