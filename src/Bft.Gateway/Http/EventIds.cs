@@ -98,6 +98,9 @@ internal sealed class EventIds
         private int _snapshots;
         private long _snapshotAt;
 
+        /// <summary>Completes when the first snapshot is on disk. After a crash, all later ids can go back to it.</summary>
+        public Task FirstSaved { get; private set; } = Task.CompletedTask;
+
         public void OnMoved(StreamId stream) => _moved.Add(stream);
 
         /// <summary>Returns null while a new snapshot would come too soon. The client then keeps its earlier id.</summary>
@@ -112,6 +115,7 @@ internal sealed class EventIds
 
                 (_snapshot, _snapshotAt) = (NameOf(_name, _snapshots++), Environment.TickCount64);
                 ids._state.Put(Kind, _snapshot, new Saved(position.Encode(), DateTimeOffset.UtcNow));
+                FirstSaved = _snapshots == 1 ? ids._state.SaveAsync() : FirstSaved;
                 ids.Keep(_snapshot, position.Copy());
                 _moved.Clear();
             }

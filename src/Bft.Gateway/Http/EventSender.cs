@@ -59,6 +59,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
                 if (output.UnflushedBytes > 0 || now - flushedAt >= HeartbeatMs)
                 {
+                    await source.FirstSaved.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     output.Write(output.UnflushedBytes > 0 ? [] : ":\n\n"u8);
                     flushedAt = (await output.FlushAsync(cancellationToken)).IsCompleted ? throw new OperationCanceledException() : now;
                 }

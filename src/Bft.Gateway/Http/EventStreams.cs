@@ -27,8 +27,11 @@ internal sealed class EventStreams(Hub hub)
             Open(http.Response);
             await new EventSender(hub, _ids, http.Response.BodyWriter, user, filter).RunAsync(start, over.Token);
         }
-        catch (Exception error) when (IsEventSource(request) && !http.Response.HasStarted && error is Problem { Status: 503 } or IOException)
+        catch (Exception error) when (IsEventSource(request) && !http.Response.HasStarted
+            && error is Problem { Status: 503 or 429 } or IOException or TooManyTopicsException)
         {
+            hub.Monitoring.OnRefused($"{http.Connection.RemoteIpAddress}", error.Message);
+
             // An EventSource tries again after a stream that ends, but never after another status than 200.
             Open(http.Response);
             await http.Response.WriteAsync($"retry: 1000\n: {error.Message}\n\n", http.RequestAborted);

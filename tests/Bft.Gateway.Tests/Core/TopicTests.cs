@@ -59,7 +59,13 @@ public sealed class TopicTests(GatewayCluster cluster)
     [Fact]
     public async Task Retained_messages_sessions_and_what_waits_for_them_outlast_the_retention_of_their_topic()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [new("brief-kept")] });
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with
+        {
+            Topics = [new("brief-kept"), .. options.Topics],
+            Limits = new() { QueuedBytes = 64 << 10 },
+        });
+        await SubscribeAsync(gateway, ("greedy", gateway.Name));
+        await gateway.PostAsync($"/topics/{gateway.Name}", new string('x', 100_000));
         await SubscribeAsync(gateway, ("idle", "brief-kept/quiet"), ("away", "brief-kept/mail"));
         foreach (string subject in new[] { "gone&retain", "state&retain", "mail", "noise" })
         {

@@ -68,6 +68,7 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         }
 
         string path = $"/topics/{gateway.Name}", id = (await ReadAsync(gateway, path, 10))[^1].Id;
+        Assert.Contains("event-id/", await File.ReadAllTextAsync(Path.Combine(gateway.StateFolder, StateLog.Name)), StringComparison.Ordinal);
         await gateway.RestartAsync();
         await gateway.PostAsync(path, "new");
 

@@ -16,6 +16,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     public const string GapKind = "gap";
     public const string RetainedKind = "retained-due";
 
+    private const int BytesMin = 8 * 1024;
     private const int OnlineBytesMax = 16 * 1024 * 1024;
     private const int OfflineBytesMax = 1024 * 1024;
 
@@ -83,7 +84,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     public void Offer(TopicFeed feed, Outgoing outgoing)
     {
         // A new message must not overtake an older retained one that is still to come.
-        if (_bytes < Allowance && !(_retained?.Count > 0))
+        if ((_bytes < Allowance || IsWithinMinimum(outgoing)) && !(_retained?.Count > 0))
         {
             Add(outgoing);
         }
@@ -203,6 +204,10 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
             State.Put(GapKind, key, null);
         }
     }
+
+    /// <summary>A few small messages have room even if others have taken all, so that they do not depend on retention.</summary>
+    private bool IsWithinMinimum(Outgoing outgoing) => router.Hub.Limits.QueuedBytes is var limit
+        && _bytes + outgoing.Entry.Bytes <= Math.Min(BytesMin, limit / 8) && router.QueuedBytes < 2 * limit;
 
     private void Add(Outgoing outgoing)
     {

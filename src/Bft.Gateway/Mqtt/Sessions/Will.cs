@@ -15,6 +15,9 @@ internal sealed record Will(
     /// <summary>When it is published, or null while its connection lasts.</summary>
     public DateTimeOffset? DueAt { get; init; }
 
+    /// <summary>Whether an earlier run of the gateway has left it.</summary>
+    public bool IsLeftOver { get; init; }
+
     /// <summary>Keeps it from the filters with No Local of a session that outlives the connection.</summary>
     public byte[]? Origin { get; init; }
 

@@ -19,14 +19,14 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     public void Load(Func<string, bool> hasSession)
     {
         List<Will> saved = [];
-        hub.State.Load<Will>(Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key) }));
+        hub.State.Load<Will>(Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key), IsLeftOver = true }));
         foreach (Will will in saved.OrderBy(will => will.Number))
         {
             Send(will.ClientId);
             Delay(will);
             if (will.DelaySeconds == 0 || !hasSession(will.ClientId))
             {
-                Send(will.ClientId, isLeftOver: true);
+                Send(will.ClientId);
             }
         }
     }
@@ -69,7 +69,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
 
     public void SendDue() => _delayed.Values.Where(will => will.DueAt <= DateTimeOffset.UtcNow).ToList().ForEach(will => Send(will.ClientId));
 
-    public void Send(string clientId, bool isLeftOver = false)
+    public void Send(string clientId)
     {
         if (!_delayed.Remove(clientId, out Will? will))
         {
@@ -84,7 +84,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
 
         Task predecessor = Predecessor(clientId);
-        Task sending = hub.Run(() => SendAsync(will, isLeftOver, predecessor));
+        Task sending = hub.Run(() => SendAsync(will, predecessor));
         _sending.Add(sending);
         After(sending, () => _sending.Remove(sending));
         Follow(clientId, sending);
@@ -117,12 +117,12 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         },
         TaskScheduler.Default);
 
-    private async Task SendAsync(Will will, bool isLeftOver, Task predecessor)
+    private async Task SendAsync(Will will, Task predecessor)
     {
         try
         {
             await predecessor;
-            for (bool isDone = isLeftOver && await IsOutdatedAsync(will); !isDone;)
+            for (bool isDone = will.IsLeftOver && await IsOutdatedAsync(will); !isDone;)
             {
                 isDone = await TryPublishAsync(will);
             }
