@@ -144,6 +144,39 @@ public sealed class MessageBusTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_publisher_that_is_opened_for_each_message_keeps_its_stream_and_few_files()
+    {
+        await using PublisherPool pool = new(_client, PublisherOptions.Default);
+        string journals = Path.Combine(_client.DataDirectory!, "journal");
+        await pool.OpenAsync(new Topic($"{Quotes}.other"), Limit);
+        string[] others = Directory.GetDirectories(journals);
+        for (ulong run = 0; run < 50; run++)
+        {
+            Assert.Equal(new Sequence(run), (await pool.PublishAsync(new Topic(Quotes), new Message(new byte[1]), Limit)).Sequence);
+            pool.CloseIdle(TimeSpan.Zero);
+        }
+
+        await pool.DisposeAsync();
+        string own = Directory.GetDirectories(journals).Except(others).Single();
+        Assert.InRange(Directory.GetFiles(own, "*.journal", SearchOption.AllDirectories).Length, 1, 25);
+    }
+
+    [Fact]
+    public async Task A_pool_makes_room_only_when_the_messages_of_a_publisher_are_certified()
+    {
+        await using PublisherPool pool = new(_client, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, publishersMax: 1);
+        List<PublishTicket> tickets = [];
+
+        for (int i = 0; i < 6; i++)
+        {
+            tickets.Add(await pool.EnqueueAsync(new Topic($"{Quotes}.{i % 2}"), new Message(new byte[1]), Limit));
+        }
+
+        CertifiedBatch[] batches = await Task.WhenAll(tickets.Select(ticket => ticket.Certified));
+        Assert.Equal([0ul, 0, 1, 1, 2, 2], batches.Select(batch => batch.Sequence.Value));
+    }
+
+    [Fact]
     public async Task A_refused_topic_or_an_oversized_message_leaves_the_bus_usable()
     {
         await Assert.ThrowsAsync<PublishRefusedException>(() => _bus.PublishAsync("closed", 1));

@@ -20,6 +20,9 @@ internal sealed class PublisherJournal : IDisposable
     /// <summary>A process may publish in thousands of topics, a little in each.</summary>
     private const long ReservedBytes = 256 * 1024;
 
+    /// <summary>Each run begins a segment, so a publisher that is opened for every message would pile up thousands of small ones.</summary>
+    private const int SegmentsMax = 16;
+
     private readonly Journal _journal;
     private readonly long _segmentBytes;
     private List<SharedBody> _appended = [];
@@ -29,11 +32,13 @@ internal sealed class PublisherJournal : IDisposable
     private long _segmentAt; // of the journal's bytes; those of earlier runs count too
     private long? _snapshotSegment;
     private bool _isSnapshotSealed;
+    private bool _hasManySegments;
 
     private PublisherJournal(Journal journal, PublisherReplay found, long segmentBytes)
     {
         _journal = journal;
         _segmentBytes = segmentBytes;
+        _hasManySegments = journal.Segments.Count > SegmentsMax;
         Found = found;
     }
 
@@ -111,8 +116,10 @@ internal sealed class PublisherJournal : IDisposable
         (_appended, _sealed) = (_sealed, _appended);
         (_lastSealed, _lastAppended) = (_lastAppended, null);
         _isSnapshotSealed = _snapshotSegment is not null;
-        if (_snapshotSegment is null && _journal.BytesSinceCheckpoint - _segmentAt >= Math.Max(_segmentBytes, LengthPerRewritten * uncovered.Sum(batch => (long)batch.Body.Length)))
+        if (_snapshotSegment is null && (_hasManySegments
+            || _journal.BytesSinceCheckpoint - _segmentAt >= Math.Max(_segmentBytes, LengthPerRewritten * uncovered.Sum(batch => (long)batch.Body.Length))))
         {
+            _hasManySegments = false;
             BeginSegment(incarnation, covered, uncovered);
         }
 
