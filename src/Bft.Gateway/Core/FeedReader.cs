@@ -54,10 +54,13 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
 
             foreach ((StreamId stream, CursorPosition end) in _catchUp.Until.Positions.Where(_ => _catchUp.IsComplete))
             {
-                NoteGap(stream, end.Next);
+                // The witnesses give only whole batches, so the one that the feed was in is still to be read.
+                if (NoteGap(stream, end.Next))
+                {
+                    position.Set(stream, end with { MessagesTaken = 0 });
+                }
             }
 
-            _ = _catchUp.IsComplete ? position.Raise(_catchUp.Until) : null;
             Stop();
         }
 
@@ -71,12 +74,14 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
         return _last?.Next is { } next ? (_last = next).Entry : null;
     }
 
-    private void NoteGap(StreamId stream, Sequence next)
+    private bool NoteGap(StreamId stream, Sequence next)
     {
         Sequence expected = position.PositionOf(stream).Next;
         if (expected < next)
         {
             onGap(new SlotsSkipped(stream, expected, next));
         }
+
+        return expected < next;
     }
 }
