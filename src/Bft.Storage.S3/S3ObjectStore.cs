@@ -190,6 +190,11 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         {
             if (_client is { } before)
             {
+                if (before.Role is { } earlier)
+                {
+                    (credentials as WebIdentityRole)?.Continue(earlier);
+                }
+
                 _client = new StoreClient(settings, credentials);
                 before.Dispose();
             }
@@ -207,6 +212,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
 
     public static string Describe(Exception error) => Shortened(error switch
     {
+        AmazonServiceException { StatusCode: >= HttpStatusCode.Continue, ErrorCode: null or "" } bare =>
+            $"it answered {(int)bare.StatusCode} {bare.StatusCode}",
         AmazonServiceException { StatusCode: >= HttpStatusCode.Continue } refusal =>
             $"it answered {(int)refusal.StatusCode} {refusal.ErrorCode}: {refusal.Message}",
         _ => error.GetBaseException().Message,
@@ -293,6 +300,11 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
+            if (error is AmazonS3Exception { StatusCode: HttpStatusCode.BadRequest or HttpStatusCode.Forbidden })
+            {
+                client.Role?.OnRejected();
+            }
+
             // The SDK has no common base class for what a store's malformed answer makes it throw.
             string message = $"Cannot {operation.Verb} {Location}: {timeout.Reason ?? Describe(error)}."
                 + (IsDenied(error) ? $" For {_settings.Prefix}{key}, the credentials need {operation.Rights}." : "");

@@ -44,8 +44,12 @@ internal static class StoreCredentials
 
     private static AWSCredentials ReadDirectory(string directory)
     {
-        string Text(string name) =>
-            SettingsFile.Read(Path.Combine(directory, name), "Check credentialsDirectory in the tiering file.").Trim();
+        string Text(string name)
+        {
+            string path = Path.Combine(directory, name);
+            string text = SettingsFile.Read(path, "Check credentialsDirectory in the tiering file.").Trim();
+            return text.Any(char.IsControl) ? throw new ClusterFileException(path, 0, "the file must have only one line.") : text;
+        }
 
         return Of(Text(Id), Text(Secret), File.Exists(Path.Combine(directory, Token)) ? Text(Token) : null)
             ?? throw new ClusterFileException(directory, 0, $"the files {Id} and {Secret} must not be empty.");
@@ -64,13 +68,13 @@ internal static class StoreCredentials
         {
             keys = new SharedCredentialsFile(path).TryGetProfile("default", out CredentialProfile? profile) ? profile.Options : null;
         }
-        catch (Exception error) when (error is InvalidDataException or IOException or AmazonClientException)
+        catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // The SDK's message may quote a line with the secret.
+            // The SDK has no common base class for a file that it cannot read, and its message may quote the secret.
         }
 
         return Of(keys?.AccessKey, keys?.SecretKey, keys?.Token) ?? throw new ClusterFileException(
             path, 0, "the file must have the line [default], followed by the lines 'aws_access_key_id = …' and "
-            + "'aws_secret_access_key = …'.");
+            + "'aws_secret_access_key = …'. Remove other settings, such as 'services'.");
     }
 }

@@ -23,6 +23,7 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
     private readonly Lock _lock = new();
     private volatile ImmutableCredentials? _current;
     private Task _renewal = Task.CompletedTask;
+    private DateTimeOffset _askedAt;
     private DateTimeOffset _renewAt;
     private DateTimeOffset _usableUntil;
 
@@ -58,11 +59,29 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
             DateTimeOffset now = Time.GetUtcNow();
             if (_renewal.IsCompleted && (now >= _renewAt || now >= _usableUntil))
             {
-                _renewAt = now + RetryInterval;
+                (_askedAt, _renewAt) = (now, now + RetryInterval);
                 _renewal = Task.Run(() => RenewAsync(stopping), CancellationToken.None);
             }
 
             return now < _usableUntil ? Task.CompletedTask : _renewal;
+        }
+    }
+
+    /// <summary>Takes the credentials of the role before a reload, so that the token service need not answer just then.</summary>
+    public void Continue(WebIdentityRole earlier)
+    {
+        lock (earlier._lock)
+        {
+            (_current, _renewAt, _usableUntil, _askedAt) = (earlier._current, earlier._renewAt, earlier._usableUntil, earlier._askedAt);
+        }
+    }
+
+    /// <summary>Renews the credentials soon, because the store no longer takes them.</summary>
+    public void OnRejected()
+    {
+        lock (_lock)
+        {
+            _renewAt = _askedAt + RetryInterval;
         }
     }
 
@@ -119,6 +138,9 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
         }
 
         using AmazonSecurityTokenServiceClient client = new(new AnonymousAWSCredentials(), config);
-        return (await client.AssumeRoleWithWebIdentityAsync(request, cancellationToken).ConfigureAwait(false)).Credentials;
+        return (await client.AssumeRoleWithWebIdentityAsync(request, cancellationToken).ConfigureAwait(false)).Credentials
+            is { AccessKeyId: not null, SecretAccessKey: not null, Expiration: not null } granted
+                ? granted
+                : throw new InvalidDataException("its answer has no credentials");
     }
 }

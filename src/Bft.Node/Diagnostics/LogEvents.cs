@@ -209,6 +209,9 @@ internal static partial class LogEvents
         "The disk has only {FreeMiB} MiB free, so the witness takes new batches no faster than it uploads old ones.")]
     public static partial void Throttling(this ILogger log, long freeMiB);
 
+    [LoggerMessage(614, LogLevel.Information, "The object store {Location} accepts the credentials that were reloaded.")]
+    public static partial void SecretsAccepted(this ILogger log, string location);
+
     [LoggerMessage(700, LogLevel.Information, "The committee has changed. Epoch {Epoch} has the witnesses {Members}.")]
     public static partial void CommitteeChanged(this ILogger log, uint epoch, string members);
 

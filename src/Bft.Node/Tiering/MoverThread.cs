@@ -22,6 +22,8 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     private volatile bool _isFailing;
     private volatile bool _isIdle;
     private volatile bool _isAuditWanted;
+    private int _reloads;
+    private int _checkedReloads;
 
     public bool IsFailing => _isFailing;
 
@@ -34,6 +36,9 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
 
     /// <summary>Has the store checked soon. An idle mover would notice a failure only at the hourly audit.</summary>
     public void CheckStore() => _isAuditWanted = true;
+
+    /// <summary>Does so after a reload, and logs the success, which tells the operator that an old key may be revoked.</summary>
+    public void CheckSecrets() => Interlocked.Increment(ref _reloads);
 
     public Task RunAsync(Journal journal, BatchStore store, CoreMailbox core, CancellationToken stopping) =>
         Task.Factory.StartNew(
@@ -51,6 +56,13 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                 (long, long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.LocalBytes, tier.Plan, tier.Manifest);
                 _isIdle = state == done;
                 done = _isIdle || !Step() ? state : null;
+                if (Volatile.Read(ref _reloads) is var reloads && reloads != _checkedReloads)
+                {
+                    StoreWaiting.For(PrefixOwner.CheckAsync(tier));
+                    (_checkedReloads, _isAuditWanted) = (reloads, true);
+                    log.SecretsAccepted(tier.Options.Store.Location);
+                }
+
                 if (IsAuditDue(store))
                 {
                     Audit(audit, store, core);

@@ -172,7 +172,7 @@ internal sealed class Tiering : IDisposable
         Tier.LocalBytes = settings.LocalBytes;
 
         // The operator learns now whether the new secrets work, and not at the next upload.
-        _thread.CheckStore();
+        _thread.CheckSecrets();
     }
 
     private void OnReadFailed(string reason)
@@ -187,6 +187,7 @@ internal sealed class Tiering : IDisposable
     private async Task WatchDiskAsync()
     {
         CauseLog throttling = new(_ => _log.Throttling(FreeBytes >> 20), TimeProvider.System);
+        bool wasFailing = false;
         using PeriodicTimer timer = new(DiskThrottle.Interval);
         for (long tick = 0; await timer.WaitForNextTickAsync(_stop.Token); tick++)
         {
@@ -202,6 +203,17 @@ internal sealed class Tiering : IDisposable
             {
                 throttling.Report("");
             }
+            else if (!_isBehind)
+            {
+                throttling.Reset();
+            }
+
+            if (wasFailing && !_thread.IsFailing)
+            {
+                _readFailures.Reset();
+            }
+
+            wasFailing = _thread.IsFailing;
         }
     }
 

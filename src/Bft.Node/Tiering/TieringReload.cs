@@ -13,6 +13,7 @@ internal sealed class TieringReload(TieringFile settings, Action<TieringFile> ap
 {
     private readonly Lock _lock = new();
     private FileWatch _secrets = new(StoreCredentials.FilesOf(settings));
+    private TieringFile? _applied;
     private volatile bool _hasFailed;
     private volatile bool _needsRestart;
 
@@ -29,13 +30,13 @@ internal sealed class TieringReload(TieringFile settings, Action<TieringFile> ap
             {
                 TieringFile next = TieringFile.Load(settings.Path);
                 _needsRestart = next.Location != settings.Location;
-                if (!_needsRestart)
-                {
-                    _secrets = new FileWatch(StoreCredentials.FilesOf(next));
-                    apply(next);
-                    log.TieringReloaded(settings.Path);
-                }
 
+                // The settings for another place wait for a restart, but the present place may have new secrets.
+                next = _needsRestart ? _applied ?? settings : next;
+                _secrets = new FileWatch(StoreCredentials.FilesOf(next));
+                apply(next);
+                _applied = next;
+                log.TieringReloaded(settings.Path);
                 _hasFailed = false;
             }
             catch (ClusterFileException error)

@@ -25,11 +25,14 @@ public sealed class StoreSecretsTests
         store.Write("ca.pem", shown.ExportCertificatePem());
         await cluster[0].HangUpAsync("Reloaded ");
         await cluster[0].SaysAsync("403 InvalidAccessKeyId");
+        Assert.Equal(0, cluster[0].CountOf("accepts the credentials"));
+        store.WriteSettings("credentialsFile: credentials\ncaFile: ca.pem", prefix: "waits-for-a-restart");
         store.WriteCredentials(store.Key);
         await cluster[0].HangUpAsync("Reloaded ");
 
         await cluster[0].SaysAsync($"at {store.Endpoint.GetLeftPart(UriPartial.Authority)} works again");
-        Assert.Equal((0, 0), (cluster[0].CountOf("Restart the witness"), cluster[0].CountOf("hunter2")));
+        await cluster[0].SaysAsync("accepts the credentials");
+        Assert.Equal((1, 0), (cluster[0].CountOf("Restart the witness"), cluster[0].CountOf("hunter2")));
     }
 
     [Fact]
@@ -93,6 +96,27 @@ public sealed class StoreSecretsTests
         mock.Refuse((_, _) => null);
         await store.ListAsync("", null);
         Assert.Equal("key-of-new", mock.Key);
+    }
+
+    [Fact]
+    public async Task A_role_outlasts_a_reload_and_is_renewed_when_the_store_rejects_it()
+    {
+        await using MockStore mock = await MockStore.StartedAsync();
+        AdvancedTime time = new();
+        WebIdentityRole NewRole(string token) =>
+            new(new TieringFile("history", 0), "arn:aws:iam::1:role/history", mock.Write("token", token), mock.Endpoint) { Time = time };
+        using S3ObjectStore store = mock.Connect(NewRole("old"));
+        await store.ListAsync("", null);
+
+        store.Reload(TieringFile.Load(mock.WriteSettings(more: "")), NewRole("new"));
+        await store.ListAsync("", null);
+        Assert.Equal("key-of-old", mock.Key);
+
+        mock.Refuse((request, _) => request.Method != "POST" && mock.Key == "key-of-old" ? "400 ExpiredToken" : null);
+        time.Ahead = TimeSpan.FromSeconds(11);
+        await Assert.ThrowsAnyAsync<ObjectStoreException>(() => store.ListAsync("", null));
+        await Record.ExceptionAsync(() => store.ListAsync("", null));
+        await Wait.UntilAsync(() => mock.Key == "key-of-new", "the role is renewed", () => mock.Key);
     }
 
     private static X509Certificate2 NewCertificate()

@@ -41,6 +41,7 @@ public sealed class TieringFileTests : IDisposable
     [InlineData("hunter2")]
     [InlineData("[other]\naws_access_key_id = a\naws_secret_access_key = hunter2")]
     [InlineData("[default]\naws_secret_access_key hunter2")]
+    [InlineData("[default]\naws_access_key_id = a\naws_secret_access_key = hunter2\nservices = local")]
     public void A_credentials_file_without_a_default_profile_is_refused_without_repeating_it(string text)
     {
         File.WriteAllText(Path.Combine(_folder, "keys"), text);
