@@ -88,8 +88,8 @@ internal static class HostOptions
         }
 
         string problem = $"{source} must have the form http://HOST:PORT or https://HOST:PORT.";
-        Session.Warn(session.Has(Otlp) ? throw new CommandException(ExitCode.Usage, problem) : $"warning: {problem} No telemetry is sent.");
-        return null;
+        Session.Warn(session.Has(Otlp) ? throw new CommandException(ExitCode.Usage, problem) : $"warning: {problem} No telemetry is sent{(hasOwnEndpoints ? " there" : "")}.");
+        return hasOwnEndpoints ? TelemetryExport.OwnEndpointsOnly : null;
     }
 
     /// <exception cref="CommandException">The value cannot be a directory.</exception>

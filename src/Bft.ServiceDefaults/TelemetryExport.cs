@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
+using System.Globalization;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
@@ -93,7 +94,8 @@ internal sealed class TelemetryExport : IDisposable
     private static Uri? OwnEndpointOf(string signal) => ParseEndpoint(Variable(NameOf(signal, "ENDPOINT")));
 
     private static bool IsSent([NotNullWhen(true)] Uri? collector, string signal) =>
-        collector is not null && (collector != OwnEndpointsOnly || OwnEndpointOf(signal) is not null);
+        collector is not null && (collector != OwnEndpointsOnly || OwnEndpointOf(signal) is not null)
+        && Variable($"OTEL_{signal}_EXPORTER")?.Trim() != "none";
 
     /// <summary>The exporter itself reads only the general variables, and not those of one signal.</summary>
     private static void Aim(OtlpExporterOptions otlp, Uri collector, string signal, string path, Action<string>? onFailed)
@@ -106,6 +108,16 @@ internal sealed class TelemetryExport : IDisposable
         otlp.Protocol = isHttp ? OtlpExportProtocol.HttpProtobuf : OtlpExportProtocol.Grpc;
         otlp.Endpoint = own ?? (isHttp ? new Uri($"{collector.AbsoluteUri.TrimEnd('/')}/{path}") : collector);
         otlp.Headers = Variable(NameOf(signal, "HEADERS")) ?? otlp.Headers;
+        if (otlp.Headers is { } headers && !Array.TrueForAll(headers.TrimEnd(',').Split(','), pair => pair.IndexOf('=', StringComparison.Ordinal) > 0))
+        {
+            onFailed?.Invoke($"{NameOf(signal, "HEADERS")} and OTEL_EXPORTER_OTLP_HEADERS must have the form NAME=VALUE,NAME=VALUE.");
+            otlp.Headers = null;
+        }
+
+        if (int.TryParse(Variable(NameOf(signal, "TIMEOUT")), CultureInfo.InvariantCulture, out int timeoutMs) && timeoutMs > 0)
+        {
+            otlp.TimeoutMilliseconds = timeoutMs;
+        }
 
         Func<HttpClient> connect = otlp.HttpClientFactory;
         otlp.HttpClientFactory = () => new HttpClient(new CollectorHandler(connect, onFailed))

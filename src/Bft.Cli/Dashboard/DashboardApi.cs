@@ -40,6 +40,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
                 BadHttpRequestException bad => (bad.StatusCode, bad.Message),
                 ArgumentException => (StatusCodes.Status400BadRequest, error.Message),
                 OperationCanceledException => (StatusCodes.Status504GatewayTimeout, "The witnesses did not answer in time."),
+                ObjectDisposedException => (StatusCodes.Status503ServiceUnavailable, "The dashboard has just reloaded its settings. Try again."),
                 _ => (StatusCodes.Status502BadGateway, Failures.Of(error).Message),
             };
             answer = new { Error = message };

@@ -38,6 +38,21 @@ public sealed class CollectorTests : IDisposable
     }
 
     [Fact]
+    public async Task Malformed_general_settings_are_reported_and_leave_a_signal_with_its_own_endpoint_working()
+    {
+        await using WebApplication collector = await ListenAsync(_ => { });
+
+        using BftProcess witness = StartWitness(
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "no-scheme"),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "token"),
+            ("OTEL_EXPORTER_OTLP_METRICS_ENDPOINT", $"{collector.Urls.Single()}/own"),
+            ("OTEL_EXPORTER_OTLP_METRICS_PROTOCOL", "http/protobuf"));
+
+        await witness.SeenAsync("must have the form NAME=VALUE");
+        await Deadline.UntilAsync(() => _requests.Contains("/own "), witness.Written);
+    }
+
+    [Fact]
     public async Task Metrics_go_by_gRPC_unless_the_protocol_is_set()
     {
         await using WebApplication collector = await ListenAsync(listen => listen.Protocols = HttpProtocols.Http2);
