@@ -30,7 +30,7 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
 
     /// <summary>Changes as the caller reads the response, or as a full line carries what is ahead of it.</summary>
     /// <remarks>Window updates alone come too seldom on a slow line, because a reader sends one for a megabyte or so.</remarks>
-    public int ReadProgress => unchecked(state.WindowUpdates.Of(stream) + (state.Windows?.DelayedWrites ?? 0));
+    public int ReadProgress => unchecked(state.WindowUpdates.Of(stream) + (state.Windows?.FullSeconds ?? 0));
 
     /// <summary>The key that was proven on this call; null before.</summary>
     public PublicKey? Caller

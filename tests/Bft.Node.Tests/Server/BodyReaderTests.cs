@@ -45,13 +45,16 @@ public sealed class BodyReaderTests
     }
 
     [Theory]
-    [InlineData(1, true)]
-    [InlineData(0, false)]
-    public async Task R6_a_full_line_that_moves_is_progress_and_an_idle_one_is_not(int lineBufferBytes, bool isProgress)
+    [InlineData(1, 1000, true)]
+    [InlineData(1, 5, false)]
+    [InlineData(0, 1000, false)]
+    public async Task R6_a_full_line_that_moves_is_progress_and_a_burst_or_an_idle_line_is_not(
+        int lineBufferBytes, int delayMs, bool isProgress)
     {
         ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
         await using DefaultConnectionContext connection = new();
-        WindowWriter windows = new(EdgeLimits.Default.StreamWindowBytes, new BlockPool());
+        long nowMs = 0;
+        WindowWriter windows = new(EdgeLimits.Default.StreamWindowBytes, new BlockPool()) { NowMs = () => nowMs };
         BodyReader body = new(new Pipe().Reader, new ConnectionState(limiter, connection, EdgeLimits.Default) { Windows = windows }, stream: 1);
         Pipe line = new(new PipeOptions(pauseWriterThreshold: lineBufferBytes, resumeWriterThreshold: lineBufferBytes)); // 0 is no limit
         Task copying = windows.CopyToAsync(line.Writer.AsStream());
@@ -59,6 +62,7 @@ public sealed class BodyReaderTests
 
         ValueTask<FlushResult> written = windows.Writer.WriteAsync((byte[])[0, 0, 100, 0, 0, 0, 0, 0, 3, .. new byte[100]]);
         Assert.Equal(before, body.ReadProgress);
+        nowMs += delayMs;
         line.Reader.AdvanceTo((await line.Reader.ReadAsync()).Buffer.End);
         await written;
 

@@ -29,7 +29,7 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     private volatile bool _hasCredits;
     private long _restOfFrame;
     private long _filledFrames;
-    private int _delayedWrites;
+    private long _fullMs;
     private bool _isInHeaders;
 
     /// <summary>Kestrel writes here.</summary>
@@ -38,8 +38,12 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     /// <summary>The DATA frames sent so far. Tiny ones do not count, because a caller can force them with a tiny window.</summary>
     public long FilledFrames => Volatile.Read(ref _filledFrames);
 
-    /// <summary>The writes that had to wait for the line and then ended. It rises while a full line is moving.</summary>
-    public int DelayedWrites => Volatile.Read(ref _delayedWrites);
+    /// <summary>The time that finished writes have waited for the line. It rises while a full line is moving.</summary>
+    /// <remarks>It is in whole seconds, because a fast line also delays the writes of each burst for a moment.</remarks>
+    public int FullSeconds => unchecked((int)(Volatile.Read(ref _fullMs) / 1000));
+
+    /// <summary>The clock, which only rises.</summary>
+    public Func<long> NowMs { get; init; } = static () => Environment.TickCount64;
 
     /// <summary>Lets a caller send more on one call. Any thread may call it.</summary>
     public void Grant(int stream, int bytes)
@@ -73,11 +77,11 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
                     foreach (ReadOnlyMemory<byte> segment in ready)
                     {
                         ValueTask writing = segment.IsEmpty ? ValueTask.CompletedTask : connection.WriteAsync(segment);
-                        bool isDelayed = !writing.IsCompleted;
+                        long? delayedAt = writing.IsCompleted ? null : NowMs();
                         await writing;
-                        if (isDelayed)
+                        if (delayedAt is { } since)
                         {
-                            Interlocked.Increment(ref _delayedWrites);
+                            Interlocked.Add(ref _fullMs, NowMs() - since);
                         }
                     }
 
