@@ -86,7 +86,8 @@ internal static class GatewayHost
 
         (int mqttMax, int httpMax) = ConnectionBudget.Of(hub, SystemLimits.Read());
         await using WebApplication? http = options.Http is null ? null : HttpServer.Build(hub, api, options.Http, httpMax);
-        using MqttListener? mqtt = await ListenAsync(http, () => options.Mqtt is null ? null : new(broker, options.Mqtt, mqttMax));
+        using MqttListener? mqtt =
+            await ListenAsync(http, () => options.Mqtt is null ? null : new(broker, options.Mqtt, mqttMax));
         Task accepting = mqtt is null ? Task.CompletedTask : hub.Run(mqtt.RunAsync);
         string?[] addresses = [http?.Urls.Single(), mqtt is null ? null : $"mqtt{(hub.Access.Certificate is null ? "" : "s")}://{mqtt.Address}"];
         readiness.OnListening(string.Join(" and ", addresses.OfType<string>()));
@@ -109,7 +110,10 @@ internal static class GatewayHost
         }
     }
 
-    /// <summary>Gives the clients' last messages and their wills time to be certified and read, so that the saved state has them.</summary>
+    /// <summary>
+    /// Gives the clients' last messages and their wills time to be certified and read, so that the saved state has
+    /// them.
+    /// </summary>
     private static async Task FinishAsync(Hub hub, Broker broker, Task accepting, WebApplication? http)
     {
         using CancellationTokenSource limit = new(StopWait);

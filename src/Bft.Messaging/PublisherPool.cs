@@ -229,7 +229,8 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
 
         public bool IsClosing { get; set; }
 
-        public bool HasFailed => Opened.Task is { IsFaulted: true } or { IsCompletedSuccessfully: true, Result.Completion.IsCompleted: true };
+        public bool HasFailed =>
+            Opened.Task is { IsFaulted: true } or { IsCompletedSuccessfully: true, Result.Completion.IsCompleted: true };
 
         public bool IsIdle => Users == 0 && Opened.Task.IsCompletedSuccessfully && Opened.Task.Result.FlushAsync().IsCompleted;
     }

@@ -34,7 +34,8 @@ internal sealed class Access
             chain.ImportFromPemFile(certificate);
             return [X509Certificate2.CreateFromPemFile(certificate, key), .. chain.Skip(1)];
         }
-        catch (Exception error) when (error is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException)
+        catch (Exception error)
+            when (error is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException)
         {
             throw new FormatException($"cannot use the certificate {certificate} with the key {key}: {error.Message}", error);
         }

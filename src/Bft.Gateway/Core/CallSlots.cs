@@ -7,7 +7,8 @@ internal sealed class CallSlots(int count) : IDisposable
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(20);
 
-    private readonly ConcurrencyLimiter _limiter = new(new() { PermitLimit = count, QueueLimit = int.MaxValue }); // bound: the readers
+    private readonly ConcurrencyLimiter _limiter =
+        new(new() { PermitLimit = count, QueueLimit = int.MaxValue }); // bound: the readers
     private readonly Signal _wanted = new();
     private int _shortage = -count; // those who hold or want a slot and are not leaving, less the slots
 

@@ -4,7 +4,10 @@ using Bft.Protocol.Model;
 namespace Bft.Gateway;
 
 /// <summary>Maps names such as rates/fx/eur, which subscriptions and retained messages use, to topics and subjects, and back.</summary>
-/// <remarks>A topic that ends in * is a pattern. The star stands for the rest of its level, so that a name shows where its subject begins.</remarks>
+/// <remarks>
+/// A topic that ends in * is a pattern. The star stands for the rest of its level, so that a name shows where its
+/// subject begins.
+/// </remarks>
 internal sealed class NameMap(IEnumerable<Topic> topics, Topic? root)
 {
     private readonly (string Name, string[] Levels)[] _all = [.. topics.Select(topic => (topic.Name, topic.Name.Split('/')))];

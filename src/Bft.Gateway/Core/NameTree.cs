@@ -23,7 +23,8 @@ internal sealed class NameTree<T>
     public void Find(string filter, List<T> found) => Find(_root, filter.Split('/', Depth + 1), 0, found);
 
     /// <summary>In a tree of filters, adds the values of all that may match a name with these first levels.</summary>
-    public void MatchStart(ReadOnlySpan<string> levels, List<T> found) => MatchStart(_root, levels[..Math.Min(levels.Length, Depth)], found);
+    public void MatchStart(ReadOnlySpan<string> levels, List<T> found) =>
+        MatchStart(_root, levels[..Math.Min(levels.Length, Depth)], found);
 
     private static void MatchStart(Node? node, ReadOnlySpan<string> levels, List<T> found)
     {
@@ -139,7 +140,8 @@ internal sealed class NameTree<T>
         private Dictionary<string, Node>? _children;
         private KeyValuePair<string, Node> _only;
 
-        public IEnumerable<KeyValuePair<string, Node>> Children => _children?.AsEnumerable() ?? (_only.Key is null ? [] : [_only]);
+        public IEnumerable<KeyValuePair<string, Node>> Children =>
+            _children?.AsEnumerable() ?? (_only.Key is null ? [] : [_only]);
 
         public bool HasChildren => _children is not null || _only.Key is not null;
 

@@ -17,7 +17,8 @@ internal sealed class PublishPipeline<TAck>
     /// <param name="onDone">Acknowledges a message.</param>
     /// <param name="onFailed">Ends the connection. Nothing is acknowledged after it.</param>
     /// <param name="cancellationToken">Gives up what is not certified.</param>
-    public PublishPipeline(Hub hub, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
+    public PublishPipeline(
+        Hub hub, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
     {
         _hub = hub;
         Completion = Task.WhenAll(SubmitAsync(predecessor, cancellationToken), ReportAsync(onDone, onFailed, cancellationToken));

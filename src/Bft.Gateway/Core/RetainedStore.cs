@@ -62,9 +62,11 @@ internal sealed class RetainedStore(Hub hub) : ISaved
         return names;
     }
 
-    public Entry? Find(string name) => hub.Names.Resolve(name) is var (topic, _) ? _topics.GetValueOrDefault(topic)?.Find(name) : null;
+    public Entry? Find(string name) =>
+        hub.Names.Resolve(name) is var (topic, _) ? _topics.GetValueOrDefault(topic)?.Find(name) : null;
 
-    public DateTimeOffset TimeFor(Topic topic, string name) => _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? DateTimeOffset.UtcNow;
+    public DateTimeOffset TimeFor(Topic topic, string name) =>
+        _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? DateTimeOffset.UtcNow;
 
     public void FreeExpired()
     {

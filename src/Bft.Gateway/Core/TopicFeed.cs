@@ -122,7 +122,8 @@ internal sealed class TopicFeed : ISaved
             return;
         }
 
-        long batches = end.Positions.Sum(stream => Math.Max(0, (long)stream.Value.Next.Value - (long)Head.PositionOf(stream.Key).Next.Value));
+        long batches = end.Positions.Sum(
+            stream => Math.Max(0, (long)stream.Value.Next.Value - (long)Head.PositionOf(stream.Key).Next.Value));
         Recent.Reset(Head.Raise(end));
         if (!_positioned.TrySetResult())
         {

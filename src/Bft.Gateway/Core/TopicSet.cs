@@ -86,7 +86,8 @@ internal sealed class TopicSet : IDisposable
 
         if (_feeds.Count >= _hub.Limits.Topics)
         {
-            throw new TooManyTopicsException($"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
+            throw new TooManyTopicsException(
+                $"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
         }
 
         feed = Add(topic, _known.Serves(topic) ? new Cursor(topic) : null, isReady: IsListed);
@@ -125,7 +126,8 @@ internal sealed class TopicSet : IDisposable
         _hub.State.WaitUntilAsync(_changed, isMet, cancellationToken);
 
     /// <summary>Tells whether new subscribers of these topics and patterns would get only new messages.</summary>
-    public bool AreReady(IReadOnlyList<string> topics) => IsReady || (IsListed && !_starting.Any(feed => User.Covers(topics, feed.Topic.Name)));
+    public bool AreReady(IReadOnlyList<string> topics) =>
+        IsReady || (IsListed && !_starting.Any(feed => User.Covers(topics, feed.Topic.Name)));
 
     /// <summary>Completes when the feeds of these topics and patterns have read what the gateway has published so far.</summary>
     public Task WhenCurrentAsync(IReadOnlyList<string> topics, CancellationToken cancellationToken) =>

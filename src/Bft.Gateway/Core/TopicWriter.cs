@@ -17,7 +17,10 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     private volatile CertifiedBatch? _last;
     private long _failingUntil;
 
-    /// <summary>Whether a publisher's journal has failed lately. That wears off, because a gateway that is not ready gets no new try.</summary>
+    /// <summary>
+    /// Whether a publisher's journal has failed lately. That wears off, because a gateway that is not ready gets no new
+    /// try.
+    /// </summary>
     public bool IsDiskFailing => Environment.TickCount64 < Volatile.Read(ref _failingUntil);
 
     /// <summary>Notes why a message was not published, and returns whether the disk is the cause.</summary>

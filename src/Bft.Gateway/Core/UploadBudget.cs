@@ -11,7 +11,8 @@ internal sealed class UploadBudget : IDisposable
 {
     private const int BeyondBudget = 16;
 
-    private readonly ConcurrencyLimiter _beyond = new(new() { PermitLimit = BeyondBudget, QueueLimit = int.MaxValue }); // bound: the connections
+    private readonly ConcurrencyLimiter _beyond =
+        new(new() { PermitLimit = BeyondBudget, QueueLimit = int.MaxValue }); // bound: the connections
     private long _bytes;
 
     public void Dispose() => _beyond.Dispose();

@@ -46,10 +46,12 @@ internal static partial class GatewayLog
     [LoggerMessage(712, LogLevel.Warning, "Ended the session {Client}, because retention has deleted messages that it had not read.")]
     public static partial void SessionLost(this ILogger log, string client);
 
-    [LoggerMessage(713, LogLevel.Warning, "MQTT clients get the message {Position} of topic {Topic} without its {Part}, which is no valid text.")]
+    [LoggerMessage(713, LogLevel.Warning,
+        "MQTT clients get the message {Position} of topic {Topic} without its {Part}, which is no valid text.")]
     public static partial void LeftOut(this ILogger log, string position, string topic, string part);
 
-    [LoggerMessage(714, LogLevel.Information, "Ignoring {Name}, the state of a bridge. To keep it, use --root and let the bridge publish there.")]
+    [LoggerMessage(714, LogLevel.Information,
+        "Ignoring {Name}, the state of a bridge. To keep it, use --root and let the bridge publish there.")]
     public static partial void Ignored(this ILogger log, string name);
 
     [LoggerMessage(715, LogLevel.Warning,
@@ -71,7 +73,8 @@ internal static partial class GatewayLog
     [LoggerMessage(723, LogLevel.Error, "Ignoring the damaged file {File}. What it held starts anew.")]
     public static partial void Damaged(this ILogger log, string file);
 
-    [LoggerMessage(724, LogLevel.Error, "Ignoring {Count} damaged lines of {File}, and keeping a copy as .damaged. What they held is lost.")]
+    [LoggerMessage(724, LogLevel.Error,
+        "Ignoring {Count} damaged lines of {File}, and keeping a copy as .damaged. What they held is lost.")]
     public static partial void DamagedLines(this ILogger log, int count, string file);
 
     [LoggerMessage(725, LogLevel.Error, "Ignoring the saved value {Key}: {Reason}")]

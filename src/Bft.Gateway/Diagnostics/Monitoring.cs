@@ -30,7 +30,8 @@ internal sealed class Monitoring : IDisposable
         Meter.CreateObservableCounter("bft_gateway_delivered_total", () => _delivered, description: "Messages sent to clients.");
         Meter.CreateObservableCounter("bft_gateway_refused_total", () => _refused, description: "Connections, packets and requests that were refused.");
         Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that MQTT could not carry or retain.");
-        Meter.CreateObservableCounter("bft_gateway_skipped_total", () => _skipped, description: "Batches that were deleted before it read them.");
+        Meter.CreateObservableCounter(
+            "bft_gateway_skipped_total", () => _skipped, description: "Batches that were deleted before it read them.");
         Meter.CreateObservableGauge("bft_gateway_connections", () => _connections, description: "Open MQTT connections and event streams.");
     }
 
@@ -62,7 +63,8 @@ internal sealed class Monitoring : IDisposable
         Within(_gaps)?.Skipped(batches, topic.Name);
     }
 
-    public void OnLeftOut(Topic topic, MessagePosition position, string part) => Within(_losses)?.LeftOut($"{position}", topic.Name, part);
+    public void OnLeftOut(Topic topic, MessagePosition position, string part) =>
+        Within(_losses)?.LeftOut($"{position}", topic.Name, part);
 
     public void OnIgnored(string name) => Within(_losses)?.Ignored(name);
 

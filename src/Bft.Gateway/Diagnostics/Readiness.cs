@@ -4,7 +4,9 @@ using Bft.Wire.Frames;
 
 namespace Bft.Gateway;
 
-/// <summary>Decides whether the gateway can serve, for /readyz and for the line in the log that scripts wait for. Thread-safe.</summary>
+/// <summary>
+/// Decides whether the gateway can serve, for /readyz and for the line in the log that scripts wait for. Thread-safe.
+/// </summary>
 internal sealed class Readiness(Hub hub)
 {
     /// <summary>The listeners open without being ready when the start makes no progress for this long.</summary>
@@ -69,7 +71,8 @@ internal sealed class Readiness(Hub hub)
         Task<WitnessHealth[]> asking = hub.Client.GetBriefStatusAsync(hub.Stopping);
         await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return asking.IsCompletedSuccessfully
-            && (await asking).Count(witness => witness.Status?.State == WitnessState.Serving) >= hub.Client.Cluster.Committee.Size.Quorum;
+            && (await asking).Count(
+                witness => witness.Status?.State == WitnessState.Serving) >= hub.Client.Cluster.Committee.Size.Quorum;
     }
 
     private bool AreTopicsReady() => hub.State.Locked(() => hub.Topics.IsReady && hub.Topics.Saved.IsCompleted);

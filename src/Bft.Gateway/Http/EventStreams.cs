@@ -41,7 +41,8 @@ internal sealed class EventStreams(Hub hub)
     public Task CommitAsync(HttpContext http, User user, string name, byte[] body)
     {
         http.Request.Allow("id");
-        string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"] ?? Encoding.UTF8.GetString(body).Trim();
+        string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"]
+            ?? Encoding.UTF8.GetString(body).Trim();
         http.Response.StatusCode = StatusCodes.Status204NoContent;
         return hub.State.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
             ? _ids.Resolve(id, feed.Now()) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
@@ -68,7 +69,8 @@ internal sealed class EventStreams(Hub hub)
         using (hub.State.Enter())
         {
             TopicFeed feed = hub.Topics.Open(topic) is { IsReady: true } ready ? ready
-                : throw new Problem(503, "The topic cannot be read yet, because too few witnesses answer or the gateway is catching up.");
+                : throw new Problem(503,
+                    "The topic cannot be read yet, because too few witnesses answer or the gateway is catching up.");
             if (request.Text("cursor") is { } name)
             {
                 saved = _cursors.CommitAsync(user, name, named => (start = StartOf(request, feed, named)).Position);

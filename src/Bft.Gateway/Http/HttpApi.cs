@@ -99,13 +99,15 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
             ("POST", "queues", { }) => Queues.FetchAsync(http, user, Readable(name, user)),
             ("POST", "jobs", { }) => Queues.EndAsync(http, user, name),
             ("POST", "mailboxes", { }) => CallAsync(http, (body, token) => _mailboxes.SendAsync(http, user, name, body, token)),
-            ("POST", "requests", { }) => CallAsync(http, (body, token) => _mailboxes.RequestAsync(http, user, name, body, token), slackMs: 1000),
+            ("POST", "requests", { }) =>
+                CallAsync(http, (body, token) => _mailboxes.RequestAsync(http, user, name, body, token), slackMs: 1000),
             ("GET", "inbox", null) => CallAsync(http, (_, token) => _mailboxes.ReadAsync(http, user, token)),
             ("POST", "inbox", { }) => CallAsync(http, (body, token) => _mailboxes.AckAsync(http, user, name, body, token)),
             ("POST", "verify", null) => VerifyAsync(http),
             (_, "topics", { }) => throw NotAllowed("GET, POST"),
             (_, "cursors", { }) => throw NotAllowed("POST, DELETE"),
-            (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs", { }) or (_, "verify", null) => throw NotAllowed("POST"),
+            (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs", { }) or (_, "verify", null) =>
+                throw NotAllowed("POST"),
             (_, "inbox" or "openapi.json", null) => throw NotAllowed("GET"),
             _ => throw new Problem(404, "There is no such route. GET /openapi.json lists them."),
         });
@@ -157,7 +159,8 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
 
     private async Task VerifyAsync(HttpContext http)
     {
-        http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize = 2 * hub.Limits.PacketBytes;
+        http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpMaxRequestBodySizeFeature>()?.MaxRequestBodySize =
+            2 * hub.Limits.PacketBytes;
         byte[] body = await http.Request.BodyAsync(hub);
         body = System.Buffers.Text.Base64.IsValid(body) ? Convert.FromBase64String(System.Text.Encoding.ASCII.GetString(body)) : body;
         if (!new ReceiptVerifier(hub.Client.Cluster.Committee, Ed25519.Instance).TryVerify(body, out VerifiedReceipt? receipt, out RejectReason reason))

@@ -30,7 +30,8 @@ internal sealed class Mailboxes(Hub hub)
         });
     }
 
-    public async Task RequestAsync(HttpContext http, User user, string responder, byte[] body, CancellationToken cancellationToken)
+    public async Task RequestAsync(
+        HttpContext http, User user, string responder, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "timeout");
         Demand(user.MayPublish(InboxOf(responder)), responder);

@@ -71,7 +71,8 @@ internal sealed class Queues(Hub hub)
             ? (first, second)
             : throw new Problem(404, "There is no such route. A job takes ack, nak, term and progress.");
         http.Request.Allow(action == "nak" ? ["delay", "reason"] : action == "term" ? ["reason"] : []);
-        (TimeSpan delay, string? reason) = (http.Request.Time("delay", max: TimeSpan.FromDays(1)) ?? default, http.Request.Text("reason"));
+        (TimeSpan delay, string? reason) =
+            (http.Request.Time("delay", max: TimeSpan.FromDays(1)) ?? default, http.Request.Text("reason"));
         Job job;
         lock (_lock)
         {

@@ -41,7 +41,10 @@ internal static class Requests
         : Quantity.Count(text) is { } number && number >= 1 && number <= max ? (int)number
         : throw new Problem(400, $"The parameter '{name}' must be a number from 1 to {max}.");
 
-    /// <summary>Returns the subject filters. A plus sign is a space in a query, but as a whole level it is meant as the wildcard.</summary>
+    /// <summary>
+    /// Returns the subject filters. A plus sign is a space in a query, but as a whole level it is meant as the
+    /// wildcard.
+    /// </summary>
     public static string[] Filters(this HttpRequest request)
     {
         List<string> filters = [];
@@ -61,7 +64,10 @@ internal static class Requests
 
     public static string? Id(this HttpRequest request) => request.Headers["Idempotency-Key"].ToString().Trim('"') is { Length: > 0 } id ? id : null;
 
-    /// <summary>Receives the body for as long as it makes progress. A large one waits for memory, which it keeps until the answer.</summary>
+    /// <summary>
+    /// Receives the body for as long as it makes progress. A large one waits for memory, which it keeps until the
+    /// answer.
+    /// </summary>
     /// <remarks>The server refuses a body above its limit, by the declared length if there is one.</remarks>
     public static async Task<byte[]> BodyAsync(this HttpRequest request, Hub hub)
     {
@@ -83,7 +89,8 @@ internal static class Requests
         }
         catch (OperationCanceledException) when (!http.RequestAborted.IsCancellationRequested)
         {
-            throw new Problem(503, "The body made no progress for 30 s, or the gateway is stopping. Nothing was done, so try again.");
+            throw new Problem(503,
+                "The body made no progress for 30 s, or the gateway is stopping. Nothing was done, so try again.");
         }
 
         return body.ToArray();

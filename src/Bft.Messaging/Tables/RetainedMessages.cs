@@ -115,7 +115,9 @@ public sealed class RetainedMessages<T>
     }
 
     /// <summary>Captures one name's part of the state, or returns null if it has none.</summary>
-    /// <remarks>The empty name stands for the order of the streams, which <see cref="Restore"/> must get before the other parts.</remarks>
+    /// <remarks>
+    /// The empty name stands for the order of the streams, which <see cref="Restore"/> must get before the other parts.
+    /// </remarks>
     public Lazy<JsonObject>? Snapshot(string name) =>
         name is "" ? Snapshot([], _links.All) : _last.Rows.GetValueOrDefault(name) is { } row ? Snapshot([row], []) : null;
 

@@ -69,7 +69,8 @@ public sealed class FleetTests(ITestOutputHelper output)
         {
             fleet[i]?.Dispose();
             fleet[i] = await RawMqtt.ConnectAsync(gateway, $"device-{i}", isDurable: true, connect =>
-                (connect.WillFlag, connect.WillRetain, connect.WillTopic, connect.WillMessage) = (true, true, StatusOf(i), "offline"u8.ToArray()));
+                (connect.WillFlag, connect.WillRetain, connect.WillTopic, connect.WillMessage) =
+                    (true, true, StatusOf(i), "offline"u8.ToArray()));
             return fleet[i].Answer.IsSessionPresent;
         }
 
@@ -105,11 +106,15 @@ public sealed class FleetTests(ITestOutputHelper output)
 
     private static string StatusOf(int device) => $"site-{device % Topics}/device/{device}/status";
 
-    /// <summary>All devices act at once, as they do after a power failure. One process can only connect a part of them at a time.</summary>
+    /// <summary>
+    /// All devices act at once, as they do after a power failure. One process can only connect a part of them at a
+    /// time.
+    /// </summary>
     private async Task StepAsync(string name, Func<int, Task> act)
     {
         Stopwatch time = Stopwatch.StartNew();
-        ParallelOptions options = new() { MaxDegreeOfParallelism = name.StartsWith("connect", StringComparison.Ordinal) ? 1000 : Devices };
+        ParallelOptions options =
+            new() { MaxDegreeOfParallelism = name.StartsWith("connect", StringComparison.Ordinal) ? 1000 : Devices };
         await Parallel.ForAsync(0, Devices, options, async (i, _) => await act(i));
         output.WriteLine($"{name}: {time.Elapsed.TotalSeconds:0.0} s");
     }

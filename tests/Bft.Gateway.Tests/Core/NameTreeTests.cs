@@ -36,7 +36,8 @@ public sealed class NameTreeTests
 
         string Make(params string[] levels) => string.Join('/', random.GetItems(levels, random.Next(1, 12)));
 
-        static bool Matches(string filter, string name) => !(name[0] == '$' && filter[0] is '+' or '#') && new SubjectFilter(filter).Matches(name);
+        static bool Matches(string filter, string name) =>
+            !(name[0] == '$' && filter[0] is '+' or '#') && new SubjectFilter(filter).Matches(name);
 
         static NameTree<string> Fill(HashSet<string> keys)
         {

@@ -23,7 +23,8 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
         Write(("stays", same, "*"), ("removed", same, "*"), ("rotated", same, "*"), ("narrowed", same, "*"));
         await using LocalGateway gateway = await cluster.StartAsync(
             options => options with { Users = UserFile.Load(path), UsersPath = path, Reload = _reload });
-        RawMqtt[] clients = await Task.WhenAll(new[] { "stays", "removed", "rotated", "narrowed" }.Select(name => ConnectAsync(name, "old")));
+        RawMqtt[] clients = await Task.WhenAll(
+            new[] { "stays", "removed", "rotated", "narrowed" }.Select(name => ConnectAsync(name, "old")));
         await Task.WhenAll(clients.Select(client => client.SubscribeAsync("#")));
         gateway.Http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("removed:old"u8));
         await using Stream events = await gateway.Http.GetStreamAsync($"/topics/{gateway.Name}");
@@ -56,7 +57,8 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
         Assert.Equal((MqttConnectReasonCode.Success, false), (heir.Answer.ReasonCode, heir.Answer.IsSessionPresent));
         Array.ForEach([.. clients, .. again], client => client.Dispose());
 
-        Task<RawMqtt> ConnectAsync(string name, string password) => gateway.ConnectAsync(name, isDurable: true, Login(name, password));
+        Task<RawMqtt> ConnectAsync(string name, string password) =>
+            gateway.ConnectAsync(name, isDurable: true, Login(name, password));
 
         void Write(params (string Name, string Hash, string Read)[] users) => File.WriteAllLines(
             path, ["users:", .. users.Select(user => $"  - {{name: {user.Name}, password: '{user.Hash}', read: ['{user.Read}']}}")]);
@@ -124,7 +126,8 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    private static string Hash(string password) => PasswordHash.Of(Encoding.UTF8.GetBytes(password), PasswordHash.IterationsMin).ToString();
+    private static string Hash(string password) =>
+        PasswordHash.Of(Encoding.UTF8.GetBytes(password), PasswordHash.IterationsMin).ToString();
 
     private static (string Certificate, string Key) Make(string name)
     {

@@ -89,7 +89,8 @@ public sealed class TopicTests(GatewayCluster cluster)
     [Fact]
     public async Task Messages_that_are_deleted_while_the_gateway_is_down_are_reported_after_those_that_it_has()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [new("brief-lost"), .. options.Topics] });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options with { Topics = [new("brief-lost"), .. options.Topics] });
         await SubscribeAsync(gateway, ("hit", "brief-lost/#"), ("spared", $"{gateway.Name}/#"));
         await gateway.PostAsync("/topics/brief-lost", "kept");
         await gateway.StopAsync();

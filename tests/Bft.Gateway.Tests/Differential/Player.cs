@@ -11,7 +11,9 @@ internal sealed class Player(Script script, IMqttServer server, bool isMosquitto
     private readonly ScriptClient[] _clients = [.. Enumerable.Range(0, Script.Clients).Select(
         client => new ScriptClient(server, $"c{script.Seed}-{client}", script.IsV5[client], script.IsDurable[client]))];
 
-    /// <summary>For each client, what was published while it did not read. If its connection ends, copies at QoS 0 may be lost.</summary>
+    /// <summary>
+    /// For each client, what was published while it did not read. If its connection ends, copies at QoS 0 may be lost.
+    /// </summary>
     private readonly HashSet<string>[] _unread = [.. Enumerable.Range(0, Script.Clients).Select(_ => new HashSet<string>())];
     private readonly HashSet<string>[] _unsure = [.. Enumerable.Range(0, Script.Clients).Select(_ => new HashSet<string>())];
     private readonly List<Subscribe> _shared = [];

@@ -12,7 +12,8 @@ internal sealed record Close(int Client, bool IsPolite, Post[] Last) : Step(Clie
 
 internal sealed record Publish(int Client, Post[] Posts) : Step(Client);
 
-internal sealed record Subscribe(int Client, string Filter, int Qos, bool NoLocal, bool KeepsFlag, int RetainHandling, uint Id) : Step(Client);
+internal sealed record Subscribe(
+    int Client, string Filter, int Qos, bool NoLocal, bool KeepsFlag, int RetainHandling, uint Id) : Step(Client);
 
 internal sealed record Unsubscribe(int Client, string Filter) : Step(Client);
 

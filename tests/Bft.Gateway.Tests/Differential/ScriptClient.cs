@@ -117,7 +117,8 @@ internal sealed class ScriptClient(IMqttServer server, string id, bool isV5, boo
         if (post.HasProperties && isV5)
         {
             (packet.ContentType, packet.ResponseTopic, packet.CorrelationData) = ("text/plain", "answers/é", [0, 255]);
-            packet.UserProperties = [TestMessages.Property("b", post.Text), TestMessages.Property("a", ""), TestMessages.Property("b", "€")];
+            packet.UserProperties =
+                [TestMessages.Property("b", post.Text), TestMessages.Property("a", ""), TestMessages.Property("b", "€")];
         }
 
         return packet;

@@ -63,7 +63,8 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         await using Client.BftClient other = cluster.Witnesses.Connect("other");
         for (int i = 0; i < 10; i++)
         {
-            await using Client.Publisher publisher = await other.OpenPublisherAsync(new(gateway.Name), new() { KeepJournal = false });
+            await using Client.Publisher publisher =
+                await other.OpenPublisherAsync(new(gateway.Name), new() { KeepJournal = false });
             await publisher.PublishAsync(TestMessages.Of("", $"{i}"));
         }
 
@@ -97,12 +98,14 @@ public sealed class EventStreamTests(GatewayCluster cluster)
     {
         await using LocalGateway gateway = await cluster.StartAsync();
         string folder = Directory.CreateTempSubdirectory("bft-nginx-").FullName;
-        string temporary = string.Concat(new[] { "client_body", "proxy", "fastcgi", "uwsgi", "scgi" }.Select(kind => $"{kind}_temp_path {kind}; "));
+        string temporary = string.Concat(
+            new[] { "client_body", "proxy", "fastcgi", "uwsgi", "scgi" }.Select(kind => $"{kind}_temp_path {kind}; "));
         await File.WriteAllTextAsync($"{folder}/conf", $$"""
             daemon off; master_process off; pid pid; events {}
             http { access_log off; {{temporary}} server { listen unix:{{folder}}/socket; location / { proxy_pass {{gateway.Http.BaseAddress}}; } } }
             """);
-        using System.Diagnostics.Process nginx = System.Diagnostics.Process.Start("nginx", ["-p", folder, "-e", "log", "-c", "conf"]);
+        using System.Diagnostics.Process nginx =
+            System.Diagnostics.Process.Start("nginx", ["-p", folder, "-e", "log", "-c", "conf"]);
         try
         {
             await gateway.PostAsync($"/topics/{gateway.Name}", "one");

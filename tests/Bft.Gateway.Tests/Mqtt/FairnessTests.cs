@@ -38,7 +38,8 @@ public sealed class FairnessTests(GatewayCluster cluster)
     [Fact]
     public async Task A_new_filter_does_not_match_the_backlog_of_its_session_even_after_a_restart()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
         using (RawMqtt slow = await gateway.ConnectAsync("reader", isDurable: true, connect => connect.ReceiveMaximum = 1))
         {
             await slow.SubscribeAsync($"{gateway.Name}/a");
@@ -62,7 +63,8 @@ public sealed class FairnessTests(GatewayCluster cluster)
     public async Task A_hub_with_thousands_of_filters_gets_more_retained_messages_than_its_queue_holds()
     {
         const int Count = 3000;
-        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 64 << 10 } });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 64 << 10 } });
         await gateway.PublishAsOtherAsync([.. Enumerable.Range(0, Count).Select(i => Of($"{i}/state", $"{i}", "mqtt-retain=1"))]);
         await gateway.RestartAsync();
         using RawMqtt hub = await gateway.ConnectAsync("hub", isDurable: true);

@@ -97,7 +97,8 @@ public sealed class OrderTests(GatewayCluster cluster)
         foreach (string[] part in texts.Chunk(200))
         {
             using RawMqtt device = await gateway.ConnectAsync("device", change: Will(gateway.Name, "offline"));
-            await device.SendAsync([.. part.Select(text => RawMqtt.Publish(gateway.Name, text, 0, 0)), new MqttDisconnectPacket()]);
+            await device.SendAsync(
+                [.. part.Select(text => RawMqtt.Publish(gateway.Name, text, 0, 0)), new MqttDisconnectPacket()]);
         }
 
         Assert.Equal(texts, await watcher.TakeAsync(texts.Length));
@@ -240,7 +241,8 @@ public sealed class OrderTests(GatewayCluster cluster)
     [Fact]
     public async Task A_retained_message_does_not_overtake_the_older_values_in_a_backlog()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
         using RawMqtt reader = await gateway.ConnectAsync("reader", change: connect => connect.ReceiveMaximum = 1);
         await reader.SubscribeAsync(gateway.Name);
         string[] values = ["1", "2", "3", "4", "5"];

@@ -64,7 +64,8 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
             BaseAddress = new Uri(addresses["http"].Value),
         };
 
-        MatchCollection Starts() => Regex.Matches(Log, @"(?:ready|Listening) on (?<http>\S+) and mqtts?://127.0.0.1:(?<mqtt>\d+)");
+        MatchCollection Starts() =>
+            Regex.Matches(Log, @"(?:ready|Listening) on (?<http>\S+) and mqtts?://127.0.0.1:(?<mqtt>\d+)");
     }
 
     public async Task StopAsync()

@@ -52,7 +52,8 @@ internal sealed class RawMqtt(bool isV5) : IDisposable
 
     public Task SendAsync(MqttPacket packet) => SendAsync(_formatter.Encode(packet).ToArray());
 
-    public Task SendAsync(IEnumerable<MqttPacket> packets) => SendAsync(packets.SelectMany(one => _formatter.Encode(one).ToArray()).ToArray());
+    public Task SendAsync(IEnumerable<MqttPacket> packets) =>
+        SendAsync(packets.SelectMany(one => _formatter.Encode(one).ToArray()).ToArray());
 
     public async Task SendAsync(byte[] bytes) => await _socket.GetStream().WriteAsync(bytes, _deadline.Token);
 

@@ -7,7 +7,9 @@ namespace Bft.Gateway;
 /// <summary>Something that changes more often than it needs to be saved.</summary>
 internal interface ISaved
 {
-    /// <summary>Puts its present values into the store. It is called under the lock, and the values must not change afterwards.</summary>
+    /// <summary>
+    /// Puts its present values into the store. It is called under the lock, and the values must not change afterwards.
+    /// </summary>
     void Save();
 }
 
@@ -66,7 +68,9 @@ internal sealed class StateStore(string folder, ILogger log) : IDisposable
         _loaded = values.ToLookup(pair => pair.Key.Split('/', 2)[0], StringComparer.Ordinal);
     }
 
-    /// <summary>Passes each saved value of a kind with its key to a function. One that is refused with an exception is deleted.</summary>
+    /// <summary>
+    /// Passes each saved value of a kind with its key to a function. One that is refused with an exception is deleted.
+    /// </summary>
     public void Load<T>(string kind, Action<string, T> restore)
     {
         foreach ((string name, ReadOnlyMemory<byte> json) in _loaded![kind])

@@ -23,7 +23,8 @@ internal sealed class Version1Files(string folder, ILogger log)
         {
             try
             {
-                T saved = JsonSerializer.Deserialize<T>(File.ReadAllBytes(path), StateLog.Json) ?? throw new FormatException("It is null.");
+                T saved = JsonSerializer.Deserialize<T>(File.ReadAllBytes(path), StateLog.Json)
+                    ?? throw new FormatException("It is null.");
                 if (isWanted?.Invoke(saved) ?? !AreOutdated)
                 {
                     restore(saved);
@@ -35,7 +36,8 @@ internal sealed class Version1Files(string folder, ILogger log)
 
                 _moved.Add(path);
             }
-            catch (Exception error) when (error is JsonException or FormatException or ArgumentException or InvalidOperationException)
+            catch (Exception error)
+                when (error is JsonException or FormatException or ArgumentException or InvalidOperationException)
             {
                 log.Damaged(path);
                 File.Move(path, path + ".damaged", overwrite: true);

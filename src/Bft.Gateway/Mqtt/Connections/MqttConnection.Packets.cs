@@ -121,7 +121,9 @@ internal sealed partial class MqttConnection
         _broker.Resume(_client, answer);
     }
 
-    /// <summary>Waits until the client's own messages, and all that any client had acknowledged, have reached their subscribers.</summary>
+    /// <summary>
+    /// Waits until the client's own messages, and all that any client had acknowledged, have reached their subscribers.
+    /// </summary>
     private async Task SettleAsync(List<string> filters, bool needsReady)
     {
         if (filters.Count > 2L * _hub.Limits.SessionSubscriptions)
@@ -173,7 +175,8 @@ internal sealed partial class MqttConnection
         int open = unreleased + (qos == 1 ? Interlocked.Increment(ref _unacknowledged) : _unacknowledged + (original is null ? 1 : 0));
         if (_codec.IsV5 && qos > 0 && open > Limits.InFlight)
         {
-            throw new MqttRefusal(Reason.ReceiveMaximumExceeded, $"The client has more than {Limits.InFlight} messages in flight.");
+            throw new MqttRefusal(
+                Reason.ReceiveMaximumExceeded, $"The client has more than {Limits.InFlight} messages in flight.");
         }
 
         _pipeline ??= new(_hub, _client.Predecessor, OnPublished, OnFailed, _publishing.Token);
@@ -256,5 +259,6 @@ internal sealed partial class MqttConnection
 
     private void OnFailed(Exception error) => End(new MqttRefusal(Reason.UnspecifiedError, error.Message));
 
-    private readonly record struct Ack(ushort PacketId, int Qos, Reason Reason = default, string? Text = null, MqttSession? Session = null);
+    private readonly record struct Ack(
+        ushort PacketId, int Qos, Reason Reason = default, string? Text = null, MqttSession? Session = null);
 }

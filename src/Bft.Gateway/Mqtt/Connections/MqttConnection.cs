@@ -80,7 +80,9 @@ internal sealed partial class MqttConnection : IDisposable
 
     private void End(MqttRefusal? refusal) => _broker.End(_client, refusal);
 
-    /// <summary>The client's last messages and its DISCONNECT may still be arriving, so reading goes on until the input pauses.</summary>
+    /// <summary>
+    /// The client's last messages and its DISCONNECT may still be arriving, so reading goes on until the input pauses.
+    /// </summary>
     private void Leave(MqttRefusal reason)
     {
         if (!_client.IsAccepted)
@@ -248,7 +250,10 @@ internal sealed partial class MqttConnection : IDisposable
         }
     }
 
-    /// <summary>Discards what a refused client still sends. Closing at once would reset the connection before it reads the reason.</summary>
+    /// <summary>
+    /// Discards what a refused client still sends. Closing at once would reset the connection before it reads the
+    /// reason.
+    /// </summary>
     private async Task LingerAsync(CancellationToken cancellationToken)
     {
         if (_unread is { } end)
@@ -288,7 +293,8 @@ internal sealed partial class MqttConnection : IDisposable
             Reason.UnsupportedVersion => MqttConnectReturnCode.ConnectionRefusedUnacceptableProtocolVersion,
             Reason.InvalidClientId => MqttConnectReturnCode.ConnectionRefusedIdentifierRejected,
             Reason.BadPassword => MqttConnectReturnCode.ConnectionRefusedBadUsernameOrPassword,
-            Reason.NotAuthorized or Reason.InvalidName or Reason.ImplementationSpecific => MqttConnectReturnCode.ConnectionRefusedNotAuthorized,
+            Reason.NotAuthorized or Reason.InvalidName or Reason.ImplementationSpecific =>
+                MqttConnectReturnCode.ConnectionRefusedNotAuthorized,
             Reason.ServerUnavailable or Reason.QuotaExceeded => MqttConnectReturnCode.ConnectionRefusedServerUnavailable,
             _ => null,
         };
@@ -305,5 +311,6 @@ internal sealed partial class MqttConnection : IDisposable
         }
     }
 
-    private static string TextOf(MqttRefusal refusal) => Protocol.Model.PlainText.Escape(refusal.Message[..Math.Min(refusal.Message.Length, 400)]);
+    private static string TextOf(MqttRefusal refusal) =>
+        Protocol.Model.PlainText.Escape(refusal.Message[..Math.Min(refusal.Message.Length, 400)]);
 }

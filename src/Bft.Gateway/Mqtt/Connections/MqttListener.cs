@@ -65,7 +65,8 @@ internal sealed class MqttListener : IDisposable
         {
             if (Volatile.Read(ref _connections) > _connectionsMax)
             {
-                throw new AuthenticationException($"The gateway has {_connectionsMax} MQTT connections. Raise --limit connections.");
+                throw new AuthenticationException(
+                    $"The gateway has {_connectionsMax} MQTT connections. Raise --limit connections.");
             }
 
             await using Stream stream = await OpenAsync(socket);
@@ -76,7 +77,8 @@ internal sealed class MqttListener : IDisposable
             await MqttConnection.ServeAsync(_broker, new(input, output, address)
             {
                 HasInput = () => HasInput(socket),
-                StopInput = OperatingSystem.IsLinux() ? () => Sockets.IfOpen(() => socket.Shutdown(SocketShutdown.Receive)) : null,
+                StopInput = OperatingSystem.IsLinux() ? () =>
+                    Sockets.IfOpen(() => socket.Shutdown(SocketShutdown.Receive)) : null,
                 Close = stream.Dispose,
             });
         }

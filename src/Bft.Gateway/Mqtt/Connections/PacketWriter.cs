@@ -8,7 +8,8 @@ namespace Bft.Gateway;
 
 /// <summary>A delivery as it was when it was taken. It is written without the lock, while a takeover may change the delivery.</summary>
 internal readonly record struct Sending(
-    Entry Entry, int Qos, ushort PacketId = 0, bool IsRetained = false, bool IsRepeat = false, List<uint>? SubscriptionIds = null);
+    Entry Entry, int Qos, ushort PacketId = 0, bool IsRetained = false, bool IsRepeat =
+        false, List<uint>? SubscriptionIds = null);
 
 /// <summary>Writes one connection's answers and messages. It takes messages only as fast as the client reads them.</summary>
 internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter output, Action onDrained)

@@ -48,7 +48,8 @@ internal sealed class Backlog : ISaved
 
     public void End(string filter) => _queue.Router.Positions -= _starts.Remove(filter) ? 1 : 0;
 
-    public bool IsBefore(Filter filter, Entry entry) => _starts.GetValueOrDefault(filter.Text)?.Covers(entry.Position.Stream, entry.After) == true;
+    public bool IsBefore(Filter filter, Entry entry) =>
+        _starts.GetValueOrDefault(filter.Text)?.Covers(entry.Position.Stream, entry.After) == true;
 
     public void OnChanged()
     {

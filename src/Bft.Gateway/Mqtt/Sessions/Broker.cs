@@ -3,7 +3,9 @@ using MQTTnet.Protocol;
 
 namespace Bft.Gateway;
 
-/// <summary>Owns all MQTT sessions with their subscriptions, groups and wills. Connections reach them through it. Thread-safe.</summary>
+/// <summary>
+/// Owns all MQTT sessions with their subscriptions, groups and wills. Connections reach them through it. Thread-safe.
+/// </summary>
 internal sealed class Broker
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
@@ -31,7 +33,8 @@ internal sealed class Broker
         hub.OnGap += _router.OnGap;
         hub.Access.Changed += OnUsersChanged;
 
-        void Gauge(string name, Func<long> read, string text) => hub.Monitoring.Meter.CreateObservableGauge(name, read, description: text);
+        void Gauge(string name, Func<long> read, string text) =>
+            hub.Monitoring.Meter.CreateObservableGauge(name, read, description: text);
     }
 
     public Hub Hub { get; }
@@ -70,11 +73,13 @@ internal sealed class Broker
 
     /// <summary>Gives a connection its session. The task completes when the disk agrees with the answer.</summary>
     /// <exception cref="MqttRefusal">The session belongs to another user, or there are too many.</exception>
-    public (bool IsPresent, Task Saved) Connect(Attachment client, string clientId, bool isClean, uint expiry, int window, Will? will)
+    public (bool IsPresent, Task Saved) Connect(
+        Attachment client, string clientId, bool isClean, uint expiry, int window, Will? will)
     {
         using (Hub.State.Enter())
         {
-            User user = client.User = Hub.Access.Renew(client.User) ?? throw new MqttRefusal(Reason.BadPassword, "The user has just been changed.");
+            User user = client.User = Hub.Access.Renew(client.User)
+                ?? throw new MqttRefusal(Reason.BadPassword, "The user has just been changed.");
             MqttSession? old = client.IsEnded ? throw new OperationCanceledException() : _sessions.GetValueOrDefault(clientId);
             if (old is null ? _sessions.Count >= Hub.Limits.Sessions : !MayTake(old, user))
             {
@@ -151,7 +156,10 @@ internal sealed class Broker
         }
     }
 
-    /// <summary>Returns the mark for No Local, the wait of the unreleased message with this identifier, and how many are unreleased.</summary>
+    /// <summary>
+    /// Returns the mark for No Local, the wait of the unreleased message with this identifier, and how many are
+    /// unreleased.
+    /// </summary>
     public (byte[]? Origin, Task? Original, int Unreleased)? BeforePublish(Attachment client, ushort packetId)
     {
         using (Hub.State.Enter())
@@ -211,7 +219,10 @@ internal sealed class Broker
         }
     }
 
-    /// <summary>Applies a DISCONNECT packet, which may change the expiry. The task completes when its will is gone from the disk.</summary>
+    /// <summary>
+    /// Applies a DISCONNECT packet, which may change the expiry. The task completes when its will is gone from the
+    /// disk.
+    /// </summary>
     public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => Hub.State.Locked(() =>
     {
         if (client.Session is not { } session)

@@ -94,14 +94,16 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         }
         else
         {
-            router.Hub.Monitoring.OnDropped(feed.Topic, "too many sessions are behind in too many topics. Raise --limit subscriptions.");
+            router.Hub.Monitoring.OnDropped(
+                feed.Topic, "too many sessions are behind in too many topics. Raise --limit subscriptions.");
             OnGap();
         }
 
         wake();
     }
 
-    public Backlog FallBehind(TopicFeed feed, Cursor position) => (_backlogs ??= [])[feed.Topic] = new Backlog(this, feed, position);
+    public Backlog FallBehind(TopicFeed feed, Cursor position) =>
+        (_backlogs ??= [])[feed.Topic] = new Backlog(this, feed, position);
 
     /// <summary>Takes a message back that was not acknowledged, or that was saved. It comes before all that waits.</summary>
     public void Return(Outgoing outgoing)

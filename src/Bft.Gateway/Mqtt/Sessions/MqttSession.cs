@@ -2,7 +2,9 @@ using System.Security.Cryptography;
 
 namespace Bft.Gateway;
 
-/// <summary>What the gateway knows of one MQTT client, and which messages it has in flight. Callers must hold the state's lock.</summary>
+/// <summary>
+/// What the gateway knows of one MQTT client, and which messages it has in flight. Callers must hold the state's lock.
+/// </summary>
 internal sealed class MqttSession : ISaved
 {
     public const string Kind = "session";
@@ -58,7 +60,8 @@ internal sealed class MqttSession : ISaved
     /// <summary>Whether messages are lost, and the client has all that came before them.</summary>
     public bool IsLost => Queue is { HasGap: true, IsEmpty: true } && _inFlight.Count == 0 && _assigned.Count == 0;
 
-    public bool HasRoomForShared => Client is not null && !Queue.HasGap && HasRoom && _shared < Math.Min(_window, Limits.SharedInFlight);
+    public bool HasRoomForShared =>
+        Client is not null && !Queue.HasGap && HasRoom && _shared < Math.Min(_window, Limits.SharedInFlight);
 
     private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Math.Min(Limits.InFlightBytes, Queue.Allowance);
 
@@ -177,7 +180,10 @@ internal sealed class MqttSession : ISaved
         return true;
     }
 
-    /// <remarks>A connected client may reuse an identifier at once. If it were saved, a crash would make its new message a repeat.</remarks>
+    /// <remarks>
+    /// A connected client may reuse an identifier at once. If it were saved, a crash would make its new message a
+    /// repeat.
+    /// </remarks>
     public void Save() => State.Put(Kind, ClientId, new Saved(
         User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin,
         [.. Unreleased.Where(message => Client is null && message.Value.IsCompletedSuccessfully).Select(message => message.Key)]));

@@ -100,7 +100,8 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         {
             Message message = entry.Message;
             Hub.State.Put(MessageKind, KeyOf(entry.SavedAs = Hub.NextNumber()), new SavedMessage(
-                entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers ?? [], message.Payload));
+                entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers
+                    ?? [], message.Payload));
         }
 
         _isSaved = true;
@@ -116,7 +117,8 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         queue.Router.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
     }
 
-    internal sealed record Saved(string Queue, long Message, int Qos, bool IsRetained, bool IsRepeat, uint[]? SubscriptionIds, ushort PacketId);
+    internal sealed record Saved(
+        string Queue, long Message, int Qos, bool IsRetained, bool IsRepeat, uint[]? SubscriptionIds, ushort PacketId);
 
     internal sealed record SavedMessage(
         string Topic, string Publisher, string Subject, string ContentType, IReadOnlyList<MessageHeader> Headers, ReadOnlyMemory<byte> Payload);

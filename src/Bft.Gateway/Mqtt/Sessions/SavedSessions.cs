@@ -16,7 +16,8 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     {
         _hub.State.Load<MqttSession.Saved>(MqttSession.Kind, (clientId, saved) =>
         {
-            MqttSession session = Add(clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
+            MqttSession session = Add(
+                clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
             Array.ForEach(saved.Unreleased, id => session.Unreleased[id] = Task.CompletedTask);
         });
         _hub.State.Load<Filter>(Subscriptions.Kind, (key, filter) => subscriptions.Add(
@@ -124,7 +125,8 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     private void Migrate()
     {
         Dictionary<string, Cursor[]> groups = new(StringComparer.Ordinal);
-        _hub.State.Old.Load<Version1Group>(SharedGroup.Kind, saved => groups[saved.Filter.GroupKey] = [.. saved.Cursors.Select(Cursors.Parse)]);
+        _hub.State.Old.Load<Version1Group>(
+            SharedGroup.Kind, saved => groups[saved.Filter.GroupKey] = [.. saved.Cursors.Select(Cursors.Parse)]);
         _hub.State.Old.Load<Version1Session>(MqttSession.Kind, saved =>
         {
             Cursor[] positions = [.. saved.Cursors.Select(Cursors.Parse)];

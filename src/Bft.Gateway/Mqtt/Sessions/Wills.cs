@@ -3,7 +3,10 @@ using Bft.Client;
 
 namespace Bft.Gateway;
 
-/// <summary>Publishes wills, each after its connection's messages and before those of the next. Callers must hold the state's lock.</summary>
+/// <summary>
+/// Publishes wills, each after its connection's messages and before those of the next. Callers must hold the state's
+/// lock.
+/// </summary>
 /// <remarks>A will stays saved until it is certified, so neither a crash nor a lost quorum leaves a dead device "online".</remarks>
 internal sealed class Wills(Hub hub, MessageMap messages)
 {
@@ -19,7 +22,8 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     public void Load(Func<string, bool> hasSession)
     {
         List<Will> saved = [];
-        hub.State.Load<Will>(Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key), IsLeftOver = true }));
+        hub.State.Load<Will>(
+            Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key), IsLeftOver = true }));
         foreach (Will will in saved.OrderBy(will => will.Number))
         {
             Send(will.ClientId);
@@ -67,7 +71,8 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         return will is not null;
     }
 
-    public void SendDue() => _delayed.Values.Where(will => will.DueAt <= DateTimeOffset.UtcNow).ToList().ForEach(will => Send(will.ClientId));
+    public void SendDue() =>
+        _delayed.Values.Where(will => will.DueAt <= DateTimeOffset.UtcNow).ToList().ForEach(will => Send(will.ClientId));
 
     public void Send(string clientId)
     {
@@ -94,7 +99,8 @@ internal sealed class Wills(Hub hub, MessageMap messages)
 
     private void Delay(Will will)
     {
-        Will due = _delayed[will.ClientId] = will with { DueAt = will.DueAt ?? DateTimeOffset.UtcNow.AddSeconds(will.DelaySeconds) };
+        Will due = _delayed[will.ClientId] =
+            will with { DueAt = will.DueAt ?? DateTimeOffset.UtcNow.AddSeconds(will.DelaySeconds) };
         if (will.DelaySeconds > 0)
         {
             Register(due);
@@ -152,7 +158,8 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
         catch (Exception error) when (hub.Writer.OnFailed(error))
         {
-            hub.Monitoring.OnRefused($"'{will.ClientId}'", $"Its will is not published yet, and will be tried again. {error.Message}");
+            hub.Monitoring.OnRefused(
+                $"'{will.ClientId}'", $"Its will is not published yet, and will be tried again. {error.Message}");
             await Task.Delay(RetryDelay, hub.Stopped);
             return false;
         }
