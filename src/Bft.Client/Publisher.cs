@@ -39,6 +39,10 @@ public sealed class Publisher : IPublisher
     /// <remarks>Without it, an application that has no message in flight learns of a failure only at its next send.</remarks>
     public Task Completion => _loop.Completion;
 
+    /// <summary>Gives true once all that an earlier publisher has left in the journal is certified.</summary>
+    /// <remarks>It gives false if the publisher ends or begins a new stream before that. Their fate is then unknown.</remarks>
+    public Task<bool> Resumed => _loop.Resumed;
+
     /// <inheritdoc cref="IPublisher.SendAsync"/>
     public ValueTask<PublishTicket> SendAsync(in Message message, CancellationToken cancellationToken = default) => AcceptAsync(message, _options.KeepReceipts, cancellationToken);
 

@@ -24,6 +24,7 @@ internal static class GatewayHost
         NodeLog LogTo(TextWriter output) => new(output, null, options.LogFormat, options.LogLevel) { Process = "gateway" };
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
         using Monitoring monitoring = new(LogTo(lines));
+        options.OnLogOpened?.Invoke(monitoring.Log);
         await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using CancellationTokenSource stopped = new(), saved = new();
@@ -45,6 +46,7 @@ internal static class GatewayHost
             await Task.WhenAll(loops);
             await stopped.CancelAsync();
             await Task.WhenAll(hub.Publishers.DisposeAsync().AsTask(), hub.Topics.WhenStoppedAsync(), api.Queues.CloseAsync());
+            await broker.SaveUnfinishedAsync(StopWait);
             await saved.CancelAsync();
             await saving;
         }
@@ -61,6 +63,7 @@ internal static class GatewayHost
             hub.State.Open();
             hub.Retained.Load();
             hub.Topics.Load();
+            hub.Unfinished.Load();
             Broker broker = new(hub);
             HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, new(input, output, address)));
             hub.Topics.Start();

@@ -56,6 +56,9 @@ internal sealed record GatewayOptions
 
     public required TextWriter Log { get; init; }
 
+    /// <summary>Is given the log as soon as it is open.</summary>
+    public Action<ILogger>? OnLogOpened { get; init; }
+
     public LogFormat LogFormat { get; init; }
 
     public LogLevel LogLevel { get; init; } = LogLevel.Information;

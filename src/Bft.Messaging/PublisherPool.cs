@@ -28,6 +28,10 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     public Task OpenAsync(Topic topic, CancellationToken cancellationToken = default) =>
         UseAsync(topic, default, static (_, _, _) => ValueTask.FromResult(true), cancellationToken).AsTask();
 
+    /// <summary>Opens a topic's publisher, and waits for its <see cref="Publisher.Resumed"/>.</summary>
+    public Task<bool> ResumeAsync(Topic topic, CancellationToken cancellationToken = default) => UseAsync<bool>(
+        topic, default, static (publisher, _, token) => new(publisher.Resumed.WaitAsync(token)), cancellationToken).AsTask();
+
     /// <inheritdoc cref="IPublisher.PublishAsync"/>
     public Task<PublishedMessage> PublishAsync(Topic topic, Message message, CancellationToken cancellationToken = default) =>
         UseAsync(topic, message, static (publisher, one, token) => publisher.PublishAsync(one, token), cancellationToken).AsTask();

@@ -97,7 +97,7 @@ public sealed class WitnessWatchTests : IDisposable
         Session session = new(new RootCommand { Options.Json, Options.Quiet }.Parse(["--quiet"]), _interruption);
         WitnessWatch watch = new(session, _cluster.Folder.Load(), new EvidenceFolder(_cluster["evidence"]))
         {
-            NoteOutage = text => _notes.Add(text.ToString()),
+            Log = (level, text) => _notes.AddRange(level == Microsoft.Extensions.Logging.LogLevel.Warning ? [text] : []),
         };
         foreach (int witness in Enumerable.Range(0, 4))
         {

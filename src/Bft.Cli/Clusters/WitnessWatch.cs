@@ -4,6 +4,7 @@ using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.ServiceDefaults;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Cli.Clusters;
 
@@ -38,8 +39,8 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Is told, on any thread, what retention took from a subscription.</summary>
     public Action<SlotsSkipped> OnSkipped { get; set; } = static _ => { };
 
-    /// <summary>Prints that a witness was lost, or why it still is.</summary>
-    public Action<TerminalText> NoteOutage { get; init; } = session.Note;
+    /// <summary>Takes the notices in place of standard error, for a command that has a log.</summary>
+    public Action<LogLevel, string>? Log { get; set; }
 
     /// <summary>On any thread.</summary>
     public void On(ClientNotice notice)
@@ -53,7 +54,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 _outages.TryRemove(reached.Witness.Value, out _);
                 if (_problems.TryRemove(reached.Witness.Value, out _))
                 {
-                    session.Note($"Connected to witness {reached.Witness.Value} again.");
+                    Note(LogLevel.Information, $"Connected to witness {reached.Witness.Value} again.");
                 }
 
                 break;
@@ -62,7 +63,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 _answering.Clear();
                 _problems.Clear();
                 _outages.Clear();
-                session.Note($"The committee has changed. Epoch {Cluster.Committee.Epoch.Value} has the witnesses {string.Join(", ", Cluster.Committee.Members)}.");
+                Note(
+                    LogLevel.Information,
+                    $"The committee has changed. Epoch {Cluster.Committee.Epoch.Value} has the witnesses {string.Join(", ", Cluster.Committee.Members)}.");
                 break;
             case WitnessLost { IsReached: true }:
                 break;
@@ -70,47 +73,50 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 OnLost(lost.Witness.Value, lost.Reason);
                 break;
             case WrongPin wrong when IsNews(_wrongPins, wrong.Witness.Value, wrong.Seen.ToString()):
-                NoteOutage(
+                Note(
+                    LogLevel.Warning,
                     $"Witness {wrong.Witness.Value} presented a TLS key with pin {wrong.Seen}, but cluster.yaml expects "
                     + $"{wrong.Expected}. Either its key was replaced and cluster.yaml needs the new pin, "
                     + "or the connection is being intercepted.");
                 break;
             case SocketPassedOver passed:
-                session.Note(
+                Note(
+                    LogLevel.Warning,
                     $"Connecting to witness {passed.Witness.Value} over TCP because its Unix socket {passed.Path} "
                     + $"cannot be used: {passed.Reason}");
                 break;
             case WitnessMisbehaved misbehaved:
-                session.Note($"Witness {misbehaved.Witness.Value} misbehaved: {misbehaved.What}");
+                Note(LogLevel.Warning, $"Witness {misbehaved.Witness.Value} misbehaved: {misbehaved.What}");
                 break;
             case WitnessesAsked asked:
-                session.Note(
+                Note(
+                    LogLevel.Warning,
                     "Waiting for the witnesses to report this publisher's earlier batches before publishing: "
                     + $"{asked.Answers} of the required {asked.Needed} have answered.");
                 break;
             case IncarnationOpened { IsAfterReset: true } opened:
-                Session.Warn(opened.Why);
+                Warn(opened.Why);
                 break;
             case WitnessesNotAcknowledging stalled:
                 _notAcknowledging = stalled;
                 break;
             case JournalTrouble trouble:
-                session.Note(trouble.What);
+                Note(LogLevel.Warning, trouble.What);
                 break;
             case ClockAhead ahead:
                 _holdingBack[ahead.Witness.Value] = ahead;
                 break;
             case SlotsSkipped skipped:
-                Session.Warn(
+                Warn(
                     $"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of stream {skipped.Stream}: "
                     + "the witnesses no longer retain them.");
                 OnSkipped(skipped);
                 break;
             case EndUnconfirmed end:
-                Session.Warn(end.Description);
+                Warn(end.Description);
                 break;
             case EvidenceSeen seen:
-                session.Note($"Found evidence of a fault: {seen.Evidence}. {evidence.SaveAndDescribe(seen.Evidence)}");
+                Note(LogLevel.Warning, $"Found evidence of a fault: {seen.Evidence}. {evidence.SaveAndDescribe(seen.Evidence)}");
                 break;
             default:
                 break;
@@ -147,6 +153,31 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private static bool IsNews(ConcurrentDictionary<int, FailureCauses> causes, int witness, string reason) =>
         causes.GetOrAdd(witness, static _ => new FailureCauses()).IsNews(reason, Environment.TickCount64);
 
+    private void Note(LogLevel level, TerminalText text)
+    {
+        if (Log is { } log)
+        {
+            log(level, text.ToString());
+        }
+        else
+        {
+            session.Note(text);
+        }
+    }
+
+    /// <summary>Reports a loss, which --quiet does not hide.</summary>
+    private void Warn(TerminalText text)
+    {
+        if (Log is { } log)
+        {
+            log(LogLevel.Warning, text.ToString());
+        }
+        else
+        {
+            Session.Warn(text);
+        }
+    }
+
     /// <summary>The library reports each dial that fails. A person wants to know of the loss, and of each new cause.</summary>
     private void OnLost(int witness, string reason)
     {
@@ -154,7 +185,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         if ((wasAnswering || _outages.ContainsKey(witness)) && IsNews(_outages, witness, reason))
         {
             string what = wasAnswering ? $"Lost the connection to witness {witness}" : $"Witness {witness} is still unavailable";
-            NoteOutage($"{what}: {Sentence(reason)}");
+            Note(LogLevel.Warning, $"{what}: {Sentence(reason)}");
         }
 
         _problems[witness] = reason;

@@ -110,6 +110,7 @@ internal static class GatewayCommand
             HasPublisherProperty = !session.Get(NoPublisher),
             Collector = HostOptions.CollectorOf(session),
             Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),
+            OnLogOpened = log => connection.Watch.Log = log.WitnessNotice,
             LogFormat = session.IsJson ? LogFormat.Json : NodeCommand.FormatOf(session),
             LogLevel = NodeCommand.LevelOf(session),
         };

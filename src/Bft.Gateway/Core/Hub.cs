@@ -27,6 +27,7 @@ internal sealed class Hub : IDisposable
         CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
         Publishers = new PublisherPool(Client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, CallsForTopics);
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
+        Unfinished = new UnfinishedTopics(this);
     }
 
     public BftClient Client => Bus.Client;
@@ -52,6 +53,8 @@ internal sealed class Hub : IDisposable
     public PublisherPool Publishers { get; }
 
     public TopicWriter Writer { get; }
+
+    public UnfinishedTopics Unfinished { get; }
 
     public RecentMessages.Budget RecentBudget { get; } = new();
 

@@ -106,6 +106,7 @@ internal sealed class PublishPipeline<TAck>
             }
             else if (item.Publication is { } lost && item.Certified?.IsCompletedSuccessfully != true)
             {
+                _hub.Unfinished.OnAbandoned(lost.Topic);
                 _hub.Monitoring.OnDropped(lost.Topic, "its connection ended before it was certified, and it may never be.");
             }
         }

@@ -86,6 +86,9 @@ internal static partial class GatewayLog
     [LoggerMessage(727, LogLevel.Error, "The last progress of the group {Group} was not saved: {Reason}")]
     public static partial void ProgressNotSaved(this ILogger log, string group, string reason);
 
+    [LoggerMessage(EventId = 728, Message = "{Notice}")]
+    public static partial void WitnessNotice(this ILogger log, LogLevel level, string notice);
+
     [LoggerMessage(730, LogLevel.Error, "Internal error. Please report it.")]
     public static partial void Defect(this ILogger log, Exception error);
 }

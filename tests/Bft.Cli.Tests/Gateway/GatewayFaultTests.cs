@@ -50,7 +50,9 @@ public sealed class GatewayFaultTests
         await late.ReadAsync<MqttPubAckPacket>();
 
         gateway.Process.Terminate();
-        Assert.Equal(0, (await gateway.Process.EndAsync()).ExitCode);
+        BftResult result = await gateway.Process.EndAsync();
+        Assert.Equal((0, ""), (result.ExitCode, result.Error));
+        Assert.Contains("warning[728]: Lost the connection to witness 2", result.Output, StringComparison.Ordinal);
 
         async Task TakeAsync(RawMqtt reader)
         {

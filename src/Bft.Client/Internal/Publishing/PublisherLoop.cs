@@ -34,6 +34,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private readonly Predicate<int> _fits;
     private readonly PublisherInput _onWoken;
     private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<bool> _resumed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Slot? _lastInJournal;
     private SendQueue?[] _queues = []; // by index
     private PublishException? _end;
     private (JournalCommit Commit, Task Done)? _flushing;
@@ -56,6 +58,11 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _driver = new PublisherDriver(
             committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal, () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this);
         _fits = length => _driver.WhyMustWait(length) is null;
+        _lastInJournal = _driver.Uncovered.LastOrDefault()?.Reference.Slot;
+        if (_lastInJournal is null)
+        {
+            _resumed.SetResult(true);
+        }
     }
 
     /// <summary>One per witness, in the order of their index. Set before the loop runs, or on its task.</summary>
@@ -82,6 +89,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     /// <inheritdoc cref="Publisher.Completion"/>
     public Task Completion => _completion.Task;
+
+    /// <inheritdoc cref="Publisher.Resumed"/>
+    public Task<bool> Resumed => _resumed.Task;
 
     /// <inheritdoc cref="PublisherDriver.RepliesOf"/>
     public PublishReplies RepliesOf(WitnessIndex witness) => _driver.RepliesOf(witness);
@@ -122,6 +132,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         finally
         {
             end = _end ?? end;
+            _resumed.TrySetResult(false);
             _inputs.Writer.TryComplete();
             _filler.Close(end ?? PublisherClosedException.Unsigned(_topic));
             IReadOnlyList<(object? Ticket, bool IsDurable)> tickets = _driver.End();
@@ -221,6 +232,11 @@ internal sealed class PublisherLoop : IPublisherOutputs
         StallCheck?.OnCertified();
         OnCertified?.Invoke();
         OwnBatches?.OnCertified(_topic, covered.Batch.Reference.Slot);
+        if (covered.Batch.Reference.Slot == _lastInJournal)
+        {
+            _resumed.TrySetResult(true);
+        }
+
         PendingBatch? pending = (PendingBatch?)ticket;
         if (pending is not null)
         {
@@ -238,8 +254,15 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Asking(int answers, int needed) => _notify(new WitnessesAsked(_topic, answers, needed));
 
-    void IPublisherOutputs.Opened(StreamHeader stream, string why) =>
+    void IPublisherOutputs.Opened(StreamHeader stream, string why)
+    {
+        if (stream.Id != _lastInJournal?.Stream)
+        {
+            _resumed.TrySetResult(false);
+        }
+
         _notify(new IncarnationOpened(_topic, stream.Incarnation, why) { IsAfterReset = why == PublisherRecovery.ClusterReset });
+    }
 
     void IPublisherOutputs.Misbehaved(WitnessIndex witness, string what)
     {

@@ -63,6 +63,18 @@ internal sealed class Broker
     /// <summary>Completes when the wills that are due have been published.</summary>
     public Task WhenWillsSentAsync() => Hub.State.Locked(() => _wills.Sent);
 
+    /// <summary>Saves which wills and QoS 2 messages the journals hold. Call it when the publishers are closed.</summary>
+    public async Task SaveUnfinishedAsync(TimeSpan timeout)
+    {
+        MqttSession[] sessions = Hub.State.Locked(() => _sessions.Values.Where(one => one.Unreleased.Count > 0).ToArray());
+        Task ended = Hub.State.Locked(() => Task.WhenAll([_wills.Sent, .. sessions.SelectMany(one => one.Unreleased.Values)]));
+        await ended.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using (Hub.State.Enter())
+        {
+            Array.ForEach(sessions, session => session.OnChanged());
+        }
+    }
+
     /// <summary>Lets a client's earlier connection read what it has received, and end. Call it before <see cref="Connect"/>.</summary>
     public Task TakeOverAsync(string clientId, User user) => Hub.State.Locked(() =>
     {

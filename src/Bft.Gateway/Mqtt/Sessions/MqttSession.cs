@@ -186,7 +186,13 @@ internal sealed class MqttSession : ISaved
     /// </remarks>
     public void Save() => State.Put(Kind, ClientId, new Saved(
         User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin,
-        [.. Unreleased.Where(message => Client is null && message.Value.IsCompletedSuccessfully).Select(message => message.Key)]));
+        UnreleasedWhere(certified => certified.IsCompletedSuccessfully))
+    {
+        InJournal = UnreleasedWhere(certified => !certified.IsCompletedSuccessfully && Queue.Router.Hub.Unfinished.IsKept(certified)),
+    });
+
+    private ushort[] UnreleasedWhere(Func<Task, bool> isWanted) =>
+        Client is null ? [.. Unreleased.Where(message => isWanted(message.Value)).Select(message => message.Key)] : [];
 
     private void Release(Outgoing sent)
     {
@@ -195,5 +201,9 @@ internal sealed class MqttSession : ISaved
     }
 
     internal sealed record Saved(
-        string User, IReadOnlyList<string> Read, uint ExpirySeconds, DateTimeOffset? OfflineSince, byte[] Origin, ushort[] Unreleased);
+        string User, IReadOnlyList<string> Read, uint ExpirySeconds, DateTimeOffset? OfflineSince, byte[] Origin, ushort[] Unreleased)
+    {
+        /// <summary>The unreleased messages that are not certified yet, and that a publisher's journal holds.</summary>
+        public ushort[]? InJournal { get; init; }
+    }
 }

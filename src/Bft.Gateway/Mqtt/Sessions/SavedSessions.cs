@@ -19,6 +19,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             MqttSession session = Add(
                 clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
             Array.ForEach(saved.Unreleased, id => session.Unreleased[id] = Task.CompletedTask);
+            Array.ForEach(saved.InJournal ?? [], id => session.Unreleased[id] = _hub.Unfinished.Certified);
         });
         _hub.State.Load<Filter>(Subscriptions.Kind, (key, filter) => subscriptions.Add(
             _sessions.GetValueOrDefault(key.Split('\0')[0]) ?? throw new FormatException("Its session is lost."), filter));

@@ -128,10 +128,19 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         try
         {
             await predecessor;
-            for (bool isDone = will.IsLeftOver && await IsOutdatedAsync(will); !isDone;)
+            for (bool isDone = will.IsLeftOver && (await IsResumedAsync(will) || await IsOutdatedAsync(will)); !isDone;)
             {
                 isDone = await TryPublishAsync(will);
             }
+        }
+        catch (PublisherClosedException closed) when (closed.IsKept && hub.Stopped.IsCancellationRequested)
+        {
+            using (hub.State.Enter())
+            {
+                Register(will with { IsInJournal = true, DelaySeconds = 0 });
+            }
+
+            return;
         }
         catch (Exception error) when (hub.Stopped.IsCancellationRequested && error is BftException or OperationCanceledException or ObjectDisposedException)
         {
@@ -171,11 +180,29 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         {
             await hub.Writer.Prepare(publication.Topic).WaitAsync(hub.Stopped);
             PublishTicket ticket = await hub.Writer.SendAsync(publication, hub.Stopped);
-            hub.Writer.OnCertified(await ticket.Certified.WaitAsync(hub.Stopped));
+            try
+            {
+                // A stop ends this wait too, by closing the publisher, which then tells whether its journal has the will.
+                hub.Writer.OnCertified(await ticket.Certified);
+            }
+            catch (PublisherClosedException)
+            {
+                hub.Unfinished.OnAbandoned(publication.Topic);
+                throw;
+            }
+
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopped);
             limit.CancelAfter(MqttConnection.SettleTimeout);
             await hub.Topics.WhenCurrentAsync([publication.Topic.Name], limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    /// <summary>Waits for the messages that the last run has left, and returns whether the will was among them.</summary>
+    private async Task<bool> IsResumedAsync(Will will)
+    {
+        await hub.Unfinished.Certified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        hub.Stopped.ThrowIfCancellationRequested();
+        return will.IsInJournal && hub.Unfinished.Certified.IsCompletedSuccessfully;
     }
 
     /// <summary>A device may have moved to another gateway while this one was down, and its status there must stand.</summary>

@@ -1,0 +1,50 @@
+using MQTTnet.Packets;
+
+namespace Bft.Gateway.Tests;
+
+public sealed class StopWithoutQuorumTests
+{
+    [Fact]
+    public async Task A_will_and_a_message_at_QoS_2_arrive_once_and_a_topic_of_a_pattern_is_finished()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options with { Topics = [new("site-*")] });
+        await gateway.StartAsync();
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher", isDurable: true);
+        using RawMqtt writer = await gateway.ConnectAsync("writer", isDurable: true);
+        using RawMqtt device = await gateway.ConnectAsync(
+            "device", change: connect => (connect.WillFlag, connect.WillTopic, connect.WillMessage) = (true, "site-2", [.. "will"u8]));
+        string[] topics = ["site-1", "site-2", "site-3"];
+        await PublishInAllAsync(writer, "first");
+        await watcher.SubscribeAsync("#");
+
+        await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
+        MqttPublishPacket once = RawMqtt.Publish("site-1", "once", id: 7, qos: 2);
+        await writer.SendAsync([once, RawMqtt.Publish("site-3", "plain", id: 0, qos: 0)]);
+        await writer.PingAsync();
+        await gateway.RestartAsync();
+        await gateway.RestartAsync(); // What one stop has left must also outlast a run that never had a quorum.
+
+        using RawMqtt again = await gateway.ConnectAsync("writer", isDurable: true);
+        once.Dup = true;
+        await again.SendAsync(once);
+        await again.PingAsync();
+        await witnesses.StartWitnessAsync(0);
+        await again.ReadAsync<MqttPubRecPacket>();
+
+        using RawMqtt back = await gateway.ConnectAsync("watcher", isDurable: true);
+        Assert.Equal(["once", "plain", "will"], (await back.TakeAsync(3)).Order(StringComparer.Ordinal));
+        await PublishInAllAsync(again, "last");
+        Assert.Equal(["last", "last", "last"], await back.TakeAsync(3));
+        await gateway.StopAsync();
+        Assert.Empty(gateway.SavedKinds().Intersect(["will", "unfinished"]));
+
+        async Task PublishInAllAsync(RawMqtt client, string text)
+        {
+            foreach (string topic in topics)
+            {
+                await client.PublishAsync(RawMqtt.Publish(topic, text));
+            }
+        }
+    }
+}
