@@ -44,7 +44,10 @@ internal sealed class FileWatch
             }
 
             using FileStream file = File.OpenRead(path);
-            return Convert.ToHexString(SHA256.HashData(file));
+
+            // A key that was refused for its mode becomes usable with chmod alone.
+            UnixFileMode mode = OperatingSystem.IsWindows() ? default : File.GetUnixFileMode(file.SafeFileHandle);
+            return $"{Convert.ToHexString(SHA256.HashData(file))}:{(int)mode}";
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

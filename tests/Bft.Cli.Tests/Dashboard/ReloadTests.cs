@@ -15,11 +15,15 @@ public sealed class ReloadTests
         await dashboard.SeenAsync("The dashboard is at");
         using HttpClient http = new();
 
-        File.Move(cluster.Folder.ClientKey("bob"), cluster.Folder.ClientKey("alice"), overwrite: true);
+        string key = cluster.Folder.ClientKey("alice");
+        await BftProcess.ShellAsync($"chmod 644 {cluster.Folder.ClientKey("bob")}");
+        File.Move(cluster.Folder.ClientKey("bob"), key, overwrite: true);
+        await dashboard.SeenAsync("chmod 600");
+        await BftProcess.ShellAsync($"chmod 600 {key}");
         await ShowsAsync("bob");
 
         await File.WriteAllTextAsync(cluster.Yaml, "witnesses: [");
-        await dashboard.SeenAsync("The reload failed");
+        await dashboard.SeenAsync($"still apply: {cluster.Yaml}");
         await ShowsAsync("bob");
 
         await File.WriteAllTextAsync(cluster.Yaml, yaml.Replace("bob", "robert", StringComparison.Ordinal));

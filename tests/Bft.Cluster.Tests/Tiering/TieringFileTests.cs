@@ -53,6 +53,19 @@ public sealed class TieringFileTests : IDisposable
         Assert.DoesNotContain("hunter2", message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_token_with_a_line_break_is_refused_because_it_would_go_into_a_header()
+    {
+        File.WriteAllText(Path.Combine(_folder, "AWS_ACCESS_KEY_ID"), "a\n");
+        File.WriteAllText(Path.Combine(_folder, "AWS_SECRET_ACCESS_KEY"), "b\n");
+        File.WriteAllText(Path.Combine(_folder, "AWS_SESSION_TOKEN"), "one\ntwo\n");
+        TieringFile settings = Load("bucket: history\nlocalBytes: 1GiB\nendpoint: http://127.0.0.1:1\ncredentialsDirectory: .");
+
+        string message = Assert.Throws<ClusterFileException>(() => StoreCredentials.Of(settings)).Message;
+
+        Assert.Contains("only one line", message, StringComparison.Ordinal);
+    }
+
     private TieringFile Load(string text)
     {
         File.WriteAllText(Path.Combine(_folder, "tiering.yaml"), text);
