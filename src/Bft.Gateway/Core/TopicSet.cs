@@ -19,6 +19,9 @@ internal sealed class TopicSet : IDisposable
     /// <summary>A topic of these patterns that has no feed was empty so far, so all of its messages are news.</summary>
     private NameMap _known = new([], null);
 
+    /// <summary>The patterns of all earlier runs. A run without one of them must not make the next run skip its news.</summary>
+    private string[] _served = [];
+
     public TopicSet(Hub hub)
     {
         _hub = hub;
@@ -51,7 +54,7 @@ internal sealed class TopicSet : IDisposable
 
     public void Load()
     {
-        _hub.State.Load<string[]>(ServedKind, (_, saved) => _known = new(saved.Select(name => new Topic(name)), null));
+        _hub.State.Load<string[]>(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
         _hub.State.Load<byte[]>(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
         _hub.State.Old.Load<JsonObject>(
             TopicFeed.Kind,
@@ -147,7 +150,8 @@ internal sealed class TopicSet : IDisposable
     {
         if (IsReady)
         {
-            _hub.State.Put(ServedKind, "", _hub.Options.Patterns.Select(pattern => pattern.Name).ToArray());
+            _served = [.. _served.Union(_hub.Options.Patterns.Select(pattern => pattern.Name), StringComparer.Ordinal)];
+            _hub.State.Put(ServedKind, "", _served);
             Saved = _hub.State.SaveAsync();
         }
 

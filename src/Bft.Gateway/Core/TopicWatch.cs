@@ -8,6 +8,8 @@ namespace Bft.Gateway;
 /// <remarks>The list only says where to look. Messages are read and verified as always.</remarks>
 internal sealed class TopicWatch(Hub hub)
 {
+    private const int ReminderMs = 10 * 60 * 1000;
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The time of a topic's last batch is rounded, and varies with the witnesses that answer.</summary>
@@ -16,6 +18,7 @@ internal sealed class TopicWatch(Hub hub)
     private readonly Dictionary<Topic, TopicInfo> _seen = []; // bound: the limit on topics
     private readonly Dictionary<Topic, long> _unusedSince = []; // bound: the limit on topics
     private int _rounds;
+    private long _remindAt;
 
     public async Task RunAsync()
     {
@@ -90,9 +93,13 @@ internal sealed class TopicWatch(Hub hub)
                 feed.Loop.Check();
             }
         }
-        catch (TooManyTopicsException error)
+        catch (TooManyTopicsException)
         {
-            hub.Monitoring.OnListFailed(error.Message);
+            if (Environment.TickCount64 >= _remindAt)
+            {
+                _remindAt = Environment.TickCount64 + ReminderMs;
+                hub.Monitoring.Log.TooManyTopics(topic.Topic.Name);
+            }
         }
     }
 

@@ -13,6 +13,7 @@ internal sealed class Monitoring : IDisposable
 {
     private readonly Lines _refusals = new("refused clients");
     private readonly Lines _losses = new("messages");
+    private readonly Lines _expiries = new("expired messages");
     private readonly Lines _gaps = new("deleted messages");
     private readonly Lines _failures = new("reading from the witnesses");
     private long _skipped;
@@ -29,7 +30,7 @@ internal sealed class Monitoring : IDisposable
         Meter.CreateObservableCounter("bft_gateway_published_total", () => _published, description: "Messages of clients that were certified.");
         Meter.CreateObservableCounter("bft_gateway_delivered_total", () => _delivered, description: "Messages sent to clients.");
         Meter.CreateObservableCounter("bft_gateway_refused_total", () => _refused, description: "Connections, packets and requests that were refused.");
-        Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that MQTT could not carry or retain.");
+        Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that expired, or that MQTT could not carry or retain.");
         Meter.CreateObservableCounter(
             "bft_gateway_skipped_total", () => _skipped, description: "Batches that were deleted before it read them.");
         Meter.CreateObservableGauge("bft_gateway_connections", () => _connections, description: "Open MQTT connections and event streams.");
@@ -57,6 +58,12 @@ internal sealed class Monitoring : IDisposable
         Within(_losses)?.Dropped(topic.Name, reason);
     }
 
+    public void OnExpired(string name, string queue)
+    {
+        Interlocked.Increment(ref _dropped);
+        Within(_expiries)?.Expired(name, queue);
+    }
+
     public void OnSkipped(Topic topic, long batches)
     {
         Interlocked.Add(ref _skipped, batches);
@@ -79,7 +86,7 @@ internal sealed class Monitoring : IDisposable
     /// <summary>Logs how many lines were over the rate since the last call.</summary>
     public void ReportOmitted()
     {
-        foreach (Lines lines in (Lines[])[_refusals, _losses, _gaps, _failures])
+        foreach (Lines lines in (Lines[])[_refusals, _losses, _expiries, _gaps, _failures])
         {
             if (lines.TakeOmitted() is > 0 and var count)
             {
@@ -92,6 +99,7 @@ internal sealed class Monitoring : IDisposable
     {
         _refusals.Dispose();
         _losses.Dispose();
+        _expiries.Dispose();
         _gaps.Dispose();
         _failures.Dispose();
         Meter.Dispose();

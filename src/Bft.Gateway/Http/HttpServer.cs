@@ -31,6 +31,9 @@ internal static class HttpServer
                         OnConnection = _ => new(new SslServerAuthenticationOptions { ServerCertificateContext = hub.Access.Certificate }),
                     });
                 }
+
+                listen.Use(next => connection =>
+                    BodilessPosts.ServeAsync(connection, next, kestrel.Limits.RequestHeadersTimeout, hub.Stopping));
             });
         });
         BoundedTransport.AddTo<DrainingTransport>(builder.Services, connectionsMax);

@@ -9,7 +9,10 @@ namespace Bft.Gateway;
 /// <summary>The routes for mail and requests. Users need the topic inbox/NAME in their lists.</summary>
 internal sealed class Mailboxes(Hub hub)
 {
+    private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
+
     private readonly Lock _gate = new();
+    private readonly TaskCompletionSource _hasRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
 
     public async Task SendAsync(HttpContext http, User user, string recipient, byte[] body, CancellationToken cancellationToken)
@@ -36,7 +39,8 @@ internal sealed class Mailboxes(Hub hub)
         http.Request.Allow("subject", "key", "timeout");
         Demand(user.MayPublish(InboxOf(responder)), responder);
         Message request = http.Request.Message(body);
-        ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), cancellationToken: cancellationToken);
+        SendOptions options = new() { MsgId = http.Request.Id() };
+        ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
         await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
     }
 
@@ -71,6 +75,9 @@ internal sealed class Mailboxes(Hub hub)
     {
         http.Request.Allow("reply", "timeout");
         ChannelReader<ReceivedMessage> inbox = Open(user);
+
+        // After a restart, the message that was given out is read again first.
+        await _hasRead.Task.WaitAsync(OpenTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!inbox.TryPeek(out ReceivedMessage? message) || message.Position.ToString() != position)
         {
             throw new Problem(409, "That is not the oldest message of the inbox. GET /inbox returns it.");
@@ -121,6 +128,7 @@ internal sealed class Mailboxes(Hub hub)
             await foreach (ReceivedMessage message in messages)
             {
                 await inbox.WriteAsync(message, hub.Stopping);
+                _hasRead.TrySetResult();
             }
 
             inbox.Complete();

@@ -150,7 +150,7 @@ internal sealed class Queues(Hub hub)
         {
             if (!_members.TryGetValue((topic, group), out Member? member))
             {
-                ConsumeOptions usual = new() { Group = group, MaxAckPending = JobsMax };
+                ConsumeOptions usual = new() { Group = group, MaxAckPending = JobsMax, IsolateSuspects = false };
                 ConsumeOptions options = usual with { AckWait = ackWait ?? usual.AckWait, MaxDeliver = maxDeliver ?? usual.MaxDeliver };
                 member = _members[(topic, group)] = new Member(topic, options, OpenAsync(topic, options, MakeRoom((topic, group))));
             }

@@ -33,11 +33,10 @@ internal sealed class MessageMap(Hub hub)
 
     /// <param name="packet">A PUBLISH whose alias is resolved.</param>
     /// <param name="user">Who sent it.</param>
-    /// <param name="expires">Whether its expiry interval applies.</param>
     /// <param name="origin">Marks the message for a session that does not want its own.</param>
     /// <returns>Null for the state of a bridge, if that has no place here.</returns>
     /// <exception cref="MqttRefusal">The message cannot be published.</exception>
-    public Publication? ToPublication(MqttPublishPacket packet, User user, bool expires, byte[]? origin)
+    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin)
     {
         (Topic Topic, string Subject)? target = hub.Names.Resolve(packet.Topic);
         if (target is not var (topic, subject) || !user.MayPublish(topic) || !hub.Writer.MayPublish(topic))
@@ -75,6 +74,9 @@ internal sealed class MessageMap(Hub hub)
         }
 
         Message message = new(packet.Payload.First) { Subject = subject, ContentType = packet.ContentType, Headers = headers };
+
+        // Some clients send the interval 0 to mean none, and Mosquitto reads it so.
+        bool expires = packet.MessageExpiryInterval > 0;
         if (id is not null || expires || packet.Retain)
         {
             DateTimeOffset? end = expires ? DateTimeOffset.UtcNow.AddSeconds(packet.MessageExpiryInterval) : null;

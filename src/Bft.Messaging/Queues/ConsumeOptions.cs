@@ -29,6 +29,10 @@ public sealed record ConsumeOptions
     /// <value>At least 1. The default is 5.</value>
     public int MaxDeliver { get; init; } = 5;
 
+    /// <summary>Whether a job that was in repeated crashes runs alone here, which shows if it has caused them.</summary>
+    /// <value>The default is true. Set it to false in a consumer that only hands jobs to other processes.</value>
+    public bool IsolateSuspects { get; init; } = true;
+
     /// <summary>How long a delivery may take before its <see cref="Job.CancellationToken"/> is cancelled.</summary>
     /// <remarks>A handler is awaited, and its success still counts. A job that was fetched without a handler comes again at once.</remarks>
     /// <value>From 100 ms to 1 day, or <see cref="Timeout.InfiniteTimeSpan"/> for as long as the process lives. The default is 30 s.</value>

@@ -35,6 +35,7 @@ public sealed class Consumer : IAsyncDisposable
         {
             PayloadBytesMax = store.PayloadBytesMax,
             Retention = store.Retention,
+            IsolatesSuspects = options.IsolateSuspects,
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);

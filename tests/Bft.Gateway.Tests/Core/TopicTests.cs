@@ -30,6 +30,24 @@ public sealed class TopicTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task A_run_without_a_pattern_does_not_make_the_next_run_skip_a_new_topic()
+    {
+        string pattern = "paused-*";
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [new(pattern)] });
+        using RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true);
+        await reader.SubscribeAsync("#");
+        pattern = "elsewhere-*";
+        await gateway.RestartAsync();
+
+        await gateway.PublishAsOtherAsync("paused-1", Of("", "meanwhile"));
+        pattern = "paused-*";
+        await gateway.RestartAsync();
+
+        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
+        Assert.Equal("meanwhile", await back.ReadTextAsync());
+    }
+
+    [Fact]
     public async Task A_pattern_finds_what_others_publish_in_new_and_in_closed_topics_and_while_the_gateway_is_down()
     {
         await using LocalGateway other = await cluster.StartAsync();

@@ -13,6 +13,8 @@ internal sealed class MemoryGroup(long retainBytes)
 
     public long NowMs { get; set; }
 
+    public bool IsolatesSuspects { get; init; } = true;
+
     public int Written => _messages.Count;
 
     public bool HasDeleted => _floor > 0;
@@ -52,6 +54,7 @@ internal sealed class MemoryGroup(long retainBytes)
             {
                 PayloadBytesMax = 256 << 10,
                 Retention = new GroupRetention(retainBytes, AgeMs: null),
+                IsolatesSuspects = group.IsolatesSuspects,
             };
             Member = new QueueMember(run, subject, settings, isGroup: true);
             Member.Dispatcher.Demand = 256;

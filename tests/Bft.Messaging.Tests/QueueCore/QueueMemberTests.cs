@@ -158,6 +158,37 @@ public sealed class QueueMemberTests
         Assert.Equal(1, done);
     }
 
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(false, 10)]
+    public void After_two_crashes_jobs_run_alone_unless_the_member_only_passes_them_on(bool isolatesSuspects, int running)
+    {
+        MemoryGroup group = new(retainBytes: 4_000_000) { IsolatesSuspects = isolatesSuspects };
+
+        Assert.Equal([10, 10, running], [TakeAndCrash(), TakeAndCrash(), TakeAndCrash()]);
+
+        int TakeAndCrash()
+        {
+            MemoryGroup.Host host = group.Join();
+            for (int stream = 0; stream < 10; stream++)
+            {
+                host.Member.Intake.OnRead(JobIn(stream, batch: 0), "job");
+            }
+
+            int taken = 0;
+            for (long end = group.NowMs + 30_000; group.NowMs < end; group.NowMs += 500)
+            {
+                group.Settle(host);
+                while (host.Member.TryTake() is not null)
+                {
+                    taken++;
+                }
+            }
+
+            return taken;
+        }
+    }
+
     private static JobFacts JobIn(int stream, ulong batch)
     {
         StreamKey key = new(Partitions.Mix((ulong)stream), (uint)(Partitions.Mix(~(ulong)stream) >> 32));

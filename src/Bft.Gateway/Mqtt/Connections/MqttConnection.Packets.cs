@@ -182,8 +182,7 @@ internal sealed partial class MqttConnection
         _pipeline ??= new(_hub, _client.Predecessor, OnPublished, OnFailed, _publishing.Token);
         try
         {
-            bool expires = _codec.Has(MqttPropertyId.MessageExpiryInterval);
-            Publication? publication = original is null ? _broker.Messages.ToPublication(publish, _client.User, expires, origin) : null;
+            Publication? publication = original is null ? _broker.Messages.ToPublication(publish, _client.User, origin) : null;
             Task prepared = publication is null ? Task.CompletedTask : Prepare(publication);
             TaskCompletionSource<Task>? outcome = qos == 2 && publication is not null ? new() : null;
             MqttSession? session = outcome is null ? null : _broker.AddUnreleased(_client, id, original = outcome.Task.Unwrap());

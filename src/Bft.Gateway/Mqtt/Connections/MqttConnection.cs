@@ -161,6 +161,11 @@ internal sealed partial class MqttConnection : IDisposable
         {
             await _writer.RunAsync(_client, cancellationToken);
         }
+        catch (MqttRefusal refusal)
+        {
+            _hub.Monitoring.OnRefused(Name, refusal.Message);
+            End(null);
+        }
         catch (Exception error) when (!IsDisconnection(error) && error is not NotSupportedException)
         {
             _hub.Monitoring.Log.Defect(error);

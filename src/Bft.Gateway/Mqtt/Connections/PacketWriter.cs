@@ -70,7 +70,10 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
             while (_answers.TryPeek(out MqttPacket? answer) && !(answer is MqttDisconnectPacket && _messages.Count > 0)
                 && _answers.TryDequeue(out _))
             {
-                _ = TryWrite(answer) || TryWrite(WithoutText(answer));
+                if (!TryWrite(answer) && !TryWrite(WithoutText(answer)) && answer is not MqttDisconnectPacket)
+                {
+                    throw new MqttRefusal(Reason.PacketTooLarge, "An answer exceeds the client's maximum packet size.");
+                }
             }
 
             foreach (Sending message in _messages)

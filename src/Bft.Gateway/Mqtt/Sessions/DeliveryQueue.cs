@@ -17,8 +17,6 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     public const string RetainedKind = "retained-due";
 
     private const int BytesMin = 8 * 1024;
-    private const int OnlineBytesMax = 16 * 1024 * 1024;
-    private const int OfflineBytesMax = 1024 * 1024;
 
     /// <summary>One call looks at this many messages at most, because it holds the lock.</summary>
     private const int StepsPerCall = 1000;
@@ -63,8 +61,8 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     /// <summary>A queue's share shrinks with the free memory. Those whose clients are away leave half of it to the others.</summary>
     public long Allowance => router.Hub.Limits.QueuedBytes is var limit && IsOnline
-        ? Math.Clamp((limit - router.QueuedBytes) / 8, Math.Min(Limits.GuaranteedBytes, limit / 8), OnlineBytesMax)
-        : Math.Min(((limit / 2) - router.QueuedBytes) / 8, OfflineBytesMax);
+        ? Math.Max((limit - router.QueuedBytes) / 8, Math.Min(Limits.GuaranteedBytes, limit / 8))
+        : ((limit / 2) - router.QueuedBytes) / 8;
 
     /// <summary>The topics of all that it holds.</summary>
     public IEnumerable<Topic> Topics => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? [])
@@ -169,6 +167,11 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
             if (next.Entry.Name is not null && (next.PacketId != 0 || !next.Entry.IsHidden))
             {
                 return next;
+            }
+
+            if (next.Entry.Name is { } name)
+            {
+                router.Hub.Monitoring.OnExpired(name, key);
             }
 
             next.Release();

@@ -73,7 +73,9 @@ internal sealed class Router(Hub hub)
     private void Match(Entry entry)
     {
         _matched.Clear();
-        if (entry is { Name: { } name, IsHidden: false })
+
+        // A message that has expired is matched too, so that the log can name who missed it.
+        if (entry.Name is { } name)
         {
             _filters.Match(name, _matched);
         }

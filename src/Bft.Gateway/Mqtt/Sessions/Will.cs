@@ -50,6 +50,5 @@ internal sealed record Will(
             UserProperties = [.. Properties.Select(property => new MqttUserProperty(property.Name, property.Value))],
         },
         user,
-        expires: ExpirySeconds > 0,
         Origin);
 }

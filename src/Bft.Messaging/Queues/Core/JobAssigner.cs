@@ -32,7 +32,7 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
                 Assign(last, holder: 0);
             }
 
-            if (IsSuspect(job))
+            if (MustRunAlone(job, jobs.Run))
             {
                 if (isNeeded && Claims == 0)
                 {
@@ -82,6 +82,8 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
     private bool IsSuspect(OpenJob job) =>
         changes.MarkOf(job) is var mark && mark.Suspicion.HasFlag(Suspicion.Crashed) && mark.Count >= Math.Min(2, settings.MaxDeliver);
 
+    private bool MustRunAlone(OpenJob job, ulong holder) => (settings.IsolatesSuspects || holder != jobs.Run) && IsSuspect(job);
+
     /// <summary>A suspect goes only to a member that holds nothing, and that member gets nothing else.</summary>
     private void LendTo(Peer peer, int room)
     {
@@ -116,7 +118,7 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
 
         bool TryClaimAhead(OpenJob job)
         {
-            if (job is { Stage: Stage.Blocked, Facts.IsLarge: false } && Claims < wanted && !IsSuspect(job))
+            if (job is { Stage: Stage.Blocked, Facts.IsLarge: false } && Claims < wanted && !MustRunAlone(job, jobs.Run))
             {
                 job.IsAhead = true;
                 Assign(job, jobs.Run);
@@ -135,6 +137,6 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
         }
 
         job.RecordNumber = changes.NextRecord;
-        changes.Mark(job.Id, changes.MarkOf(job).HeldBy(holder, isAlone: holder != 0 && IsSuspect(job)));
+        changes.Mark(job.Id, changes.MarkOf(job).HeldBy(holder, isAlone: holder != 0 && MustRunAlone(job, holder)));
     }
 }

@@ -24,5 +24,8 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
 
     public GroupRetention Retention { get; init; }
 
+    /// <inheritdoc cref="ConsumeOptions.IsolateSuspects"/>
+    public bool IsolatesSuspects { get; init; } = true;
+
     public long ShareBytes => CacheBytesMax / 3;
 }

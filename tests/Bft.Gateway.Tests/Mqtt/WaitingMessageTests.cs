@@ -1,0 +1,59 @@
+using Bft.Protocol.Bodies;
+using static Bft.Gateway.Tests.TestMessages;
+
+namespace Bft.Gateway.Tests;
+
+[Collection(GatewayClusterCollection.Name)]
+public sealed class WaitingMessageTests(GatewayCluster cluster)
+{
+    [Fact]
+    public async Task An_offline_session_keeps_several_megabytes_in_the_gateway()
+    {
+        await using LocalGateway gateway = await StartWithOfflineSessionAsync();
+        using RawMqtt live = await gateway.ConnectAsync("live");
+        await live.SubscribeAsync("#");
+
+        await gateway.PublishAsOtherAsync([.. Enumerable.Repeat(new Message(new byte[100_000]), 50)]);
+        await live.TakeAsync(50);
+        await gateway.StopAsync();
+
+        Assert.Contains("delivery", gateway.SavedKinds());
+        Assert.DoesNotContain("backlog", gateway.SavedKinds());
+    }
+
+    [Fact]
+    public async Task A_message_that_expires_while_it_waits_is_logged_and_the_interval_0_means_no_expiry()
+    {
+        await using LocalGateway gateway = await StartWithOfflineSessionAsync();
+        await gateway.PublishAsOtherAsync(Of("late", "expired", "bft-expires=1"));
+        using RawMqtt writer = await gateway.ConnectAsync("writer");
+        byte[] name = System.Text.Encoding.UTF8.GetBytes(gateway.Name);
+        await writer.SendAsync([0x32, (byte)(name.Length + 11), 0, (byte)name.Length, .. name, 0, 1, 5, 2, 0, 0, 0, 0, (byte)'x']);
+        await writer.ReadAsync<MQTTnet.Packets.MqttPubAckPacket>();
+
+        using RawMqtt back = await gateway.ConnectAsync("away", isDurable: true);
+
+        Assert.Equal("x", await back.ReadTextAsync());
+        await gateway.LogsAsync($"A message of {gateway.Name}/late expired while it waited for session/away");
+    }
+
+    [Fact]
+    public async Task A_client_whose_maximum_packet_size_is_below_its_CONNACK_is_disconnected_with_a_log_line()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+
+        await Assert.ThrowsAnyAsync<IOException>(() => gateway.ConnectAsync("", change: connect => connect.MaximumPacketSize = 20));
+
+        await gateway.LogsAsync("maximum packet size");
+    }
+
+    private async Task<LocalGateway> StartWithOfflineSessionAsync()
+    {
+        LocalGateway gateway = await cluster.StartAsync();
+        using RawMqtt away = await gateway.ConnectAsync("away", isDurable: true);
+        await away.SubscribeAsync("#");
+        await away.SendAsync(new MQTTnet.Packets.MqttDisconnectPacket());
+        await away.WhenClosedAsync();
+        return gateway;
+    }
+}
