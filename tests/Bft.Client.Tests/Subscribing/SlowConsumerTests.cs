@@ -19,7 +19,9 @@ public sealed class SlowConsumerTests
         TaskCompletionSource<WitnessLost> told = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await using BftClient client = cluster.Connect(onNotice: notice =>
         {
-            if (notice is WitnessLost { Reason: { } reason } lost && reason.Contains("SlowConsumer", StringComparison.Ordinal))
+            // Whether the end frame or the call's status tells it depends on the moment at which the reader comes back.
+            if (notice is WitnessLost { Reason: { } reason } lost
+                && (reason.Contains("SlowConsumer", StringComparison.Ordinal) || reason.Contains("SLOW_CONSUMER", StringComparison.Ordinal)))
             {
                 told.TrySetResult(lost);
             }
@@ -49,7 +51,7 @@ public sealed class SlowConsumerTests
             await Task.WhenAny(told.Task, Task.Delay(TimeSpan.FromMilliseconds(450)));
         }
 
-        Assert.Contains("SlowConsumer", (await told.Task.WaitAsync(LocalCluster.Patience)).Reason, StringComparison.Ordinal);
+        Assert.Contains("the client read nothing", (await told.Task.WaitAsync(LocalCluster.Patience)).Reason, StringComparison.Ordinal);
         Assert.Equal(Enumerable.Range(0, Count).Select(i => (byte)i), read);
     }
 }
