@@ -34,7 +34,7 @@ internal static class GatewayHost
         Task[] loops =
         [
             hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
-            hub.Run(() => TidyAsync(hub, api)),
+            hub.Run(() => TidyAsync(hub, broker, api)),
         ];
         try
         {
@@ -127,7 +127,7 @@ internal static class GatewayHost
         await hub.Topics.WhenCurrentAsync(["*"], reading.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task TidyAsync(Hub hub, HttpApi api)
+    private static async Task TidyAsync(Hub hub, Broker broker, HttpApi api)
     {
         TimeSpan interval = hub.Options.IdleTime < TidyInterval ? hub.Options.IdleTime : TidyInterval;
         while (!hub.Stopping.IsCancellationRequested)
@@ -139,6 +139,7 @@ internal static class GatewayHost
             using (hub.State.Enter())
             {
                 hub.Retained.FreeExpired();
+                broker.FreeExpired();
             }
         }
     }

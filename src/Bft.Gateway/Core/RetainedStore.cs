@@ -10,11 +10,13 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 {
     private const string Kind = "retained";
     private const string LinksKind = "links";
+    private const int SweepIntervalMs = 1000;
 
     private readonly Dictionary<Topic, RetainedMessages<Entry>> _topics = []; // bound: the limit on topics
     private readonly NameTree<string> _names = new(); // bound: twice the limit on retained bytes
     private HashSet<(Topic Topic, string Name)> _changed = []; // bound: the messages between two commits
     private long _bytes;
+    private long _sweepAt;
 
     /// <summary>Restores the messages of the topics that are served. The others stay on disk.</summary>
     public void Load()
@@ -44,6 +46,12 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     public void Add(in Delivery delivery, Entry entry)
     {
+        if (_bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes && Environment.TickCount64 >= _sweepAt)
+        {
+            _sweepAt = Environment.TickCount64 + SweepIntervalMs;
+            FreeExpired();
+        }
+
         RetainedMessages<Entry> messages = WithRoom(entry.Topic);
         long before = messages.Bytes;
         if (!messages.Add(delivery, entry))

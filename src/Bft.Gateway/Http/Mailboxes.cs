@@ -14,6 +14,8 @@ internal sealed class Mailboxes(Hub hub)
     private readonly Lock _gate = new();
     private readonly TaskCompletionSource _hasRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
+    private TaskCompletionSource _stopFilling = new();
+    private Task _filling = Task.CompletedTask;
 
     public async Task SendAsync(HttpContext http, User user, string recipient, byte[] body, CancellationToken cancellationToken)
     {
@@ -51,9 +53,15 @@ internal sealed class Mailboxes(Hub hub)
         ReceivedMessage? message;
         try
         {
-            while (!inbox.TryPeek(out message) && await inbox.WaitToReadAsync(cancellationToken))
+            // The loop repeats if another request has acknowledged the message meanwhile, or if it has expired.
+            while (!inbox.TryPeek(out message) || IsExpired(message))
             {
-                // Another request has acknowledged it meanwhile.
+                inbox = Open(user, outdated: message is null ? null : inbox);
+                if (!await inbox.WaitToReadAsync(cancellationToken))
+                {
+                    message = null;
+                    break;
+                }
             }
         }
         catch (OperationCanceledException)
@@ -96,6 +104,8 @@ internal sealed class Mailboxes(Hub hub)
 
     private static Topic InboxOf(string client) => new($"inbox/{client}");
 
+    private static bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= DateTimeOffset.UtcNow;
+
     private static void Demand(bool isAllowed, string client)
     {
         if (!isAllowed)
@@ -104,38 +114,57 @@ internal sealed class Mailboxes(Hub hub)
         }
     }
 
-    private ChannelReader<ReceivedMessage> Open(User user)
+    /// <param name="user">Must be allowed to read the inbox.</param>
+    /// <param name="outdated">Is read again from the cursor, so that the bus skips what has expired without accepting it.</param>
+    private ChannelReader<ReceivedMessage> Open(User user, ChannelReader<ReceivedMessage>? outdated = null)
     {
         string self = hub.Client.Cluster.ClientOf(hub.Client.Identity)?.Name ?? "";
         Demand(user.MayRead(InboxOf(self)), self);
         lock (_gate)
         {
-            if (_inbox is null or { Reader.Completion.IsCompleted: true })
+            if (_inbox is null or { Reader.Completion.IsCompleted: true } || _inbox.Reader == outdated)
             {
-                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync(cancellationToken: hub.Stopping);
+                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync();
+                _inbox?.Writer.TryComplete();
                 _inbox = Channel.CreateBounded<ReceivedMessage>(1);
-                _ = FillAsync(messages, _inbox.Writer);
+                _stopFilling.TrySetResult();
+                _stopFilling = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                _filling = FillAsync(messages, _inbox.Writer, _filling, _stopFilling.Task);
             }
 
             return _inbox.Reader;
         }
     }
 
-    private async Task FillAsync(IAsyncEnumerable<ReceivedMessage> messages, ChannelWriter<ReceivedMessage> inbox)
+    private async Task FillAsync(
+        IAsyncEnumerable<ReceivedMessage> messages, ChannelWriter<ReceivedMessage> inbox, Task previous, Task stop)
+    {
+        await previous; // It holds the cursor.
+        using CancellationTokenSource reading = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopping);
+        Task copying = CopyAsync(messages, inbox, reading.Token);
+        await Task.WhenAny(copying, stop);
+        await reading.CancelAsync();
+        await copying;
+    }
+
+    private async Task CopyAsync(
+        IAsyncEnumerable<ReceivedMessage> messages, ChannelWriter<ReceivedMessage> inbox, CancellationToken cancellationToken)
     {
         try
         {
-            await foreach (ReceivedMessage message in messages)
+            await foreach (ReceivedMessage message in messages.WithCancellation(cancellationToken))
             {
-                await inbox.WriteAsync(message, hub.Stopping);
+                await inbox.WriteAsync(message, cancellationToken);
                 _hasRead.TrySetResult();
             }
 
-            inbox.Complete();
+            inbox.TryComplete();
         }
+#pragma warning disable CA1031 // The readers get the exception.
         catch (Exception error)
+#pragma warning restore CA1031
         {
-            inbox.Complete(error);
+            inbox.TryComplete(error);
         }
     }
 }

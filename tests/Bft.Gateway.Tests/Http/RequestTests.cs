@@ -46,6 +46,20 @@ public sealed class RequestTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task Requests_that_expire_while_the_inbox_is_open_are_skipped()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        using HttpResponseMessage empty = await gateway.Http.GetAsync("/inbox?timeout=50ms");
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(_ => gateway.PostAsync($"/requests/{gateway.Name}?timeout=2s", "expired")));
+        await gateway.PostAsync($"/mailboxes/{gateway.Name}", "fresh");
+
+        JsonElement mail = JsonElement.Parse(await gateway.Http.GetStringAsync("/inbox"));
+
+        Assert.Equal("fresh", mail.GetProperty("payload").GetString());
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync(mail.GetProperty("ack").GetString()!));
+    }
+
+    [Fact]
     public async Task A_request_keeps_its_idempotency_key_and_can_be_acknowledged_after_a_restart()
     {
         await using LocalGateway gateway = await cluster.StartAsync();

@@ -258,6 +258,63 @@ public sealed class OrderTests(GatewayCluster cluster)
         Assert.Equal([.. values[1..], "5"], await reader.TakeAsync(5));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_new_message_does_not_overtake_a_retained_one_that_waits_behind_a_backlog(bool restarts)
+    {
+        (string busy, string values) = ($"busy-{restarts}", $"values-{restarts}");
+        await using LocalGateway gateway = await cluster.StartAsync(
+            options => options with { Topics = [new(busy), new(values)], Limits = new() { QueuedBytes = 1024 } });
+        using RawMqtt writer = await gateway.ConnectAsync("writer");
+        await writer.PublishAsync(Retained($"{values}/a", "first"));
+        await writer.PublishAsync(Retained($"{values}/z", "old"));
+        using RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true, connect => connect.ReceiveMaximum = 1);
+        await reader.SubscribeAsync(busy);
+        for (int i = 0; i < 10; i++)
+        {
+            await writer.PublishAsync(RawMqtt.Publish(busy, "busy"));
+        }
+
+        await reader.ReadAsync<MqttPublishPacket>();
+        await reader.SubscribeAsync("#");
+        await writer.PublishAsync(RawMqtt.Publish($"{values}/z", "new"));
+        await (restarts ? gateway.RestartAsync() : Task.CompletedTask);
+
+        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
+        List<string> texts = await back.TakeAsync(13);
+        await back.PingAsync();
+        Assert.Equal(["old", "new"], texts.Where(text => text is not ("busy" or "first")));
+    }
+
+    [Fact]
+    public async Task A_clean_restart_repeats_no_retained_message_that_was_acknowledged()
+    {
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
+        using RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true, connect => connect.ReceiveMaximum = 1);
+        foreach (char name in "abcdef")
+        {
+            await reader.PublishAsync(Retained($"{gateway.Name}/{name}", $"{name}"));
+        }
+
+        await reader.SubscribeAsync("#");
+        Assert.Equal(["a", "b"], await reader.TakeAsync(2));
+        await reader.ReadAsync<MqttPublishPacket>();
+
+        await gateway.RestartAsync();
+
+        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
+        Assert.Equal(["c", "d", "e", "f"], await back.TakeAsync(4));
+    }
+
+    private static MqttPublishPacket Retained(string name, string text)
+    {
+        MqttPublishPacket packet = RawMqtt.Publish(name, text);
+        packet.Retain = true;
+        return packet;
+    }
+
     private Task<LocalGateway> StartAsync(params string[] topics) =>
         cluster.StartAsync(options => options with { Topics = [.. topics.Distinct().Select(name => new Protocol.Model.Topic(name))] });
 }

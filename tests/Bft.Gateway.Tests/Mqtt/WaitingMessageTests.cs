@@ -38,6 +38,21 @@ public sealed class WaitingMessageTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task Expired_messages_give_up_their_room_while_the_session_is_offline()
+    {
+        await using LocalGateway gateway = await StartWithOfflineSessionAsync();
+        using RawMqtt writer = await gateway.ConnectAsync("writer");
+        MQTTnet.Packets.MqttPublishPacket brief = gateway.Packet("brief", "x");
+        brief.MessageExpiryInterval = 1;
+
+        await writer.PublishAsync(brief);
+
+        await gateway.LogsAsync("expired while it waited");
+        await gateway.StopAsync();
+        Assert.DoesNotContain("delivery", gateway.SavedKinds());
+    }
+
+    [Fact]
     public async Task A_client_whose_maximum_packet_size_is_below_its_CONNACK_is_disconnected_with_a_log_line()
     {
         await using LocalGateway gateway = await cluster.StartAsync();

@@ -60,6 +60,16 @@ internal sealed class Broker
         }
     }
 
+    /// <summary>The caller must hold the state's lock.</summary>
+    public void FreeExpired()
+    {
+        foreach (DeliveryQueue queue in _sessions.Values.Select(session => session.Queue)
+            .Concat(_subscriptions.Groups.Select(group => group.Queue)))
+        {
+            queue.FreeExpired();
+        }
+    }
+
     /// <summary>Completes when the wills that are due have been published.</summary>
     public Task WhenWillsSentAsync() => Hub.State.Locked(() => _wills.Sent);
 

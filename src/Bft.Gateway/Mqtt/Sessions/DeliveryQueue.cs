@@ -14,7 +14,6 @@ namespace Bft.Gateway;
 internal sealed class DeliveryQueue(Router router, string key, Action wake)
 {
     public const string GapKind = "gap";
-    public const string RetainedKind = "retained-due";
 
     private const int BytesMin = 8 * 1024;
 
@@ -30,6 +29,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     private OrderedDictionary<Topic, Backlog>? _backlogs; // bound: Router.Positions
     private OrderedDictionary<string, RetainedRun>? _retained; // bound: the filters
     private long _bytes;
+    private DateTimeOffset? _sweepAt;
     private int _turn;
 
     public Router Router => router;
@@ -68,11 +68,10 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     public IEnumerable<Topic> Topics => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? [])
         .Select(outgoing => outgoing.Entry.Topic).Concat(Backlogs.Select(backlog => backlog.Topic));
 
-    private Backlog[] Backlogs => _backlogs is null ? [] : [.. _backlogs.Values];
+    public Backlog[] Backlogs => _backlogs is null ? [] : [.. _backlogs.Values];
 
     /// <summary>A retained message is the newest of its name, so it must not overtake older ones in a backlog.</summary>
-    private bool IsRetainedDue => _retained?.Count > 0 && Array.TrueForAll(
-        _retained.GetAt(0).Value.After, older => older.Backlog.IsRemoved || older.Backlog.Reader.Position.Covers(older.End));
+    private bool IsRetainedDue => _retained?.Count > 0 && _retained.GetAt(0).Value.IsDue;
 
     private StateStore State => router.Hub.State;
 
@@ -81,6 +80,11 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     public void Offer(TopicFeed feed, Outgoing outgoing)
     {
+        if (_bytes >= Allowance)
+        {
+            FreeExpired();
+        }
+
         // A new message must not overtake an older retained one that is still to come.
         if ((_bytes < Allowance || IsWithinMinimum(outgoing)) && !(_retained?.Count > 0))
         {
@@ -107,7 +111,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     public void Return(Outgoing outgoing)
     {
         (_returned ??= new()).Enqueue(outgoing, outgoing.Number);
-        _bytes += outgoing.Entry.Bytes;
+        Count(outgoing);
         wake();
     }
 
@@ -126,24 +130,39 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     }
 
     /// <summary>Adds the retained messages that match a filter. Those that have no room now follow later.</summary>
-    public void SendRetained(Filter filter)
+    public void SendRetained(Filter filter) => SendRetained(new RetainedRun(
+        this, filter, [.. Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)).Select(backlog => (backlog, backlog.Head))]));
+
+    public void SendRetained(RetainedRun run)
     {
-        EndRetained(filter.Text);
-        RetainedRun run = new(filter, router.Hub.NextNumber(), [
-            .. Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)).Select(backlog => (backlog, backlog.Head))]);
-        (_retained ??= new(StringComparer.Ordinal))[filter.Text] = run;
+        EndRetained(run.Filter.Text);
+        (_retained ??= new(StringComparer.Ordinal))[run.Filter.Text] = run;
+        run.OnChanged();
         for (int steps = 0; IsRetainedDue && _bytes < Allowance && steps < StepsPerTurn; steps++)
         {
             StepRetained();
         }
 
-        if (IsSaved && _retained.ContainsKey(filter.Text))
+        wake();
+    }
+
+    /// <summary>Gives up the messages that have expired, so that they do not take the room of others.</summary>
+    public void FreeExpired()
+    {
+        if (_sweepAt is null || _sweepAt > DateTimeOffset.UtcNow)
         {
-            run.IsSaved = true;
-            State.Put(RetainedKind, $"{key}\0{filter.Text}", new SavedRetained(key, filter.Text));
+            return;
         }
 
-        wake();
+        Outgoing[] waiting = [.. _waiting], returned = [.. _returned?.UnorderedItems.Select(item => item.Element) ?? []];
+        _waiting.Clear();
+        (_returned, _bytes, _sweepAt) = (null, 0, null);
+        Array.ForEach(Array.FindAll(waiting, IsKept), Enqueue);
+        Array.ForEach(Array.FindAll(returned, IsKept), Return);
+
+        // A sweep looks at every message, so it runs at most once a second.
+        DateTimeOffset soonest = DateTimeOffset.UtcNow.AddSeconds(1);
+        _sweepAt = _sweepAt < soonest ? soonest : _sweepAt;
     }
 
     public void SetOnline(bool isOnline)
@@ -164,17 +183,11 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         while (_returned?.TryDequeue(out next, out _) == true || _waiting.TryDequeue(out next))
         {
             _bytes -= next!.Entry.Bytes;
-            if (next.Entry.Name is not null && (next.PacketId != 0 || !next.Entry.IsHidden))
+            if (IsKept(next))
             {
                 return next;
             }
 
-            if (next.Entry.Name is { } name)
-            {
-                router.Hub.Monitoring.OnExpired(name, key);
-            }
-
-            next.Release();
             wake(); // There is room now for what a backlog has.
         }
 
@@ -217,8 +230,39 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     private void Add(Outgoing outgoing)
     {
         outgoing.Hold();
+        Enqueue(outgoing);
+    }
+
+    private void Enqueue(Outgoing outgoing)
+    {
         _waiting.Enqueue(outgoing);
+        Count(outgoing);
+    }
+
+    private void Count(Outgoing outgoing)
+    {
         _bytes += outgoing.Entry.Bytes;
+        if (outgoing.Entry.Envelope.Expires is { } end && !(_sweepAt < end))
+        {
+            _sweepAt = end;
+        }
+    }
+
+    /// <summary>Releases a message that has expired before it was first sent, and returns true for any other.</summary>
+    private bool IsKept(Outgoing outgoing)
+    {
+        if (outgoing.Entry.Name is not null && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden))
+        {
+            return true;
+        }
+
+        if (outgoing.Entry.Name is { } name)
+        {
+            router.Hub.Monitoring.OnExpired(name, key);
+        }
+
+        outgoing.Release();
+        return false;
     }
 
     /// <summary>Adds one message from the retained ones or from a backlog, if there is room.</summary>
@@ -272,6 +316,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         backlog.OnChanged();
         if (router.Select(this, entry, backlog) is { } outgoing)
         {
+            AddRetainedBefore(entry);
             Add(outgoing);
         }
 
@@ -289,34 +334,32 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     private void StepRetained()
     {
         RetainedRun run = _retained!.GetAt(0).Value;
-        run.Names ??= new(router.Hub.Retained.NamesOf(run.Filter.Pattern));
-        if (!run.Names.TryDequeue(out string? name))
+        if (!run.TryTake(out Outgoing? outgoing))
         {
             EndRetained(run.Filter.Text);
         }
-        else if (router.Hub.Retained.Find(name) is { } entry && entry.Number < run.Before && User.Covers(Read, entry.Topic.Name))
+        else if (outgoing is not null)
         {
-            Outgoing outgoing = new(this, entry) { IsRetained = true };
-            outgoing.Apply(run.Filter);
             Add(outgoing);
+        }
+    }
+
+    private void AddRetainedBefore(Entry entry)
+    {
+        foreach (Filter filter in _retained?.Count > 0 ? router.Matching(this, entry) : [])
+        {
+            if (_retained!.GetValueOrDefault(filter.Text)?.TakeBefore(entry) is { } retained)
+            {
+                Add(retained);
+            }
         }
     }
 
     private void EndRetained(string filter)
     {
-        if (_retained is not null && _retained.Remove(filter, out RetainedRun? run) && run.IsSaved)
+        if (_retained is not null && _retained.Remove(filter, out RetainedRun? run))
         {
-            State.Put(RetainedKind, $"{key}\0{filter}", null);
+            run.Remove();
         }
-    }
-
-    internal sealed record SavedRetained(string Queue, string Filter);
-
-    /// <summary>The retained messages that a new filter has still to get. Newer ones come as ordinary messages.</summary>
-    private sealed record RetainedRun(Filter Filter, long Before, (Backlog Backlog, Cursor End)[] After)
-    {
-        public Queue<string>? Names { get; set; }
-
-        public bool IsSaved { get; set; }
     }
 }

@@ -70,6 +70,13 @@ internal sealed class Router(Hub hub)
         return Choose(queue, entry, backlog);
     }
 
+    /// <summary>Returns the filters of a queue that match a message.</summary>
+    public Filter[] Matching(DeliveryQueue queue, Entry entry)
+    {
+        Match(entry);
+        return [.. _matched.Select(queues => queues.GetValueOrDefault(queue)).OfType<Filter>()];
+    }
+
     private void Match(Entry entry)
     {
         _matched.Clear();

@@ -100,13 +100,13 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
                 backlog?.Begin(filter, Cursors.Parse(start));
             }
         });
-        _hub.State.Load<DeliveryQueue.SavedRetained>(DeliveryQueue.RetainedKind, (key, saved) =>
+        _hub.State.Load<RetainedRun.Saved>(RetainedRun.Kind, (key, saved) =>
         {
-            _hub.State.Put(DeliveryQueue.RetainedKind, key, null);
+            _hub.State.Put(RetainedRun.Kind, key, null);
             if (_sessions.GetValueOrDefault(saved.Queue.Split('/', 2)[^1]) is { } session
                 && session.Filters.GetValueOrDefault(saved.Filter) is { } filter)
             {
-                session.Queue.SendRetained(filter);
+                session.Queue.SendRetained(RetainedRun.Restore(session.Queue, filter, saved));
             }
         });
     }
