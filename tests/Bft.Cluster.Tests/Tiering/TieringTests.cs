@@ -114,17 +114,24 @@ public sealed class TieringTests
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
         ProcessCluster cluster = tiered.Cluster;
         await cluster.StartAsync();
-        await new Blobs(cluster).PublishAsync(150);
+        Blobs blobs = new(cluster);
+        await blobs.PublishAsync(150);
+        await Levels.ReachedAsync(cluster);
+
+        // Retention keeps the last certificate's batches whole, and a burst can put many under one certificate.
+        await blobs.PublishAsync(1);
         await Levels.ReachedAsync(cluster);
         await tiered.EvictedAsync();
         Assert.InRange((await tiered.ObjectsAsync()).Sum(stored => stored.Length) >> 20, 80, 160);
 
         string yaml = await File.ReadAllTextAsync(cluster.ClusterPath);
-        await File.WriteAllTextAsync(cluster.ClusterPath, yaml.Replace("\"plain.*\":", "\"plain.*\":\n    retainBytes: 8MiB", StringComparison.Ordinal));
+        await File.WriteAllTextAsync(cluster.ClusterPath, yaml.Replace("\"plain.*\":", "\"plain.*\":\n    retainBytes: 1MiB", StringComparison.Ordinal));
         await cluster[0].HangUpAsync("Reloaded ");
 
+        List<StoredObject> left = [];
         await Wait.UntilAsync(
-            async () => (await tiered.ObjectsAsync()).Sum(stored => stored.Length) < 32 << 20, () => $"objects are deleted: {cluster[0].Log}");
+            async () => (left = await tiered.ObjectsAsync()).Sum(stored => stored.Length) < 32 << 20,
+            () => $"objects are deleted, but these are left: {string.Join(", ", left)}. {cluster[0].Log}");
         Assert.DoesNotContain("error[", cluster[0].Log, StringComparison.Ordinal);
     }
 
