@@ -155,6 +155,37 @@ public sealed class FairnessTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task A_shared_subscription_reads_on_when_its_only_member_reconnects_while_it_waits_for_the_witnesses()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw", "other"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options with { Limits = new() { QueuedBytes = 1024 } });
+        await gateway.StartAsync();
+        using (RawMqtt worker = await gateway.ConnectAsync("worker", isDurable: true))
+        {
+            await worker.SubscribeAsync($"$share/g/{gateway.Name}/job");
+        }
+
+        // The queue has room for one job, and after the second restart only the witnesses have the others.
+        await gateway.RestartAsync();
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher");
+        await watcher.SubscribeAsync($"{gateway.Name}/job");
+        string[] jobs = [.. Enumerable.Range(0, 5).Select(i => $"{i}".PadRight(1000))];
+        await gateway.PublishAsOtherAsync([.. jobs.Select(job => Of("job", job))]);
+        await watcher.TakeAsync(jobs.Length);
+        await gateway.RestartAsync();
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(witnesses.StopWitnessAsync));
+
+        using RawMqtt first = await gateway.ConnectAsync("worker", isDurable: true);
+        Assert.Equal([jobs[0]], await first.TakeAsync(1));
+        await first.SendAsync(MqttPingReqPacket.Instance);
+        await first.ReadAsync<MqttPingRespPacket>();
+        using RawMqtt second = await gateway.ConnectAsync("worker", isDurable: true);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(witness => witnesses.StartWitnessAsync(witness)));
+
+        Assert.Equal(jobs[1..], await second.TakeAsync(jobs.Length - 1));
+    }
+
+    [Fact]
     public async Task A_packet_that_arrives_slowly_outlasts_the_keep_alive()
     {
         await using LocalGateway gateway = await cluster.StartAsync();

@@ -40,7 +40,15 @@ internal sealed class SharedGroup
         CountOnline(member.Client is null ? 0 : -1);
     }
 
-    public void CountOnline(int change) => Queue.SetOnline((_online += change) > 0);
+    public void CountOnline(int change)
+    {
+        Queue.SetOnline((_online += change) > 0);
+        if (change > 0)
+        {
+            // The backlogs stop when the last member goes. One that returns may still have its turn, and then offers nothing.
+            Queue.Wake();
+        }
+    }
 
     /// <summary>Gives a member that may have room again its turn, and hands out what there is.</summary>
     public void Offer(MqttSession member)
