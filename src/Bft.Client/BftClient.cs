@@ -56,6 +56,12 @@ public sealed partial class BftClient : IBftClient
     /// </summary>
     public long BatchesTransferred => _committees.BatchesTransferred;
 
+    /// <summary>
+    /// The bytes that witnesses say they have read from their object stores while this client waited for old history.
+    /// It shows progress where a store is slow.
+    /// </summary>
+    public long StoreBytesReported => _committees.StoreBytesReported;
+
     /// <summary>Lists, resets and deletes this client's durable cursors.</summary>
     public SavedCursors Cursors => new(this);
 

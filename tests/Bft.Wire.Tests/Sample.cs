@@ -53,6 +53,7 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         new("heartbeat", new HeartbeatFrame(), 10, new V1.Heartbeat()),
         new("heartbeat_with_digest", new HeartbeatFrame(new Digest(Bytes(32, 4))), 10, new V1.Heartbeat { TipsDigest = Of(32, 4) }),
         new("heartbeat_with_offenders", new HeartbeatFrame(null, new Digest(Bytes(32, 9))), 10, new V1.Heartbeat { OffendersDigest = Of(32, 9) }),
+        new("heartbeat_of_store_wait", new HeartbeatFrame { StoreBytes = 0 }, 10, new V1.Heartbeat { StoreBytes = 0 }),
         new("start", new StartFrame(Topic, StartPosition.Cursor, [Slot, new Slot(new StreamId(new Digest(Bytes(32, 5))), Sequence.Zero)], WithBodies: true), 11, new V1.Start
         {
             Topic = "orders/ä", From = V1.StartPosition.Cursor, Cursors = { new V1.Cursor { Stream = Of(32, 10), Next = 300 }, new V1.Cursor { Stream = Of(32, 5) } }, Bodies = true,

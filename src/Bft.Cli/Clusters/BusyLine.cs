@@ -6,7 +6,8 @@ namespace Bft.Cli.Clusters;
 /// <summary>What a client has sent and received so far.</summary>
 internal readonly record struct Moved(long Bytes, long Batches)
 {
-    public static Moved By(BftClient client) => new(client.BytesTransferred, client.BatchesTransferred);
+    public static Moved By(BftClient client) =>
+        new(client.BytesTransferred + client.StoreBytesReported, client.BatchesTransferred);
 }
 
 /// <summary>Tells whether batches are still on their way over a slow line, in which case a timeout is postponed.</summary>

@@ -155,6 +155,7 @@ public static class NodeHost
             new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime)
             {
                 IsServingReaders = () => driver.IsServingReaders,
+                StoreBytes = () => tiering?.BytesRead ?? 0,
             },
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
 

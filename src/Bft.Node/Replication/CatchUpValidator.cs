@@ -58,6 +58,8 @@ internal sealed class CatchUpValidator(ClusterFile cluster, ISignatureScheme sch
             case FetchedFrame fetched:
                 IsComplete = true;
                 return fetched.Highest is null && !_isFloorNamed ? ValidatedFrame.Of(new LackingInput(order.Peer, new Slot(order.Stream, order.From))) : default;
+            case HeartbeatFrame { CountedStoreBytes: { } storeBytes }:
+                return ValidatedFrame.Of(new StoreWaitInput(order, storeBytes));
             case MalformedFrame malformed:
                 return ValidatedFrame.Lied(malformed.Reason);
             default:

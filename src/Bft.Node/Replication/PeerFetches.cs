@@ -13,6 +13,7 @@ namespace Bft.Node;
 internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudget input, EdgeLimits limits)
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan HeartbeatPause = TimeSpan.FromMilliseconds(10);
 
     /// <summary>Null if tiering is off.</summary>
     public DiskThrottle? Throttle { get; init; }
@@ -57,6 +58,12 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
             {
                 await (Throttle?.TakeAsync(arrived.Bytes, cancellationToken) ?? ValueTask.CompletedTask);
                 await core.PostAsync(arrived, budget, cancellationToken);
+            }
+
+            if (call.ResponseStream.Current is HeartbeatFrame)
+            {
+                // A correct peer sends four a second, and a faulty one must not keep the core busy with them.
+                await Task.Delay(HeartbeatPause, cancellationToken);
             }
         }
     }

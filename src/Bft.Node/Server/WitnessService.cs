@@ -27,6 +27,9 @@ internal sealed class WitnessService(
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
     public Func<bool> IsServingReaders { get; init; } = () => true;
 
+    /// <inheritdoc cref="RangeWriter{T}.StoreBytes"/>
+    public Func<long> StoreBytes { get; init; } = static () => 0;
+
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
 
     public override Task Publish(IAsyncStreamReader<IPublishRequest> requestStream, IServerStreamWriter<IPublishReply> responseStream, ServerCallContext context) =>
@@ -160,6 +163,7 @@ internal sealed class WitnessService(
         return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.ReadProgress)
         {
             OnServed = instruments.OnServed,
+            StoreBytes = StoreBytes,
         };
     }
 

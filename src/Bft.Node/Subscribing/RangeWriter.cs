@@ -20,6 +20,9 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
     /// <summary>Is told the size of each body that is written.</summary>
     public Action<int>? OnServed { get; init; }
 
+    /// <summary>Returns the bytes that the object store has sent so far.</summary>
+    public Func<long> StoreBytes { get; init; } = static () => 0;
+
     /// <returns>Whether there was anything.</returns>
     public async ValueTask<bool> WriteAsync(IEnumerable<Served<T>> frames, CancellationToken cancellationToken)
     {
@@ -30,8 +33,7 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
             cancellationToken.ThrowIfCancellationRequested();
             if (served.Pending is { } pending)
             {
-                // A cancelled call waits too, so that the limit on calls also bounds the reads. The enumerator throws.
-                await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await WaitForStoreAsync(pending);
                 continue;
             }
 
@@ -66,6 +68,31 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
             string why = $"the client read nothing for {timeout.TotalSeconds:0.#} s; resume from the cursor";
             await EndAsync(written, why);
             throw new RpcException(new Status(StatusCode.ResourceExhausted, $"SLOW_CONSUMER: {why}."));
+        }
+    }
+
+    /// <summary>R4: tells the reader why nothing comes, or it would go from one slow store to the next.</summary>
+    private async Task WaitForStoreAsync(Task read)
+    {
+        TimeSpan interval = TimeSpan.FromMilliseconds(HeartbeatFrame.StoreWaitMs);
+        try
+        {
+            for (long told = StoreBytes(), now; ; told = now)
+            {
+                await read.WaitAsync(interval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                now = StoreBytes();
+                if (read.IsCompleted || new HeartbeatFrame { StoreBytes = (ulong)(now - told) } is not T heartbeat)
+                {
+                    return;
+                }
+
+                await WriteAsync(heartbeat);
+            }
+        }
+        finally
+        {
+            // A cancelled call waits too, so that the limit on calls also bounds the reads. The enumerator throws.
+            await read.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -56,6 +56,8 @@ internal sealed class Tiering : IDisposable
 
     public long SegmentBytes { get; }
 
+    public long BytesRead => _store.BytesRead;
+
     /// <summary>What the status says about the store; empty if all is well. Only the log has the store's own words.</summary>
     public string Warning =>
         _thread.IsFailing ? "The object store is failing, so old segments stay on the disk. The witness's log has the reason"

@@ -403,6 +403,9 @@ public sealed partial class WitnessRole
     /// <summary>W8: more bytes have arrived on a fetch's connection. A fetch on a slow line is given time by this.</summary>
     public void OnFetchBytes(FetchOrder order, long bytes) => _fetches.OnBytes(order, bytes);
 
+    /// <inheritdoc cref="Fetches.OnStoreWait"/>
+    internal void OnStoreWait(FetchOrder order, long storeBytes) => _fetches.OnStoreWait(order, storeBytes);
+
     /// <summary>A fetch ended: the peer had no more, or failed. Its place goes to the next that is due.</summary>
     public void OnFetchEnded(FetchOrder order, WitnessEffects effects)
     {

@@ -47,5 +47,12 @@ public sealed class Transfer
     /// <summary>Whether bytes are arriving at the expected speed, even if the allowed time is over.</summary>
     public bool IsFastEnough(long nowMs) => nowMs < _paidUntilMs;
 
+    /// <summary>The witness says that it waits for its object store. That pays for a pause, as junk would.</summary>
+    internal void OnStoreWait(long storeBytes, long nowMs)
+    {
+        _bytes += storeBytes;
+        _paidUntilMs = nowMs + PauseMsMax;
+    }
+
     internal long SpeedAt(long nowMs) => _bytes * 1000 / Math.Max(1, nowMs - _beganMs);
 }

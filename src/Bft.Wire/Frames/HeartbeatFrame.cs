@@ -8,8 +8,23 @@ namespace Bft.Wire.Frames;
 /// <param name="TipsDigest">Over the stored tips that the call has shown or should have shown, so that a hidden stream shows (R4, W8). Null when it is not told.</param>
 /// <param name="OffendersDigest">In an exchange: over the keys that the sender has evidence about (W8, W10). Null when it is not told.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? OffendersDigest = null) : IPublishReply, ISubscribeReply, IExchangeRequest
+public sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? OffendersDigest = null)
+    : IPublishReply, ISubscribeReply, IExchangeRequest, IFetchReply
 {
+    /// <summary>A witness that waits for its object store says so at this interval.</summary>
+    internal const int StoreWaitMs = 250;
+
+    private const ulong CountedBytesMax = 1 << 20;
+
+    /// <summary>
+    /// Is set while the next frame waits for the witness's object store, to the bytes that the store has sent since the
+    /// last such heartbeat. Nothing proves it.
+    /// </summary>
+    public ulong? StoreBytes { get; init; }
+
+    /// <summary>The part of <see cref="StoreBytes"/> that a reader counts, so that no claim can overflow a sum.</summary>
+    internal long? CountedStoreBytes => StoreBytes is { } bytes ? (long)Math.Min(bytes, CountedBytesMax) : null;
+
     FrameKind IFrame.Kind => FrameKind.Heartbeat;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -23,19 +38,25 @@ public sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? Offenders
         {
             writer.Digest(2, offenders);
         }
+
+        if (StoreBytes is { } storeBytes)
+        {
+            writer.PresentNumber(3, storeBytes);
+        }
     }
 
     internal static HeartbeatFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> tips = default, offenders = default;
+        ulong? storeBytes = null;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref tips) || reader.Bytes(2, ref offenders);
+            _ = reader.Bytes(1, ref tips) || reader.Bytes(2, ref offenders) || reader.Number(3, ref storeBytes);
         }
 
         return reader.IsWhole && tips.TryOptionalDigest(out Digest? ofTips) && offenders.TryOptionalDigest(out Digest? ofOffenders)
-            ? new HeartbeatFrame(ofTips, ofOffenders)
+            ? new HeartbeatFrame(ofTips, ofOffenders) { StoreBytes = storeBytes }
             : null;
     }
 }

@@ -27,6 +27,7 @@ internal sealed class CommitteeTracker : IDisposable
 #pragma warning restore CA2213
     private volatile CommitteeView _current;
     private long _batches;
+    private long _storeBytes;
     private bool _isDisposed;
 
     public CommitteeTracker(BftClientOptions options, ISigner identity)
@@ -51,6 +52,10 @@ internal sealed class CommitteeTracker : IDisposable
     }
 
     public long BatchesTransferred => Volatile.Read(ref _batches);
+
+    public long StoreBytesReported => Volatile.Read(ref _storeBytes);
+
+    public void CountStoreBytes(long bytes) => Interlocked.Add(ref _storeBytes, bytes);
 
     public void CountBatch() => Interlocked.Increment(ref _batches);
 

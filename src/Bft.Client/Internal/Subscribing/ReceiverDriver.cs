@@ -90,7 +90,7 @@ internal sealed partial class ReceiverDriver
         _next = options.FirstServing is { } first && committee.Set.Contains(first) ? first : committee.Members[(int)(chance % (ulong)committee.Size.Count)];
         LineSpeeds speeds = new(committee.Size, committee.Limits.BatchBytesMax);
         _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs, speeds);
-        _turn = new ServingTurn(_serving, speeds);
+        _turn = new ServingTurn(_serving, speeds, committee.Size.Count);
         _search = previous?._search ?? (options.IsEndSearch ? new EndSearch(2 * (long)options.SilenceMax.TotalMilliseconds) : null);
         int places = _search is null ? committee.Size.Responsive : committee.Size.Count;
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);
@@ -318,6 +318,9 @@ internal sealed partial class ReceiverDriver
             case { Frame: HeartbeatFrame heartbeat, Channel: SubscriptionChannel.Tips }:
                 OnHeartbeat(received.From, heartbeat.TipsDigest);
                 break;
+            case { Frame: HeartbeatFrame { CountedStoreBytes: { } storeBytes } }:
+                _turn.OnStoreWait(storeBytes, _nowMs);
+                break;
             case { Frame: EndFrame end }:
                 Close(link, $"The witness ended the subscription ({end.Reason}): {PlainText.Escape(end.Text)}");
                 if (end.Reason == EndReason.NotAllowed)
@@ -395,74 +398,6 @@ internal sealed partial class ReceiverDriver
                 : $"the witnesses do not allow this key to read: {why.TrimEnd('.')}. Add the key under "
                     + "clients and topics in every witness's cluster.yaml.");
         }
-    }
-
-    private void Serve(WitnessIndex witness)
-    {
-        _serving.Open(witness, StartOf(_role!.ToSubscription()));
-        _next = _committee.NextAfter(witness);
-    }
-
-    /// <summary>R4: the witness that serves does not serve what is wanted. Not believed while it is us who do not read.</summary>
-    private void OnWanted(Wanted wanted)
-    {
-        if (!_serving.IsOpen || (wanted.NotFrom is { } server && server != _serving.Witness) || !IsReading())
-        {
-            return;
-        }
-
-        if (wanted.Reason == WantedReason.Dropped)
-        {
-            // R6: it was our room, not the witness's fault.
-            WitnessIndex same = _serving.Witness!.Value;
-            _serving.Close(_nowMs);
-            _unconfirmed.Clear(received => Drop(received));
-            if (_nowMs - _droppedAt >= DroppedAgainMs)
-            {
-                _droppedAt = _nowMs;
-                Serve(same);
-            }
-
-            // Otherwise the back-off: what fills the room waits for a slot that this witness may have cut, and the next one may have it.
-        }
-        else if (wanted.Reason == WantedReason.Cut)
-        {
-            // R4: its floors of all streams are heard before it is left: each counts, and the first is not always the same stream's.
-            _cutBy = _cutBy is { } before && before.From == _serving.Witness ? before : (_serving.Witness!.Value, _nowMs);
-        }
-        else if (wanted.Reason == WantedReason.Withheld && _cutBy?.From == _serving.Witness)
-        {
-            // Its floor explains the gap, and it is left soon. Until then it may serve what it alone keeps of another stream.
-        }
-        else if (wanted.Reason == WantedReason.Withheld && _serving.IsProgressing(_nowMs))
-        {
-            _turn.OnLag(wanted.Stream);
-        }
-        else if (wanted.Reason != WantedReason.Lost)
-        {
-            ReplaceSlow(NotSending);
-        }
-    }
-
-    /// <summary>On a slow line the turn passes to the next witness from time to time, which is nothing to report.</summary>
-    private void ReplaceSlow(string reason)
-    {
-        Transfer? transfer = _serving.Transfer;
-        _turn.OnTooSlow(_nowMs);
-        Close(_serving, transfer?.IsFastEnough(_nowMs) != true ? reason
-            : transfer.HasDelivered ? null
-            : "A batch did not arrive in time. The line seems slow, so the next witness gets more time.");
-    }
-
-    /// <summary>False while the application's queue is full: silence is then our own.</summary>
-    private bool IsReading()
-    {
-        if (Credit.HasRoom(heldForMs: 0))
-        {
-            _fullSince = _nowMs;
-        }
-
-        return Credit.HasRoom(_nowMs - _fullSince);
     }
 
     /// <param name="link">What is ended.</param>

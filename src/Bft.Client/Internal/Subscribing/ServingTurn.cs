@@ -1,10 +1,11 @@
 using Bft.Protocol.Model;
 using Bft.Protocol.Transfers;
+using Bft.Wire.Frames;
 
 namespace Bft.Client;
 
 /// <summary>Decides whether a serving witness that lags keeps its turn, because its bytes are still arriving (R4).</summary>
-internal sealed class ServingTurn(SubscriptionLink serving, LineSpeeds speeds)
+internal sealed class ServingTurn(SubscriptionLink serving, LineSpeeds speeds, int witnesses)
 {
     /// <summary>Measured speeds are forgotten after so long without lag.</summary>
     private const long ForgetAfterMs = 60_000;
@@ -12,8 +13,35 @@ internal sealed class ServingTurn(SubscriptionLink serving, LineSpeeds speeds)
     private readonly HashSet<StreamId> _lagging = []; // bound: ReceiverOptions.StreamsMax
     private long? _laggedAtMs;
 
+    /// <summary>The turns since a witness first waited for its object store, including that one; or else 0.</summary>
+    private int _turnsSinceStoreWait;
+
+    /// <summary>How long the serving witness has waited for its store in this turn, by its own word.</summary>
+    private long _storeWaitMs;
+
     /// <summary>Whether the witness is behind in a stream that it was asked for.</summary>
     public bool IsLagging => _lagging.Count > 0;
+
+    public void OnBegin()
+    {
+        _storeWaitMs = 0;
+        if (_turnsSinceStoreWait > 0 && _turnsSinceStoreWait < witnesses)
+        {
+            _turnsSinceStoreWait++;
+        }
+    }
+
+    /// <summary>The witness waits for its object store. That counts once all others have had a turn and were no faster.</summary>
+    public void OnStoreWait(long storeBytes, long nowMs)
+    {
+        _storeWaitMs += HeartbeatFrame.StoreWaitMs;
+        _turnsSinceStoreWait = Math.Max(_turnsSinceStoreWait, 1);
+        _laggedAtMs = nowMs;
+        if (_turnsSinceStoreWait == witnesses)
+        {
+            serving.Transfer?.OnStoreWait(storeBytes, nowMs);
+        }
+    }
 
     public void OnLag(StreamId stream) => _lagging.Add(stream);
 
@@ -31,6 +59,7 @@ internal sealed class ServingTurn(SubscriptionLink serving, LineSpeeds speeds)
         else if (nowMs - _laggedAtMs > ForgetAfterMs)
         {
             _laggedAtMs = null;
+            _turnsSinceStoreWait = 0;
             speeds.Reset();
             serving.MeasureAnew(nowMs);
         }
@@ -43,6 +72,11 @@ internal sealed class ServingTurn(SubscriptionLink serving, LineSpeeds speeds)
         if (serving.Transfer is { } transfer)
         {
             speeds.Record(transfer, nowMs);
+            if (transfer.HasDelivered && transfer.IsFastEnough(nowMs) && 2 * _storeWaitMs < serving.AgeAt(nowMs))
+            {
+                // This witness has hardly waited for a store, so the others are not worth waiting for.
+                _turnsSinceStoreWait = 0;
+            }
         }
     }
 

@@ -99,6 +99,11 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
 
             if (channel == SubscriptionChannel.Bodies)
             {
+                if (received.Frame is HeartbeatFrame { CountedStoreBytes: { } storeBytes })
+                {
+                    loop.Committees?.CountStoreBytes(storeBytes);
+                }
+
                 // R6: credit before the next frame; what is not read waits at the witness.
                 await loop.Driver.Credit.WaitForRoomAsync(cancellationToken).ConfigureAwait(false);
             }

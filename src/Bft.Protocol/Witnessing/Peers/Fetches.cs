@@ -99,18 +99,19 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     /// <summary>More bytes have arrived on a fetch's connection, perhaps only part of a batch.</summary>
     public void OnBytes(FetchOrder order, long bytes)
     {
-        if (_busy.SelectMany(busy => busy.Running).FirstOrDefault(running => running.Order == order) is not { } running)
+        if (Find(order) is { } running)
         {
-            return;
+            TransferOf(running).OnBytes(bytes, _tick * TickMs);
         }
+    }
 
-        if (_speeds is null || _tick - _lateAt > ForgetSpeedsTicks)
+    /// <summary>W8: a peer says that it waits for its object store. That counts only if no other peer was faster.</summary>
+    public void OnStoreWait(FetchOrder order, long storeBytes)
+    {
+        if (Find(order) is { WereAllAsked: true } running)
         {
-            (_speeds, _lateAt) = (new LineSpeeds(roster.Committee.Size, roster.Committee.Limits.BatchBytesMax), _tick);
+            TransferOf(running).OnStoreWait(storeBytes, _tick * TickMs);
         }
-
-        running.Transfer ??= _speeds.Begin(order.Peer, (_tick - running.Age) * TickMs);
-        running.Transfer.OnBytes(bytes, _tick * TickMs);
     }
 
     public void OnTick(WitnessEffects effects)
@@ -166,6 +167,19 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         {
             Begin(pursuit, effects);
         }
+    }
+
+    private Running? Find(FetchOrder order) =>
+        _busy.SelectMany(busy => busy.Running).FirstOrDefault(running => running.Order == order);
+
+    private Transfer TransferOf(Running running)
+    {
+        if (_speeds is null || _tick - _lateAt > ForgetSpeedsTicks)
+        {
+            (_speeds, _lateAt) = (new LineSpeeds(roster.Committee.Size, roster.Committee.Limits.BatchBytesMax), _tick);
+        }
+
+        return running.Transfer ??= _speeds.Begin(running.Order.Peer, (_tick - running.Age) * TickMs);
     }
 
     private bool IsProgressing(Running running) => running.Transfer?.IsProgressing(_tick * TickMs) == true;
@@ -227,7 +241,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
                     To = pursuit.Batch is null ? pursuit.Stream.Witness.CertifiedEnd.Preceding : pursuit.Missing,
                     BodiesFrom = pursuit.Batch is null ? pursuit.Stream.Witness.BodiesFrom : Sequence.Zero,
                 };
-                pursuit.Running.Add(new Running(order));
+                pursuit.Running.Add(new Running(order) { WereAllAsked = pursuit.Tries + 1 >= roster.Sources.Count });
                 pursuit.Since = _tick;
                 pursuit.Tries++;
                 _running++;
@@ -264,6 +278,9 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     private sealed class Running(FetchOrder order)
     {
         public FetchOrder Order => order;
+
+        /// <summary>Whether all other peers were asked in vain before this fetch began.</summary>
+        public bool WereAllAsked { get; init; }
 
         /// <summary>Ticks without progress.</summary>
         public int Quiet { get; set; }
