@@ -18,6 +18,7 @@ public sealed partial class BftClient : IBftClient
     private readonly BftClientOptions _options;
     private readonly Ed25519Signer? _ownKey;
     private readonly CommitteeTracker _committees;
+    private readonly Task _watching;
     private readonly Lock _gate = new();
     private readonly HashSet<IAsyncDisposable> _open = []; // what this client's owner opened and did not dispose
 #pragma warning disable CA2213 // It has no timer, and a second disposal cancels it again.
@@ -30,6 +31,9 @@ public sealed partial class BftClient : IBftClient
         _options = options;
         _ownKey = options.LoadKey();
         _committees = new CommitteeTracker(options, options.Identity ?? _ownKey!);
+        _watching = options.WatchedClusterFile is { } path
+            ? ClusterFileWatch.RunAsync(this, Path.GetFullPath(path), _disposed.Token)
+            : Task.CompletedTask;
     }
 
     /// <inheritdoc/>
@@ -87,6 +91,19 @@ public sealed partial class BftClient : IBftClient
     /// <exception cref="ClusterFileException">cluster.yaml is missing or invalid.</exception>
     /// <inheritdoc cref="Connect(BftClientOptions)"/>
     public static BftClient Connect(string clusterFile, string keyFile) => Connect(BftClientOptions.FromFiles(clusterFile, keyFile));
+
+    /// <summary>Applies a newer cluster.yaml: the witnesses' addresses and pins, the clients, and the topics.</summary>
+    /// <remarks>
+    /// Open publishers and subscriptions continue. They reconnect only if a witness's entry has changed. The client keeps
+    /// a later committee that it knows already. Weights and rates apply to the publishers that are opened afterwards.
+    /// </remarks>
+    /// <exception cref="ArgumentException">The file belongs to another cluster, or to another chain of committees.</exception>
+    public void Reload(ClusterFile cluster)
+    {
+        ArgumentNullException.ThrowIfNull(cluster);
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        ThrowIfIllegal(_committees.TryReload(cluster), nameof(cluster));
+    }
 
     /// <inheritdoc cref="IBftClient.OpenPublisherAsync"/>
     public Task<Publisher> OpenPublisherAsync(Topic topic, PublisherOptions? options = null, CancellationToken cancellationToken = default)
@@ -164,7 +181,7 @@ public sealed partial class BftClient : IBftClient
         await SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
 
     /// <summary>One publisher's part of the memory, by this client's weight.</summary>
-    internal MemoryShare JoinMemory() => _options.PublishMemory.Join(_options.Cluster.ClientOf(Identity)?.Weight ?? 1);
+    internal MemoryShare JoinMemory() => _options.PublishMemory.Join(Cluster.ClientOf(Identity)?.Weight ?? 1);
 
     /// <summary>Disposes the publishers and subscriptions that are still open, then closes the connections.</summary>
     public async ValueTask DisposeAsync()
@@ -177,6 +194,7 @@ public sealed partial class BftClient : IBftClient
         }
 
         await _disposed.CancelAsync().ConfigureAwait(false);
+        await _watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         await Task.WhenAll(open.Select(one => one.DisposeAsync().AsTask())).ConfigureAwait(false);
         _committees.Dispose();
@@ -238,8 +256,8 @@ public sealed partial class BftClient : IBftClient
     private (ClusterLimits Limits, PublisherOptions Options) WithinRates(PublisherOptions options)
     {
         const int BytesMin = 16 * 1024; // a batch is charged 4 KiB beside its bytes
-        ClientEntry? own = _options.Cluster.ClientOf(Identity);
-        SharingPolicy all = _options.Cluster.Sharing;
+        ClientEntry? own = Cluster.ClientOf(Identity);
+        SharingPolicy all = Cluster.Sharing;
         long messages = Math.Min(own?.MessagesPerSecond ?? long.MaxValue, all.MessagesPerSecond ?? long.MaxValue) / 10;
         long bytes = Math.Min(own?.BytesPerSecond ?? long.MaxValue, all.BytesPerSecond ?? long.MaxValue) / 10;
         return (

@@ -11,6 +11,13 @@ public sealed record BftClientOptions
     /// <summary>The cluster: its witnesses, limits and topics.</summary>
     public required ClusterFile Cluster { get; init; }
 
+    /// <summary>
+    /// The path of a cluster.yaml to follow. When it or the committee.bft beside it changes, the client calls
+    /// <see cref="BftClient.Reload"/> within about two seconds.
+    /// </summary>
+    /// <value>The default is null: no file is watched.</value>
+    public string? WatchedClusterFile { get; init; }
+
     /// <summary>Signs with the client's key. The client does not dispose it.</summary>
     /// <value>Set exactly one of this and <see cref="KeyFile"/>.</value>
     public ISigner? Identity { get; init; }
@@ -68,6 +75,7 @@ public sealed record BftClientOptions
     public string? WhyIllegal() =>
         Identity is null == KeyFile is null ? "Set either Identity or KeyFile."
         : ConnectTimeout < TimeSpan.FromMilliseconds(100) || ConnectTimeout > TimeSpan.FromMinutes(1) ? "ConnectTimeout must be from 100 ms to 1 minute."
+        : WatchedClusterFile is "" ? "WatchedClusterFile must be a path, or null."
         : ProxyAddress.WhyIllegal(Proxy);
 
     internal Ed25519Signer? LoadKey()

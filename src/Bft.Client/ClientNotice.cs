@@ -82,3 +82,13 @@ public sealed record JournalTrouble(Topic Topic, string What) : ClientNotice;
 /// <summary>The client has verified a change of committee, and talks to the new members from now on.</summary>
 /// <param name="Cluster">The client's settings, with the new committee.</param>
 public sealed record CommitteeChanged(ClusterFile Cluster) : ClientNotice;
+
+/// <summary>The client has applied a change of <see cref="BftClientOptions.WatchedClusterFile"/>.</summary>
+/// <param name="Path">The path of the file.</param>
+/// <param name="Cluster">The client's settings from now on.</param>
+public sealed record ClusterFileReloaded(string Path, ClusterFile Cluster) : ClientNotice;
+
+/// <summary><see cref="BftClientOptions.WatchedClusterFile"/> cannot be used, so the previous settings still apply.</summary>
+/// <param name="Path">The path of the file.</param>
+/// <param name="Reason">What is wrong with it.</param>
+public sealed record ClusterFileRejected(string Path, string Reason) : ClientNotice;

@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Node;
 using Bft.Protocol.Model;
-using Bft.ServiceDefaults;
+using Bft.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -36,9 +36,6 @@ internal sealed record GatewayOptions
     public FileWatch? Secrets { get; init; }
 
     public ReloadRequest Reload { get; init; } = new();
-
-    /// <summary>Only a start reads cluster.yaml, so an edit is logged.</summary>
-    public string? ClusterPath { get; init; }
 
     public Limits Limits { get; init; } = new();
 

@@ -7,7 +7,7 @@ namespace Bft.Hosting;
 /// <summary>The settings of an application's client. They can be bound from configuration, and are validated at start.</summary>
 public sealed class BftOptions
 {
-    /// <summary>The path of cluster.yaml. It is required.</summary>
+    /// <summary>The path of cluster.yaml, which the client reloads when it changes. It is required.</summary>
     public string ClusterFile { get; set; } = "";
 
     /// <summary>The path of the client's key file. It is required.</summary>
@@ -27,6 +27,7 @@ public sealed class BftOptions
 
     internal BftClientOptions ToClientOptions() => BftClientOptions.FromFiles(ClusterFile, KeyFile) with
     {
+        WatchedClusterFile = ClusterFile,
         DataDirectory = DataDirectory,
         KeyPermissions = KeyPermissions,
         Proxy = Proxy,

@@ -22,6 +22,9 @@ internal static partial class ClientLog
             JournalTrouble trouble => (LogLevel.Warning, 8, $"The publisher's journal for '{trouble.Topic}' has a problem: {trouble.What}"),
             ClockAhead clock => (LogLevel.Warning, 9, $"This machine's clock is ahead of the clock of witness {clock.Witness.Value}."),
             EndUnconfirmed end => (LogLevel.Warning, 11, end.Description),
+            ClusterFileReloaded file => (LogLevel.Information, 12, $"Reloaded {file.Path}."),
+            ClusterFileRejected file =>
+                (LogLevel.Error, 13, $"Could not reload {file.Path}, so its earlier content still applies: {file.Reason}"),
             _ => (LogLevel.Debug, 10, notice.ToString()),
         };
         if (logger.IsEnabled(level))

@@ -1,3 +1,5 @@
+using Bft.Storage;
+
 namespace Bft.ServiceDefaults;
 
 /// <summary>Sends one exporter's requests with the TLS files as they are now, and reports why the requests fail.</summary>

@@ -16,7 +16,7 @@ public sealed class DoorTests
         ["Bft.Client"] = ["Bft.Configuration", "Bft.Storage", "Bft.Wire"],
         ["Bft.Messaging"] = ["Bft.Client"],
         ["Bft.Storage.S3"] = ["Bft.Configuration", "Bft.Storage"],
-        ["Bft.ServiceDefaults"] = ["Bft.Protocol"],
+        ["Bft.ServiceDefaults"] = ["Bft.Storage"],
         ["Bft.Node"] = ["Bft.Configuration", "Bft.ServiceDefaults", "Bft.Storage", "Bft.Storage.S3", "Bft.Wire"],
         ["Bft.Gateway"] = ["Bft.Messaging", "Bft.ServiceDefaults"],
         ["Bft.Hosting"] = ["Bft.Messaging"],

@@ -41,7 +41,8 @@ internal sealed class Connection : IAsyncDisposable
 
     public EvidenceFolder Evidence { get; }
 
-    public static Connection Open(Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true)
+    public static Connection Open(
+        Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true)
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
@@ -52,6 +53,7 @@ internal sealed class Connection : IAsyncDisposable
         BftClientOptions options = new()
         {
             Cluster = cluster,
+            WatchedClusterFile = reloads ? folder.ClusterFilePath : null,
             KeyFile = identity,
             KeyPermissions = HostOptions.KeyPermissionsOf(session),
             DataDirectory = data,

@@ -67,6 +67,15 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                     LogLevel.Information,
                     $"The committee has changed. Epoch {Cluster.Committee.Epoch.Value} has the witnesses {string.Join(", ", Cluster.Committee.Members)}.");
                 break;
+            case ClusterFileReloaded reloaded:
+                Cluster = reloaded.Cluster;
+                _wrongPins.Clear();
+                Cluster.Warnings.ToList().ForEach(warning => Warn(warning));
+                Note(LogLevel.Information, $"Reloaded {reloaded.Path}.");
+                break;
+            case ClusterFileRejected rejected:
+                Warn($"Could not reload {rejected.Path}, so its earlier content still applies: {rejected.Reason}");
+                break;
             case WitnessLost { IsReached: true }:
                 break;
             case WitnessLost lost:

@@ -3,7 +3,7 @@ using System.Net;
 using Bft.Cli.Clusters;
 using Bft.Cli.Dashboard;
 using Bft.Configuration;
-using Bft.ServiceDefaults;
+using Bft.Storage;
 
 namespace Bft.Cli.Commands;
 
@@ -53,7 +53,7 @@ internal static class DashboardCommand
         int? port = PortOf(session);
         ClusterFolder folder = ClusterFolder.Of(session);
         FileWatch cluster = new(folder.ClusterFilePath, Path.Combine(folder.Root, ClusterFile.ChainFileName));
-        Connection connection = Connection.Open(session, StatusHistory.AnswerTime);
+        Connection connection = Connection.Open(session, StatusHistory.AnswerTime, reloads: false);
         try
         {
             FileWatch key = new(connection.Client.Options.KeyFile);
@@ -83,7 +83,7 @@ internal static class DashboardCommand
     {
         try
         {
-            return Connection.Open(session, StatusHistory.AnswerTime);
+            return Connection.Open(session, StatusHistory.AnswerTime, reloads: false);
         }
         catch (Exception error) when (Failures.Of(error) is (not ExitCode.Bug, string message))
         {

@@ -9,7 +9,7 @@ using Bft.Configuration;
 using Bft.Gateway;
 using Bft.Node;
 using Bft.Protocol.Model;
-using Bft.ServiceDefaults;
+using Bft.Storage;
 
 namespace Bft.Cli.Commands;
 
@@ -75,7 +75,7 @@ internal static class GatewayCommand
 
             The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
             message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users.
-            The gateway reads these three files again when they change, and on SIGHUP.
+            The gateway reads these three files again when they change, and on SIGHUP. It also follows cluster.yaml.
             """,
     };
 
@@ -103,7 +103,6 @@ internal static class GatewayCommand
             Certificates = CertificatesOf(session),
             UsersPath = session.Get(Users),
             CertificatePaths = session.Get(Certificate) is { } certificate ? (certificate, session.Get(Key)!) : null,
-            ClusterPath = ClusterFolder.Of(session).ClusterFilePath,
             Reload = reload,
             Limits = Parsed("--limit: ", () => session.Get(Limit).Aggregate(new Limits(), (limits, text) => limits.With(text))),
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],

@@ -50,7 +50,14 @@ internal sealed class TopicSet : IDisposable
     /// <summary>Completes when the first positions are on disk. A crash before that would begin at the topics' ends again.</summary>
     public Task Saved { get; private set; } = Task.CompletedTask;
 
-    public bool MayRead(Topic topic) => _hub.Names.Serves(topic) && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
+    /// <summary>
+    /// The served topics whose saved state stayed on disk, because the key could not read them at the start. A new feed
+    /// would overwrite that state. Only <see cref="Load"/> changes the set.
+    /// </summary>
+    public HashSet<Topic> Unloaded { get; } = [];
+
+    public bool MayRead(Topic topic) =>
+        _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
 
     public void Load()
     {
@@ -67,7 +74,7 @@ internal sealed class TopicSet : IDisposable
                     _hub.State.SaveLater(Restore(head) ?? throw new FormatException("The cursor belongs to another topic."));
                 }
             },
-            isWanted: file => file["topic"]?.GetValue<string>() is not { } name || MayRead(new Topic(name)));
+            isWanted: file => file["topic"]?.GetValue<string>() is not { } name || IsLoaded(new Topic(name)));
         foreach (Topic topic in _hub.Options.NamedTopics.Where(MayRead))
         {
             (_feeds.GetValueOrDefault(topic) ?? Add(topic, start: null, isReady: false)).Loop.StaysOpen = true;
@@ -75,6 +82,20 @@ internal sealed class TopicSet : IDisposable
     }
 
     public void Start() => _starting.ToList().ForEach(feed => feed.Loop.Check());
+
+    /// <summary>Opens the named topics that the key has come to be allowed to read.</summary>
+    public void OpenNamed()
+    {
+        foreach (Topic topic in _hub.Options.NamedTopics.Where(MayRead))
+        {
+            FeedLoop loop = (Find(topic) ?? Add(topic, start: null, isReady: false)).Loop;
+            if (!loop.StaysOpen)
+            {
+                loop.StaysOpen = true;
+                loop.Check();
+            }
+        }
+    }
 
     public TopicFeed? Find(Topic topic) => _feeds.GetValueOrDefault(topic);
 
@@ -93,7 +114,7 @@ internal sealed class TopicSet : IDisposable
                 $"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
         }
 
-        feed = Add(topic, _known.Serves(topic) ? new Cursor(topic) : null, isReady: IsListed);
+        feed = Add(topic, _known.Serves(topic) && !_hub.Options.NamedTopics.Contains(topic) ? new Cursor(topic) : null, isReady: IsListed);
         if (!feed.IsReady)
         {
             feed.Loop.Check();
@@ -158,7 +179,17 @@ internal sealed class TopicSet : IDisposable
         _changed.Set();
     }
 
-    private TopicFeed? Restore(Cursor head) => MayRead(head.Topic) ? Add(head.Topic, head, isReady: false) : null;
+    private TopicFeed? Restore(Cursor head) => IsLoaded(head.Topic) ? Add(head.Topic, head, isReady: false) : null;
+
+    private bool IsLoaded(Topic topic)
+    {
+        if (_hub.Names.Serves(topic) && !MayRead(topic))
+        {
+            Unloaded.Add(topic);
+        }
+
+        return MayRead(topic);
+    }
 
     private TopicFeed Add(Topic topic, Cursor? start, bool isReady)
     {

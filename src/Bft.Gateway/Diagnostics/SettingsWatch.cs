@@ -1,8 +1,10 @@
-using Bft.ServiceDefaults;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Storage;
 
 namespace Bft.Gateway;
 
-/// <summary>Reloads the users and the certificate when their files change, and logs the settings that have no effect.</summary>
+/// <summary>Applies changes of the users, the certificate and cluster.yaml, and logs the settings that have no effect.</summary>
 internal static class SettingsWatch
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -10,7 +12,8 @@ internal static class SettingsWatch
     public static async Task RunAsync(Hub hub)
     {
         GatewayOptions options = hub.Options;
-        FileWatch cluster = new(options.ClusterPath);
+        FileWatch key = new(hub.Client.Options.KeyFile);
+        ClusterFile applied = hub.Client.Options.Cluster;
         ReportUnused(hub);
         while (!hub.Stopping.IsCancellationRequested)
         {
@@ -21,16 +24,40 @@ internal static class SettingsWatch
                 ReportUnused(hub);
             }
 
-            if (cluster.HasChanged())
+            if (hub.Client.Cluster is var cluster && cluster != applied)
             {
-                hub.Monitoring.Log.RestartGateway(options.ClusterPath!);
+                Apply(hub, applied, cluster);
+                applied = cluster;
+            }
+
+            if (key.HasChanged())
+            {
+                // Another key is another client, with its own rights, journals and saved state.
+                hub.Monitoring.Log.RestartGateway(hub.Client.Options.KeyFile!);
+            }
+        }
+    }
+
+    private static void Apply(Hub hub, ClusterFile before, ClusterFile cluster)
+    {
+        if (cluster.Edge.PerKeyMax != before.Edge.PerKeyMax)
+        {
+            hub.Monitoring.Log.RestartGateway("perKeyMax in cluster.yaml");
+        }
+
+        using (hub.State.Enter())
+        {
+            hub.Topics.OpenNamed();
+            foreach (Topic topic in hub.Topics.Unloaded.Where(topic => cluster.MayRead(topic, hub.Client.Identity)))
+            {
+                hub.Monitoring.Log.RestartGateway($"The right to read '{topic}', which has saved state,");
             }
         }
     }
 
     private static void ReportUnused(Hub hub)
     {
-        Configuration.ClusterFile cluster = hub.Client.Cluster;
+        ClusterFile cluster = hub.Client.Cluster;
         string[] patterns = [.. hub.Options.Patterns.Select(pattern => pattern.Name)];
         string[] written =
         [

@@ -1,5 +1,7 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 using System.Text;
+using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -22,8 +24,7 @@ internal sealed class MessageMap(Hub hub)
     private const string PublisherProperty = "bft-publisher";
 
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
-    private readonly Dictionary<Crypto.PublicKey, MqttUserProperty> _publishers = hub.Client.Cluster.Clients.ToDictionary(
-        client => client.Key, client => PublisherOf(client.Name));
+    private readonly ConditionalWeakTable<ClientEntry, MqttUserProperty> _publishers = [];
 
     /// <summary>Whether there are MQTT clients to whom a loss would matter.</summary>
     public bool IsInUse { get; set; } = hub.Options.Mqtt is not null;
@@ -153,7 +154,9 @@ internal sealed class MessageMap(Hub hub)
             .Select(header => new MqttUserProperty(header.Name, header.Value))];
         if (mayNamePublisher && hub.Options.HasPublisherProperty)
         {
-            packet.UserProperties.Add(_publishers.GetValueOrDefault(entry.Publisher) ?? PublisherOf(entry.Publisher.ToString()));
+            packet.UserProperties.Add(hub.Client.Cluster.ClientOf(entry.Publisher) is { } client
+                ? _publishers.GetValue(client, static client => PublisherOf(client.Name))
+                : PublisherOf(entry.Publisher.ToString()));
         }
 
         return packet;

@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -6,16 +7,16 @@ using static Bft.Messaging.PolicyLines;
 namespace Bft.Messaging;
 
 /// <summary>Names each client's inbox and reply topic, and checks that cluster.yaml lets nobody else read them.</summary>
-internal sealed class PrivateTopics(ClusterFile cluster)
+internal sealed class PrivateTopics(BftClient own)
 {
     /// <exception cref="PolicyException">There is no such client.</exception>
     public ClientEntry ClientNamed(string name) =>
-        cluster.Clients.FirstOrDefault(client => string.Equals(client.Name, name, StringComparison.Ordinal))
+        own.Cluster.Clients.FirstOrDefault(client => string.Equals(client.Name, name, StringComparison.Ordinal))
         ?? throw new PolicyException(PlainText.Escape(
-            $"There is no client named '{name}' in cluster.yaml. It lists: {string.Join(", ", cluster.Clients.Take(20).Select(client => client.Name))}."));
+            $"There is no client named '{name}' in cluster.yaml. It lists: {string.Join(", ", own.Cluster.Clients.Take(20).Select(client => client.Name))}."));
 
     /// <exception cref="PolicyException">There is no such client.</exception>
-    public ClientEntry ClientWith(PublicKey key) => cluster.ClientOf(key)
+    public ClientEntry ClientWith(PublicKey key) => own.Cluster.ClientOf(key)
         ?? throw new PolicyException($"The key {key} has no name, and so no mailbox. Add it under clients in cluster.yaml.");
 
     /// <param name="owner">The client that reads the inbox.</param>
@@ -35,7 +36,7 @@ internal sealed class PrivateTopics(ClusterFile cluster)
         }
 
         Topic topic = new(name);
-        TopicPolicy? policy = cluster.PolicyFor(topic);
+        TopicPolicy? policy = own.Cluster.PolicyFor(topic);
         string? problem = policy is null ? "has no policy"
             : !policy.Readers.Contains(owner.Key) ? "cannot be read by its owner"
             : policy.Readers.Count > 1 ? "could be read by other clients than its owner"

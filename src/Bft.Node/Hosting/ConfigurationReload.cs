@@ -1,4 +1,5 @@
 using Bft.Configuration;
+using Bft.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;

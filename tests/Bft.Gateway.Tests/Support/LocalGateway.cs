@@ -4,6 +4,7 @@ using System.Net;
 using System.Text;
 using System.Text.RegularExpressions;
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using MQTTnet.Packets;
@@ -23,6 +24,8 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
 
     /// <summary>The name of the gateway's key, and of its topic.</summary>
     public string Name => name;
+
+    public BftClient Client => _client;
 
     public int MqttPort { get; private set; }
 
@@ -48,12 +51,13 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         }
     }
 
-    public async Task StartAsync()
+    public async Task StartAsync(ClusterFile? settings = null)
     {
         IPEndPoint any = new(IPAddress.Loopback, 0);
         GatewayOptions options = change(new() { Topics = [new Topic(name)], Mqtt = any, Http = any, Log = _log });
         int starts = Starts().Count;
         (_client, _stop) = (cluster.Connect(name), new CancellationTokenSource());
+        _client.Reload(settings ?? _client.Cluster);
         _running = GatewayHost.RunAsync(_client, options, _stop.Token);
         await UntilAsync(() => _running.IsCompleted || Starts().Count > starts);
         await (_running.IsCompleted ? _running : Task.CompletedTask);

@@ -8,7 +8,7 @@ namespace Bft.Client;
 /// <param name="Cluster">The settings, with that committee.</param>
 /// <param name="Session">Opens calls in its epoch.</param>
 /// <param name="Connections">One for each member, in index order.</param>
-/// <param name="Replaced">Fires when a later committee is known.</param>
+/// <param name="Replaced">Fires when a later committee is known, or a witness's entry has changed.</param>
 internal sealed record CommitteeView(ClusterFile Cluster, SessionOpener Session, IReadOnlyList<WitnessConnection> Connections, CancellationToken Replaced)
 {
     public Committee Committee => Cluster.Committee;
@@ -21,7 +21,7 @@ internal sealed class CommitteeTracker : IDisposable
     private readonly ISigner _identity;
     private readonly string? _copy;
     private readonly Lock _gate = new();
-    private readonly Dictionary<WitnessEntry, WitnessConnection> _connections = []; // bound: the members in the chain
+    private readonly Dictionary<WitnessEntry, WitnessConnection> _connections = []; // bound: the entries in the chain and in the files loaded
 #pragma warning disable CA2213 // It has no timer, and views that are still in use hold its token.
     private CancellationTokenSource _replaced = new();
 #pragma warning restore CA2213
@@ -35,7 +35,7 @@ internal sealed class CommitteeTracker : IDisposable
         (_options, _identity) = (options, identity);
         Committee known = options.Cluster.Committee;
         _copy = options.DataFolder is { } folder ? DataFolders.ChainOf(folder, known.Cluster) : null;
-        _current = ViewOf(_copy is null ? known : CommitteeFiles.LoadCopy(_copy, known));
+        _current = ViewOf(options.Cluster, _copy is null ? known : CommitteeFiles.LoadCopy(_copy, known));
     }
 
     public CommitteeView Current => _current;
@@ -97,6 +97,39 @@ internal sealed class CommitteeTracker : IDisposable
         }
     }
 
+    /// <summary>Applies other settings of this cluster. Returns a sentence that says why they cannot be used, or null.</summary>
+    public string? TryReload(ClusterFile file)
+    {
+        CancellationTokenSource? replaced = null;
+        lock (_gate)
+        {
+            Committee known = Current.Committee;
+            if (file.Committee.Cluster != known.Cluster)
+            {
+                return $"The file describes the cluster {file.Committee.Cluster}, but this client uses {known.Cluster}.";
+            }
+
+            if (!known.TryFollow(file.Committee.Chain.Span, RememberedSignatures.Instance, out _, out _))
+            {
+                return $"{ClusterFile.ChainFileName} contradicts the changes of committee that this client has verified.";
+            }
+
+            ClusterFile cluster = file.With(known);
+            if (_isDisposed || cluster.Witnesses.SequenceEqual(Current.Cluster.Witnesses))
+            {
+                _current = Current with { Cluster = cluster };
+            }
+            else
+            {
+                replaced = Replace(cluster, known);
+            }
+        }
+
+        _ = replaced?.CancelAsync();
+        Learn(file.Committee);
+        return null;
+    }
+
     public void Dispose()
     {
         lock (_gate)
@@ -109,11 +142,19 @@ internal sealed class CommitteeTracker : IDisposable
         }
     }
 
-    private CommitteeView ViewOf(Committee committee)
+    private CommitteeView ViewOf(ClusterFile file, Committee committee)
     {
-        ClusterFile cluster = committee.Epoch == _options.Cluster.Committee.Epoch ? _options.Cluster : _options.Cluster.With(committee);
+        ClusterFile cluster = committee == file.Committee ? file : file.With(committee);
         SessionOpener session = new(committee.Cluster, _identity) { Committee = committee, OnLearned = Learn };
         return new CommitteeView(cluster, session, [.. cluster.Witnesses.Select(ConnectionTo)], _replaced.Token);
+    }
+
+    /// <summary>Makes a new view. The caller cancels the result outside the lock, which ends the calls of the old one.</summary>
+    private CancellationTokenSource Replace(ClusterFile file, Committee committee)
+    {
+        (CancellationTokenSource replaced, _replaced) = (_replaced, new CancellationTokenSource());
+        _current = ViewOf(file, committee);
+        return replaced;
     }
 
     private void Learn(Committee newest)
@@ -128,8 +169,7 @@ internal sealed class CommitteeTracker : IDisposable
             }
 
             Save(next);
-            (replaced, _replaced) = (_replaced, new CancellationTokenSource());
-            _current = ViewOf(next);
+            replaced = Replace(Current.Cluster, next);
         }
 
         Notify(new CommitteeChanged(Current.Cluster));

@@ -173,6 +173,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             }
 
             // The old links have ended, so the driver has all their inputs before this one.
+            Epoch before = view.Committee.Epoch;
             CommitteeView next = view = committees.Current;
             TaskCompletionSource moved = new(TaskCreationOptions.RunContinuationsAsynchronously);
             await PostAsync(Move, CancellationToken.None).ConfigureAwait(false);
@@ -182,7 +183,11 @@ internal sealed class PublisherLoop : IPublisherOutputs
             {
                 if (!cancellationToken.IsCancellationRequested)
                 {
-                    driver.OnCommittee(next.Committee);
+                    if (next.Committee.Epoch != before)
+                    {
+                        driver.OnCommittee(next.Committee);
+                    }
+
                     link(next);
                     moved.SetResult();
                 }

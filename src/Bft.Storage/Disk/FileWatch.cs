@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 
-namespace Bft.ServiceDefaults;
+namespace Bft.Storage;
 
 /// <summary>Notices that settings files have changed.</summary>
 /// <remarks>It compares contents, because Kubernetes replaces a mounted file by changing a link to its directory.</remarks>
@@ -19,6 +19,9 @@ internal sealed class FileWatch
 
     /// <summary>Whether the files differ from those at the start, or at the last change that was returned.</summary>
     public bool Differs => Fingerprint() != _applied;
+
+    /// <summary>Whether any of the files could be read. A pipe does not count.</summary>
+    public bool HasContent => !string.IsNullOrWhiteSpace(_applied);
 
     /// <summary>Returns true once for each change, when two calls in a row have read the same new contents.</summary>
     public bool HasChanged()
