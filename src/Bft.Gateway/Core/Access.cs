@@ -1,7 +1,9 @@
 using System.Net.Security;
+using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Configuration;
+using Bft.Wire.Dialing;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -13,6 +15,7 @@ internal sealed class Access
     private readonly ILogger _log;
     private volatile UserFile? _users;
     private volatile SslStreamCertificateContext? _certificate;
+    private X509Certificate2? _outOfDate;
 
     public Access(GatewayOptions options, ILogger log) =>
         (_options, _log, _users, _certificate) = (options, log, options.Users, ContextOf(options.Certificates));
@@ -32,12 +35,15 @@ internal sealed class Access
         {
             X509Certificate2Collection chain = [];
             chain.ImportFromPemFile(certificate);
-            return [X509Certificate2.CreateFromPemFile(certificate, key), .. chain.Skip(1)];
+            chain = [X509Certificate2.CreateFromPemFile(certificate, key), .. chain.Skip(1)];
+            TrialHandshake.Run(new() { ServerCertificateContext = ContextOf(chain) }, PinnedChannel.PinOf(chain[0]));
+            return chain;
         }
-        catch (Exception error)
-            when (error is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException)
+        catch (Exception error) when (error is CryptographicException or AuthenticationException or NotSupportedException
+            or IOException or UnauthorizedAccessException or ArgumentException)
         {
-            throw new FormatException($"cannot use the certificate {certificate} with the key {key}: {error.Message}", error);
+            throw new FormatException(
+                $"cannot use the certificate {certificate} with the key {key}: {error.GetBaseException().Message}", error);
         }
     }
 
@@ -62,6 +68,16 @@ internal sealed class Access
         if (_options.CertificatePaths is var (certificate, key))
         {
             Try(certificate, () => _certificate = ContextOf(LoadCertificates(certificate, key)));
+        }
+    }
+
+    /// <summary>Warns once of each certificate that is out of date. Only the task that reloads may call it.</summary>
+    public void CheckDates()
+    {
+        if (_certificate?.TargetCertificate is { } own && own != _outOfDate && (DateTime.Now < own.NotBefore || DateTime.Now > own.NotAfter))
+        {
+            _outOfDate = own;
+            _log.CertificateOutOfDate(own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime());
         }
     }
 

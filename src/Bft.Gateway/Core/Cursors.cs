@@ -27,4 +27,16 @@ internal static class Cursors
 
     /// <exception cref="FormatException">The bytes are no cursor.</exception>
     public static Cursor Parse(byte[] bytes) => Cursor.TryParse(bytes, out Cursor? cursor) ? cursor : throw new FormatException("The cursor is damaged.");
+
+    /// <summary>Returns a new cursor with the earlier of two positions in each stream.</summary>
+    public static Cursor Lowest(this Cursor cursor, Cursor other)
+    {
+        Cursor lowest = new(cursor.Topic);
+        foreach ((StreamId stream, CursorPosition position) in cursor.Positions)
+        {
+            lowest.Set(stream, other.Covers(stream, position) ? position : other.PositionOf(stream));
+        }
+
+        return lowest;
+    }
 }

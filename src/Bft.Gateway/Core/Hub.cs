@@ -71,6 +71,9 @@ internal sealed class Hub : IDisposable
     /// <summary>Is called under the lock when retention has deleted messages that a feed had not read.</summary>
     public Action<Topic> OnGap { get; set; } = _ => { };
 
+    /// <summary>Is called under the lock when cluster.yaml may have changed which topics the key can read.</summary>
+    public Action OnTopicsChanged { get; set; } = () => { };
+
     /// <summary>Is cancelled when clients must leave.</summary>
     public required CancellationToken Stopping { get; init; }
 

@@ -10,17 +10,19 @@ internal sealed class PublishPipeline<TAck>
     private readonly Channel<Item> _accepted = Channel.CreateUnbounded<Item>(new() { SingleReader = true }); // bound: HasRoom
     private readonly Channel<Item> _sent = Channel.CreateUnbounded<Item>(new() { SingleReader = true }); // bound: HasRoom
     private readonly Hub _hub;
+    private readonly Signal _room;
     private long _bytes;
 
     /// <param name="hub">Counts the bytes of all connections.</param>
     /// <param name="predecessor">Completes when what must come before the first message has been handed to its publisher.</param>
     /// <param name="onDone">Acknowledges a message.</param>
     /// <param name="onFailed">Ends the connection. Nothing is acknowledged after it.</param>
+    /// <param name="room">Is set whenever a message has left the pipeline.</param>
     /// <param name="cancellationToken">Gives up what is not certified.</param>
     public PublishPipeline(
-        Hub hub, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, CancellationToken cancellationToken)
+        Hub hub, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, Signal room, CancellationToken cancellationToken)
     {
-        _hub = hub;
+        (_hub, _room) = (hub, room);
         Completion = Task.WhenAll(SubmitAsync(predecessor, cancellationToken), ReportAsync(onDone, onFailed, cancellationToken));
     }
 
@@ -99,7 +101,6 @@ internal sealed class PublishPipeline<TAck>
                 onFailed(error);
             }
 
-            Count(-item.Bytes);
             if (!hasFailed)
             {
                 onDone(item.Ack);
@@ -109,6 +110,10 @@ internal sealed class PublishPipeline<TAck>
                 _hub.Unfinished.OnAbandoned(lost.Topic);
                 _hub.Monitoring.OnDropped(lost.Topic, "its connection ended before it was certified, and it may never be.");
             }
+
+            // The pipeline must not look idle before the last acknowledgement is on its way.
+            Count(-item.Bytes);
+            _room.Set();
         }
     }
 

@@ -21,6 +21,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     /// <summary>Restores the messages of the topics that are served. The others stay on disk.</summary>
     public void Load()
     {
+        List<(Topic Topic, string Name)> hidden = [];
         hub.State.Load<JsonObject>(LinksKind, (key, saved) => Restore(new Topic(key), saved));
         hub.State.Load<JsonObject>(Kind, (key, saved) =>
         {
@@ -28,11 +29,25 @@ internal sealed class RetainedStore(Hub hub) : ISaved
             string name = key[(topic.Name.Length + 1)..];
 
             // The name is made anew from the subject, and differs if the gateway maps this topic in another way now.
-            if (Restore(topic, saved) && !(_topics[topic].Contains(name) && _changed.Remove((topic, name))))
+            int changes = _changed.Count;
+            if (!Restore(topic, saved) || (_topics[topic].Contains(name) && _changed.Remove((topic, name))))
+            {
+                return;
+            }
+
+            if (_changed.Count == changes && hub.Names.Resolve(name)?.Topic != topic)
+            {
+                hidden.Add((topic, name));
+            }
+            else
             {
                 hub.State.Put(Kind, key, null);
             }
         });
+        foreach (IGrouping<Topic, string> names in hidden.GroupBy(one => one.Topic, one => one.Name))
+        {
+            hub.Monitoring.Log.RetainedHidden(names.Count(), names.Key.Name, names.First());
+        }
     }
 
     /// <summary>Takes a topic's whole snapshot from the first version of the state.</summary>

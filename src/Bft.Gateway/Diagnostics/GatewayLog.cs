@@ -97,4 +97,20 @@ internal static partial class GatewayLog
 
     [LoggerMessage(730, LogLevel.Error, "Internal error. Please report it.")]
     public static partial void Defect(this ILogger log, Exception error);
+
+    [LoggerMessage(731, LogLevel.Warning,
+        "Ended the session {Client} with its messages, because its user has lost a right that it used.")]
+    public static partial void SessionRevoked(this ILogger log, string client);
+
+    [LoggerMessage(732, LogLevel.Warning, "Dropped a message of the bridge {Client}, which cannot be told: {Reason}")]
+    public static partial void BridgeRefused(this ILogger log, string client, string reason);
+
+    [LoggerMessage(733, LogLevel.Warning,
+        "{Count} retained messages of topic {Topic}, such as {Name}, are not served, because their names now belong to "
+        + "another topic. They stay on disk.")]
+    public static partial void RetainedHidden(this ILogger log, int count, string topic, string name);
+
+    [LoggerMessage(734, LogLevel.Warning,
+        "The TLS certificate is valid only from {From:u} to {Until:u}, so clients will refuse it.")]
+    public static partial void CertificateOutOfDate(this ILogger log, DateTime from, DateTime until);
 }

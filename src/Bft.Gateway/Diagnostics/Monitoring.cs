@@ -79,6 +79,14 @@ internal sealed class Monitoring : IDisposable
 
     public void OnSessionLost(string client) => Within(_gaps)?.SessionLost(client);
 
+    public void OnSessionRevoked(string client) => Within(_gaps)?.SessionRevoked(client);
+
+    public void OnBridgeRefused(string client, string reason)
+    {
+        Interlocked.Increment(ref _dropped);
+        Within(_losses)?.BridgeRefused(client, reason);
+    }
+
     public void OnReadFailed(Topic topic, string reason) => Within(_failures)?.ReadFailed(topic.Name, reason);
 
     public void OnListFailed(string reason) => Within(_failures)?.ListFailed(reason);

@@ -24,6 +24,7 @@ internal static class SettingsWatch
                 ReportUnused(hub);
             }
 
+            hub.Access.CheckDates();
             if (hub.Client.Cluster is var cluster && cluster != applied)
             {
                 Apply(hub, applied, cluster);
@@ -48,6 +49,7 @@ internal static class SettingsWatch
         using (hub.State.Enter())
         {
             hub.Topics.OpenNamed();
+            hub.OnTopicsChanged();
             foreach (Topic topic in hub.Topics.Unloaded.Where(topic => cluster.MayRead(topic, hub.Client.Identity)))
             {
                 hub.Monitoring.Log.RestartGateway($"The right to read '{topic}', which has saved state,");

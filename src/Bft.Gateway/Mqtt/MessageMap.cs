@@ -51,6 +51,8 @@ internal sealed class MessageMap(Hub hub)
 
             throw target is var (refused, _)
                 ? new MqttRefusal(Reason.NotAuthorized, $"The user or the gateway's key may not publish in the topic '{refused}'.")
+                : packet.Topic is [.. var start, '/'] && hub.Names.Resolve(start) is not null
+                ? new MqttRefusal(Reason.InvalidName, $"The name '{packet.Topic}' has an empty subject. Leave out the last slash.")
                 : new MqttRefusal(Reason.InvalidName, $"The name '{packet.Topic}' belongs to no topic of this gateway. "
                     + "Start the gateway with --topic or --root for it.");
         }

@@ -87,6 +87,22 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
         await gateway.LogsAsync("Reloaded");
         await ExpectAsync(second.Certificate);
 
+        using RSA weak = RSA.Create(512);
+        using X509Certificate2 unusable = new CertificateRequest("CN=weak", weak, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
+            .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        await ReplaceAsync((unusable.ExportCertificatePem(), weak.ExportPkcs8PrivateKeyPem()));
+        await gateway.LogsAsync("Could not reload", times: 2);
+        await ExpectAsync(second.Certificate);
+        await ReplaceAsync(Make("expired", daysLeft: -1));
+        await gateway.LogsAsync("clients will refuse it");
+
+        async Task ReplaceAsync((string Certificate, string Key) next)
+        {
+            await File.WriteAllTextAsync(certificate, next.Certificate);
+            await File.WriteAllTextAsync(key, next.Key);
+            _reload.Set();
+        }
+
         async Task ExpectAsync(string expected)
         {
             foreach (int port in new[] { gateway.MqttPort, gateway.Http.BaseAddress!.Port })
@@ -129,11 +145,11 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
     private static string Hash(string password) =>
         PasswordHash.Of(Encoding.UTF8.GetBytes(password), PasswordHash.IterationsMin).ToString();
 
-    private static (string Certificate, string Key) Make(string name)
+    private static (string Certificate, string Key) Make(string name, int daysLeft = 1)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256)
-            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(daysLeft));
         return (certificate.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem());
     }
 }

@@ -1,4 +1,5 @@
 using MQTTnet.Packets;
+using MQTTnet.Protocol;
 
 namespace Bft.Gateway.Tests;
 
@@ -45,6 +46,23 @@ public sealed class StopWithoutQuorumTests
             {
                 await client.PublishAsync(RawMqtt.Publish(topic, text));
             }
+        }
+    }
+
+    [Fact]
+    public async Task A_burst_of_subscriptions_waits_only_once_for_a_message_that_is_not_certified()
+    {
+        const int Filters = 1000; // With a wait for each, the client would reach its deadline.
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options);
+        await gateway.StartAsync();
+        using RawMqtt hub = await gateway.ConnectAsync("hub");
+        await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
+
+        await hub.SendAsync(RawMqtt.Publish("gw/status", "online", id: 0, qos: 0));
+        for (int i = 0; i < Filters; i++)
+        {
+            Assert.Equal(MqttSubscribeReasonCode.GrantedQoS1, await hub.SubscribeAsync($"gw/{i}"));
         }
     }
 }

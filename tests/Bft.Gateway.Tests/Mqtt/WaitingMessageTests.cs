@@ -62,6 +62,33 @@ public sealed class WaitingMessageTests(GatewayCluster cluster)
         await gateway.LogsAsync("maximum packet size");
     }
 
+    [Fact]
+    public async Task A_value_that_is_retained_after_the_subscription_does_not_overtake_older_ones_after_a_restart()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1_000_000 } });
+        using RawMqtt writer = await gateway.ConnectAsync("writer");
+        for (int i = 0; i < 40; i++)
+        {
+            await writer.PublishAsync(gateway.Packet($"a{i}", new string('x', 10_000), isRetained: true));
+        }
+
+        using (RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true, connect => connect.ReceiveMaximum = 5))
+        {
+            await reader.SubscribeAsync("#");
+        }
+
+        string[] values = ["1", "2", "3"];
+        foreach (string value in values)
+        {
+            await writer.PublishAsync(gateway.Packet("z", value, isRetained: true));
+        }
+
+        await gateway.RestartAsync();
+
+        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
+        Assert.Equal(values, (await back.TakeAsync(43))[40..]);
+    }
+
     private async Task<LocalGateway> StartWithOfflineSessionAsync()
     {
         LocalGateway gateway = await cluster.StartAsync();

@@ -16,6 +16,7 @@ internal sealed partial class MqttConnection
     private Dictionary<ushort, string>? _aliases; // bound: Limits.TopicAliases
     private bool _wantsProblemText;
     private int _unacknowledged;
+    private long _settleAgainAt;
 
     private MqttConnAckPacket ConnAck() => new()
     {
@@ -136,9 +137,19 @@ internal sealed partial class MqttConnection
         limit.CancelAfter(ReadyTimeout);
         await _hub.Topics.WaitUntilAsync(() => !needsReady || _hub.Topics.AreReady(topics), limit.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (Volatile.Read(ref _settleAgainAt) > Environment.TickCount64)
+        {
+            return;
+        }
+
         limit.CancelAfter(SettleTimeout);
         await WhenPublishedAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _hub.Topics.WhenCurrentAsync(topics, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (limit.IsCancellationRequested)
+        {
+            // Without a quorum, each packet of a burst would wait in vain, and so would the pings behind them.
+            Volatile.Write(ref _settleAgainAt, Environment.TickCount64 + (long)SettleTimeout.TotalMilliseconds);
+        }
     }
 
     private async Task WhenPublishedAsync(CancellationToken cancellationToken)
@@ -179,7 +190,7 @@ internal sealed partial class MqttConnection
                 Reason.ReceiveMaximumExceeded, $"The client has more than {Limits.InFlight} messages in flight.");
         }
 
-        _pipeline ??= new(_hub, _client.Predecessor, OnPublished, OnFailed, _publishing.Token);
+        _pipeline ??= new(_hub, _client.Predecessor, OnPublished, OnFailed, _room, _publishing.Token);
         try
         {
             Publication? publication = original is null ? _broker.Messages.ToPublication(publish, _client.User, origin) : null;
@@ -193,6 +204,12 @@ internal sealed partial class MqttConnection
             // Only these clients can be told in an acknowledgement. The others lose their connection.
             _hub.Monitoring.OnRefused(Name, refusal.Message);
             _pipeline.Add(new(new Ack(id, qos, refusal.Reason, _wantsProblemText ? TextOf(refusal) : null), null));
+        }
+        catch (MqttRefusal refusal) when (_client.IsBridge)
+        {
+            // A bridge would send it again on every connection, and the messages of all its clients would wait behind it.
+            _hub.Monitoring.OnBridgeRefused(Name, refusal.Message);
+            _pipeline.Add(new(new Ack(id, qos), null));
         }
     }
 
@@ -233,6 +250,7 @@ internal sealed partial class MqttConnection
 
     private void OnPublished(Ack ack)
     {
+        Volatile.Write(ref _settleAgainAt, 0);
         if (ack.Qos == 1)
         {
             Interlocked.Decrement(ref _unacknowledged);
@@ -252,8 +270,6 @@ internal sealed partial class MqttConnection
         {
             _publishing.CancelAfter(StallTimeout);
         }
-
-        _room.Set();
     }
 
     private void OnFailed(Exception error) => End(new MqttRefusal(Reason.UnspecifiedError, error.Message));

@@ -120,16 +120,23 @@ internal sealed partial class MqttConnection : IDisposable
         }
 
         _upload?.Dispose();
-        if (_leaving is { Reason: Reason.ShuttingDown })
+        bool owesAcks = refusal is { Reason: not Reason.KeepAliveTimeout } && _pipeline?.IsIdle == false;
+        if (owesAcks)
         {
-            // A client that gets its acknowledgements has nothing to repeat after the restart.
+            _reading.CancelAfter(GoodbyeTimeout);
+        }
+
+        if (owesAcks || _leaving is { Reason: Reason.ShuttingDown })
+        {
+            // A client that gets its acknowledgements has nothing to repeat on its next connection.
             await WhenPublishedAsync(_reading.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         End(refusal ?? _leaving);
         writing.CancelAfter(GoodbyeTimeout);
         Task drained = DrainAsync();
-        await Task.WhenAll(written, _codec.IsV5 && refusal is not null ? GuardAsync(LingerAsync(writing.Token)) : Task.CompletedTask);
+        bool hasLastWords = owesAcks || (_codec.IsV5 && refusal is not null);
+        await Task.WhenAll(written, hasLastWords ? GuardAsync(LingerAsync(writing.Token)) : Task.CompletedTask);
         _transport.Close?.Invoke();
         await drained;
     }

@@ -24,6 +24,7 @@ internal sealed class Broker
         (_wills, _subscriptions) = (new Wills(hub, Messages), new Subscriptions(_router, _due.Set));
         _sessions = new SavedSessions(_router, _subscriptions).Load();
         _expiring = [.. _sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue)];
+        Regroup();
         _wills.Load(_sessions.ContainsKey);
         Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
         Gauge("bft_gateway_subscriptions", () => _subscriptions.Count, "The filters of all MQTT sessions.");
@@ -32,6 +33,7 @@ internal sealed class Broker
         hub.OnRead += _router.Route;
         hub.OnGap += _router.OnGap;
         hub.Access.Changed += OnUsersChanged;
+        hub.OnTopicsChanged += Regroup;
 
         void Gauge(string name, Func<long> read, string text) =>
             hub.Monitoring.Meter.CreateObservableGauge(name, read, description: text);
@@ -112,8 +114,13 @@ internal sealed class Broker
 
             Messages.IsInUse = true;
             End(old?.Client, MqttRefusal.TakenOver);
-            bool isPresent = !isClean && old is { IsRemoved: false, IsExpired: false, IsLost: false } && old.User.Name == user.Name
-                && _subscriptions.Allows(old, user);
+            bool isPresent = !isClean && old is { IsRemoved: false, IsExpired: false, IsLost: false } && old.User.Name == user.Name;
+            if (isPresent && !_subscriptions.Allows(old!, user))
+            {
+                isPresent = false;
+                Hub.Monitoring.OnSessionRevoked(clientId);
+            }
+
             if (!isPresent && old is not null)
             {
                 Remove(old);
@@ -315,11 +322,21 @@ internal sealed class Broker
     private bool MayTake(MqttSession session, User user) =>
         session.User.Name == user.Name || Hub.Access.Users?.Find(session.User.Name) is null;
 
+    /// <summary>All members move under one lock, or a message in between would go to the old group and to the new one.</summary>
+    private void Regroup()
+    {
+        foreach (MqttSession member in _subscriptions.Groups.SelectMany(group => group.Members).ToHashSet())
+        {
+            _subscriptions.Regroup(member);
+        }
+    }
+
     private void OnUsersChanged()
     {
         Attachment[] clients;
         using (Hub.State.Enter())
         {
+            Regroup();
             clients = [.. _sessions.Values.Select(session => session.Client).OfType<Attachment>()];
         }
 

@@ -65,18 +65,22 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         : ((limit / 2) - router.QueuedBytes) / 8;
 
     /// <summary>The topics of all that it holds.</summary>
-    public IEnumerable<Topic> Topics => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? [])
-        .Select(outgoing => outgoing.Entry.Topic).Concat(Backlogs.Select(backlog => backlog.Topic));
+    public IEnumerable<Topic> Topics =>
+        Held.Select(outgoing => outgoing.Entry.Topic).Concat(Backlogs.Select(backlog => backlog.Topic));
 
     public Backlog[] Backlogs => _backlogs is null ? [] : [.. _backlogs.Values];
 
     /// <summary>A retained message is the newest of its name, so it must not overtake older ones in a backlog.</summary>
     private bool IsRetainedDue => _retained?.Count > 0 && _retained.GetAt(0).Value.IsDue;
 
+    private IEnumerable<Outgoing> Held => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []);
+
     private StateStore State => router.Hub.State;
 
     /// <summary>Tells whether a new message of a topic belongs here now.</summary>
-    public bool Takes(Topic topic) => !HasGap && _backlogs?.ContainsKey(topic) != true && User.Covers(Read, topic.Name);
+    public bool Takes(Topic topic) => !HasGap && _backlogs?.ContainsKey(topic) != true && MayHold(topic);
+
+    public bool MayHold(Topic topic) => User.Covers(Read, topic.Name);
 
     public void Offer(TopicFeed feed, Outgoing outgoing)
     {
@@ -146,6 +150,9 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         wake();
     }
 
+    /// <summary>A new retained message matches a filter, and so comes as an ordinary one.</summary>
+    public void OnRetained(Filter filter, Entry entry) => _retained?.GetValueOrDefault(filter.Text)?.OnReplaced(entry);
+
     /// <summary>Gives up the messages that have expired, so that they do not take the room of others.</summary>
     public void FreeExpired()
     {
@@ -205,12 +212,44 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         wake();
     }
 
+    /// <summary>Takes the messages and positions of a shared group that has ended. The caller clears that queue.</summary>
+    public void TakeOver(DeliveryQueue old)
+    {
+        foreach (Topic barred in old.Topics.Distinct().Where(topic => !MayHold(topic)))
+        {
+            router.Hub.Monitoring.OnDropped(barred, "it waited for a shared subscription that may no longer read the topic.");
+        }
+
+        ILookup<bool, Outgoing> allowed = old.Held.ToLookup(outgoing => MayHold(outgoing.Entry.Topic));
+        old._waiting.Clear();
+        old._returned = null;
+        allowed[false].ToList().ForEach(outgoing => outgoing.Release());
+        foreach (Outgoing outgoing in allowed[true])
+        {
+            outgoing.MoveTo(this);
+            Return(outgoing);
+        }
+
+        foreach (Backlog backlog in old.Backlogs.Where(backlog => MayHold(backlog.Topic)))
+        {
+            Backlog? own = _backlogs?.GetValueOrDefault(backlog.Topic);
+            own?.Remove();
+            FallBehind(router.Hub.Topics.Find(backlog.Topic)!, backlog.Reader.Position.Lowest((own ?? backlog).Reader.Position));
+            wake();
+        }
+
+        if (old.HasGap)
+        {
+            OnGap();
+        }
+    }
+
     /// <summary>Gives up all that it holds, in memory and on disk.</summary>
     public void Clear()
     {
         Array.ForEach(Backlogs, backlog => backlog.Remove());
         Array.ForEach([.. _retained?.Keys ?? Enumerable.Empty<string>()], EndRetained);
-        foreach (Outgoing outgoing in _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []))
+        foreach (Outgoing outgoing in Held)
         {
             outgoing.Release();
         }

@@ -63,6 +63,8 @@ internal sealed class MqttSession : ISaved
     public bool HasRoomForShared =>
         Client is not null && !Queue.HasGap && HasRoom && _shared < Math.Min(_window, Limits.SharedInFlight);
 
+    public IEnumerable<Outgoing> Unacknowledged => _inFlight.Values.OfType<Outgoing>().Concat(_assigned);
+
     private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Math.Min(Limits.InFlightBytes, Queue.Allowance);
 
     private StateStore State => Queue.Router.Hub.State;
@@ -94,7 +96,7 @@ internal sealed class MqttSession : ISaved
     public void Detach()
     {
         (Client, OfflineSince) = (null, DateTimeOffset.UtcNow);
-        foreach (Outgoing unacknowledged in _inFlight.Values.OfType<Outgoing>().Concat(_assigned))
+        foreach (Outgoing unacknowledged in Unacknowledged)
         {
             unacknowledged.IsRepeat |= unacknowledged.PacketId != 0;
             unacknowledged.Queue.Return(unacknowledged);

@@ -14,7 +14,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
     private bool _isSaved;
 
-    public DeliveryQueue Queue => queue;
+    public DeliveryQueue Queue { get; private set; } = queue;
 
     public Entry Entry => entry;
 
@@ -32,7 +32,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     /// <summary>Is 0 until the message is sent. A session keeps it for a repeat.</summary>
     public ushort PacketId { get; set; }
 
-    private Hub Hub => queue.Router.Hub;
+    private Hub Hub => Queue.Router.Hub;
 
     public static Outgoing Restore(DeliveryQueue queue, Entry entry, long number, Saved saved)
     {
@@ -67,9 +67,16 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         OnChanged();
     }
 
+    /// <summary>Gives it to another shared group's queue, with its place in the order.</summary>
+    public void MoveTo(DeliveryQueue other)
+    {
+        Queue = other;
+        OnChanged();
+    }
+
     public void OnChanged()
     {
-        if (queue.IsSaved)
+        if (Queue.IsSaved)
         {
             Hub.State.SaveLater(this);
         }
@@ -79,7 +86,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     public void Release()
     {
         Count(-1);
-        if (queue.IsSaved)
+        if (Queue.IsSaved)
         {
             Hub.State.CancelSave(this);
         }
@@ -106,7 +113,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
         _isSaved = true;
         Hub.State.Put(Kind, KeyOf(Number), new Saved(
-            queue.Key, entry.SavedAs, Qos, IsRetained, IsRepeat || PacketId != 0, SubscriptionIds?.ToArray(), queue.IsShared ? default : PacketId));
+            Queue.Key, entry.SavedAs, Qos, IsRetained, IsRepeat || PacketId != 0, SubscriptionIds?.ToArray(), Queue.IsShared ? default : PacketId));
     }
 
     private static string KeyOf(long number) => number.ToString(CultureInfo.InvariantCulture);
@@ -114,7 +121,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     private void Count(int change)
     {
         bool isOnly = (entry.Holders += change) == Math.Max(change, 0);
-        queue.Router.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
+        Queue.Router.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
     }
 
     internal sealed record Saved(

@@ -64,6 +64,15 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
         return entry.IsRetained ? null : retained;
     }
 
+    /// <summary>Notes that a name's message is newer than the filter, which its number does not show after a restart.</summary>
+    public void OnReplaced(Entry entry)
+    {
+        if (queue.IsSaved && IsAhead(entry.Name!) && Hub.Retained.Find(entry.Name!) == entry && _takenEarly.Add(entry.Name!))
+        {
+            OnChanged();
+        }
+    }
+
     public void OnChanged()
     {
         if (queue.IsSaved)

@@ -49,10 +49,16 @@ internal sealed class Router(Hub hub)
     {
         Match(entry);
         _routed++;
+        bool isRetained = entry.IsRetained;
         foreach (Dictionary<DeliveryQueue, Filter> queues in _matched)
         {
-            foreach (DeliveryQueue queue in queues.Keys)
+            foreach ((DeliveryQueue queue, Filter filter) in queues)
             {
+                if (isRetained)
+                {
+                    queue.OnRetained(filter, entry);
+                }
+
                 if (queue.LastRouted != _routed && queue.Takes(entry.Topic) && Choose(queue, entry, null) is { } outgoing)
                 {
                     queue.Offer(feed, outgoing);

@@ -31,8 +31,28 @@ internal sealed class Subscriptions(Router router, Action wake)
     public bool Allows(MqttSession session, User user) => ReferenceEquals(session.User, user) || (
         session.Queue.Topics.All(user.MayRead)
         && session.Filters.Values.All(filter =>
-            (filter.IsShared ? filter.Topics : ScopeOf(filter.Pattern, session.User.Read)) is { Length: > 0 } scope
-            && scope.All(topic => User.Covers(user.Read, topic))));
+            (filter.IsShared ? filter.Topics : ScopeOf(filter.Pattern, session.User.Read))
+            .All(topic => User.Covers(user.Read, topic))));
+
+    /// <summary>Moves a session to the shared groups that fit its user's present rights and the gateway's present topics.</summary>
+    public void Regroup(MqttSession session)
+    {
+        if (session.Groups.Count == 0 || _hub.Access.Find(session.User.Name) is not { } user || !Allows(session, user))
+        {
+            return;
+        }
+
+        foreach (Filter old in session.Groups.Keys.Select(text => session.Filters[text]).ToArray())
+        {
+            Filter filter = old with { Topics = ScopeOf(old.Pattern, user.Read) };
+            if (filter.Topics.Length > 0 && filter.GroupKey != old.GroupKey)
+            {
+                Add(session, filter);
+                Save(session, filter.Text);
+                session.Wake();
+            }
+        }
+    }
 
     public MqttSubscribeReasonCode Subscribe(MqttSession session, MqttTopicFilter wanted, uint id)
     {
@@ -120,13 +140,13 @@ internal sealed class Subscriptions(Router router, Action wake)
         }
         else if (old?.GroupKey != filter.GroupKey)
         {
-            Leave(session, filter.Text);
             if (!_groups.TryGetValue(filter.GroupKey, out SharedGroup? group))
             {
                 group = _groups[filter.GroupKey] = new SharedGroup(router, filter, OnDue);
                 router.Add(group.Queue, filter);
             }
 
+            Leave(session, filter.Text, heir: group.Queue);
             (session.Groups[filter.Text] = group).Join(session);
         }
     }
@@ -167,15 +187,22 @@ internal sealed class Subscriptions(Router router, Action wake)
         }
     }
 
-    private void Leave(MqttSession session, string text)
+    /// <summary>A member that changes groups takes its messages in flight along, and the last one all that waits.</summary>
+    private void Leave(MqttSession session, string text, DeliveryQueue? heir = null)
     {
         if (session.Groups.Remove(text, out SharedGroup? group))
         {
             group.Leave(session);
+            foreach (Outgoing sent in session.Unacknowledged.Where(sent => sent.Queue == group.Queue))
+            {
+                sent.MoveTo(heir?.MayHold(sent.Entry.Topic) == true ? heir : group.Queue);
+            }
+
             if (group.Members.Count == 0)
             {
                 _groups.Remove(group.Key);
                 router.Remove(group.Queue, group.Filter);
+                heir?.TakeOver(group.Queue);
                 group.Queue.Clear();
             }
         }

@@ -1,13 +1,11 @@
 using System.IO.Pipelines;
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Crypto;
-using Bft.Wire.Dialing;
 
-namespace Bft.Node;
+namespace Bft.Wire.Dialing;
 
-/// <summary>Runs both sides of a TLS handshake in memory, so that a witness whose TLS cannot work never says ready.</summary>
+/// <summary>Runs both sides of a TLS handshake in memory, so that a server whose TLS cannot work never says ready.</summary>
 internal static class TrialHandshake
 {
     /// <summary>Throws what the failing side threw.</summary>
@@ -19,20 +17,20 @@ internal static class TrialHandshake
         SslClientAuthenticationOptions clientOptions = new()
         {
             TargetHost = "witness",
-            EnabledSslProtocols = SslProtocols.Tls13,
+            EnabledSslProtocols = serverOptions.EnabledSslProtocols,
             ApplicationProtocols = serverOptions.ApplicationProtocols,
             CertificateChainPolicy = PinnedChannel.OfflineChainPolicy(),
             RemoteCertificateValidationCallback = (_, shown, _, _) =>
                 shown is X509Certificate2 certificate && PinnedChannel.PinOf(certificate) == pin,
         };
         (Pipe up, Pipe down) = (new(), new());
-        await using SslStream server = new(new PipeEnd(up.Reader.AsStream(), down.Writer.AsStream()));
-        await using SslStream client = new(new PipeEnd(down.Reader.AsStream(), up.Writer.AsStream()));
+        using SslStream server = new(new PipeEnd(up.Reader.AsStream(), down.Writer.AsStream()));
+        using SslStream client = new(new PipeEnd(down.Reader.AsStream(), up.Writer.AsStream()));
         Task[] sides = [server.AuthenticateAsServerAsync(serverOptions), client.AuthenticateAsClientAsync(clientOptions)];
 
         // When one side fails, the other may wait for ever.
-        await await Task.WhenAny(sides);
-        await Task.WhenAll(sides);
+        await Task.WhenAny(sides).Unwrap().ConfigureAwait(false);
+        await Task.WhenAll(sides).ConfigureAwait(false);
     }
 
     private sealed class PipeEnd(Stream input, Stream output) : SequentialStream
