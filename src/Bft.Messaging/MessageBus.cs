@@ -27,7 +27,7 @@ public sealed class MessageBus : IAsyncDisposable
         (Client, _ownsClient) = (client, ownsClient);
         Options = options;
         Publishers = new PublisherPool(client, options.Publishing);
-        _topics = new PrivateTopics(client);
+        _topics = new PrivateTopics(() => client.Cluster);
         _requester = new Requester(this, _topics, options.Time);
         Encryption = new Encryption(this);
     }

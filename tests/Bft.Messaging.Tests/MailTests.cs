@@ -136,7 +136,7 @@ public sealed class MailTests : ClusterTest
         string replies = Assert.Single(yaml, line => line.Contains("reply/carol", StringComparison.Ordinal));
         await System.IO.File.WriteAllLinesAsync(Cluster.ClusterFilePath, yaml.Where(line => line != replies));
         await using Party alice = Join("alice"), bob = Join("bob");
-        PrivateTopics topics = new(bob.Client.Cluster);
+        PrivateTopics topics = new(() => bob.Client.Cluster);
         Assert.Throws<PolicyException>(() => topics.RepliesOf(topics.ClientNamed("carol"), bob.Client.Identity));
         await using Publisher publisher = await Cluster.Connect("carol").OpenPublisherAsync($"inbox/{bob.Name}");
         await publisher.SendAsync(new Envelope { Type = MessageType.Request, Id = "1", IsAckRequested = true }.Wrap(Text("confirm")));
@@ -158,7 +158,7 @@ public sealed class MailTests : ClusterTest
         PolicyException refused = await Assert.ThrowsAsync<PolicyException>(() => bus.SendAsync("bob", Text("secret")));
 
         ClusterFile repaired = ClusterFile.Parse(plain.ToYaml() + refused.Message[refused.Message.IndexOf('\n', StringComparison.Ordinal)..], "repaired");
-        PrivateTopics topics = new(repaired);
+        PrivateTopics topics = new(() => repaired);
         Assert.Equal("inbox/bob", topics.InboxOf(topics.ClientNamed("bob"), client.Identity).Name);
         Assert.Equal("reply/bob", topics.RepliesOf(topics.ClientNamed("bob"), client.Identity).Name);
     }

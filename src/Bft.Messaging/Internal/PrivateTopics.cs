@@ -1,4 +1,3 @@
-using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -7,16 +6,16 @@ using static Bft.Messaging.PolicyLines;
 namespace Bft.Messaging;
 
 /// <summary>Names each client's inbox and reply topic, and checks that cluster.yaml lets nobody else read them.</summary>
-internal sealed class PrivateTopics(BftClient own)
+internal sealed class PrivateTopics(Func<ClusterFile> cluster)
 {
     /// <exception cref="PolicyException">There is no such client.</exception>
     public ClientEntry ClientNamed(string name) =>
-        own.Cluster.Clients.FirstOrDefault(client => string.Equals(client.Name, name, StringComparison.Ordinal))
+        cluster().Clients.FirstOrDefault(client => string.Equals(client.Name, name, StringComparison.Ordinal))
         ?? throw new PolicyException(PlainText.Escape(
-            $"There is no client named '{name}' in cluster.yaml. It lists: {string.Join(", ", own.Cluster.Clients.Take(20).Select(client => client.Name))}."));
+            $"There is no client named '{name}' in cluster.yaml. It lists: {string.Join(", ", cluster().Clients.Take(20).Select(client => client.Name))}."));
 
     /// <exception cref="PolicyException">There is no such client.</exception>
-    public ClientEntry ClientWith(PublicKey key) => own.Cluster.ClientOf(key)
+    public ClientEntry ClientWith(PublicKey key) => cluster().ClientOf(key)
         ?? throw new PolicyException($"The key {key} has no name, and so no mailbox. Add it under clients in cluster.yaml.");
 
     /// <param name="owner">The client that reads the inbox.</param>
@@ -36,7 +35,7 @@ internal sealed class PrivateTopics(BftClient own)
         }
 
         Topic topic = new(name);
-        TopicPolicy? policy = own.Cluster.PolicyFor(topic);
+        TopicPolicy? policy = cluster().PolicyFor(topic);
         string? problem = policy is null ? "has no policy"
             : !policy.Readers.Contains(owner.Key) ? "cannot be read by its owner"
             : policy.Readers.Count > 1 ? "could be read by other clients than its owner"
