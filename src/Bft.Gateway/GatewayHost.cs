@@ -74,7 +74,7 @@ internal static class GatewayHost
     private static async Task ServeAsync(Hub hub, Broker broker, HttpApi api, CancellationTokenSource stopping)
     {
         GatewayOptions options = hub.Options;
-        Readiness readiness = new(hub);
+        Readiness readiness = hub.Readiness;
         using TelemetryExport? telemetry =
             TelemetryExport.Start("bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector);
         await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, readiness.Probe);
@@ -122,9 +122,18 @@ internal static class GatewayHost
         using CancellationTokenSource limit = new(StopWait);
         await Task.WhenAll(accepting.WaitAsync(limit.Token), http?.StopAsync(limit.Token) ?? Task.CompletedTask)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await broker.WhenWillsSentAsync().WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        using CancellationTokenSource reading = new(StopWait);
-        await hub.Topics.WhenCurrentAsync(["*"], reading.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await WaitWhileFallingAsync(broker.WhenWillsSentAsync(), () => broker.WillsSending);
+        await WaitWhileFallingAsync(
+            hub.Topics.WhenCurrentAsync(["*"], hub.Stopped), () => hub.State.Locked(() => hub.Topics.Lagging.Count));
+    }
+
+    /// <summary>Waits for work for as long as what is left of it gets less. A fleet's wills in many topics take long.</summary>
+    private static async Task WaitWhileFallingAsync(Task work, Func<int> left)
+    {
+        for (int before = int.MaxValue, now; !work.IsCompleted && (now = left()) < before; before = now)
+        {
+            await work.WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     private static async Task TidyAsync(Hub hub, Broker broker, HttpApi api)

@@ -27,7 +27,7 @@ internal sealed class Hub : IDisposable
         CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
         Publishers = new PublisherPool(Client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, CallsForTopics);
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
-        Unfinished = new UnfinishedTopics(this);
+        (Unfinished, Readiness) = (new UnfinishedTopics(this), new Readiness(this));
     }
 
     public BftClient Client => Bus.Client;
@@ -39,6 +39,8 @@ internal sealed class Hub : IDisposable
     public Limits Limits => Options.Limits;
 
     public Monitoring Monitoring { get; }
+
+    public Readiness Readiness { get; }
 
     public Access Access { get; }
 

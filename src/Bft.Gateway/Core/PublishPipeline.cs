@@ -130,7 +130,7 @@ internal sealed class PublishPipeline<TAck>
     /// <summary>A client's message. One without a publication is refused or a repeat, and only keeps its place in the order.</summary>
     internal sealed record Item(TAck Ack, Publication? Publication)
     {
-        /// <summary>What <see cref="TopicWriter.Prepare"/> has returned.</summary>
+        /// <summary>What <see cref="TopicWriter.Prepare"/> has returned, and whatever else must come first.</summary>
         public Task Prepared { get; init; } = Task.CompletedTask;
 
         /// <summary>The certificate of the message that this one repeats.</summary>

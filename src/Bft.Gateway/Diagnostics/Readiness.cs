@@ -17,7 +17,14 @@ internal sealed class Readiness(Hub hub)
 
     private volatile string? _addresses;
     private volatile bool _hasQuorum;
+    private volatile bool _isWatched = hub.Options.Metrics is not null;
     private int _announced;
+
+    /// <summary>Whether a quorum was serving when the witnesses were last asked.</summary>
+    public bool HasQuorum => _hasQuorum;
+
+    /// <summary>Keeps <see cref="HasQuorum"/> up to date from now on.</summary>
+    public void WatchQuorum() => _isWatched = true;
 
     public Probe Probe() => WhyNotReady() is { } why ? new(true, false, why) : new(true, true, "serving");
 
@@ -50,12 +57,12 @@ internal sealed class Readiness(Hub hub)
         }
     }
 
-    /// <summary>Asks the witnesses until the gateway stops. Without /readyz, it asks only until the gateway is ready.</summary>
+    /// <summary>Asks the witnesses until the gateway stops. Without /readyz or queues, it asks only until the gateway is ready.</summary>
     public async Task RunAsync()
     {
         while (!hub.Stopping.IsCancellationRequested)
         {
-            if (_announced == 0 || hub.Options.Metrics is not null)
+            if (_announced == 0 || _isWatched)
             {
                 _hasQuorum = await HasQuorumAsync();
                 Announce();

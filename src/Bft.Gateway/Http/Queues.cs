@@ -31,6 +31,7 @@ internal sealed class Queues(Hub hub)
         int count = request.Number("count", FetchMax) ?? 1;
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
         limit.CancelAfter(request.Timeout());
+        hub.Readiness.WatchQuorum();
         Member member = Rent(topic, group, request.Time("ackWait"), request.Number("maxDeliver", 1_000_000));
         (string Id, Job Job)[] jobs = [];
         try
@@ -47,7 +48,10 @@ internal sealed class Queues(Hub hub)
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {
-            // No job has come in time.
+            if (!hub.Readiness.HasQuorum && !hub.Stopping.IsCancellationRequested)
+            {
+                throw new Problem(503, "Too few witnesses are serving, so no job can be handed out. Jobs may be waiting.");
+            }
         }
         catch (Exception error) when (error is BftException or ArgumentException or IOException)
         {
@@ -72,7 +76,7 @@ internal sealed class Queues(Hub hub)
             : throw new Problem(404, "There is no such route. A job takes ack, nak, term and progress.");
         http.Request.Allow(action == "nak" ? ["delay", "reason"] : action == "term" ? ["reason"] : []);
         (TimeSpan delay, string? reason) =
-            (http.Request.Time("delay", max: TimeSpan.FromDays(1)) ?? default, http.Request.Text("reason"));
+            (http.Request.Time("delay", max: TimeSpan.FromDays(1), mayBeZero: true) ?? default, http.Request.Text("reason"));
         Job job;
         lock (_lock)
         {

@@ -33,9 +33,12 @@ internal static class Requests
         _ => throw new Problem(400, $"The parameter '{name}' must be true or false."),
     };
 
-    public static TimeSpan? Time(this HttpRequest request, string name, TimeSpan? max = null) => request.Text(name) is not { } text ? null
-        : Quantity.Duration(text.Any(char.IsLetter) ? text : text + "s") is { } time && time > TimeSpan.Zero && time <= (max ?? TimeMax) ? time
-        : throw new Problem(400, $"The parameter '{name}' must be a duration such as 5s, and at most {(int)(max ?? TimeMax).TotalMinutes}m.");
+    public static TimeSpan? Time(this HttpRequest request, string name, TimeSpan? max = null, bool mayBeZero = false) =>
+        request.Text(name) is not { } text ? null
+        : Quantity.Duration(text.Any(char.IsLetter) ? text : text + "s") is { } time
+            && (time > TimeSpan.Zero || mayBeZero) && time <= (max ?? TimeMax) ? time
+        : throw new Problem(400, $"The parameter '{name}' must be a duration such as 5s, {(mayBeZero ? "" : "above 0 ")}"
+            + $"and at most {(int)(max ?? TimeMax).TotalMinutes}m.");
 
     public static int? Number(this HttpRequest request, string name, int max) => request.Text(name) is not { } text ? null
         : Quantity.Count(text) is { } number && number >= 1 && number <= max ? (int)number

@@ -1,3 +1,4 @@
+using System.Net;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -64,5 +65,33 @@ public sealed class StopWithoutQuorumTests
         {
             Assert.Equal(MqttSubscribeReasonCode.GrantedQoS1, await hub.SubscribeAsync($"gw/{i}"));
         }
+    }
+
+    [Fact]
+    public async Task A_will_that_waits_for_a_quorum_comes_before_the_status_of_a_device_with_a_new_identifier()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = ["workers"] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options);
+        await gateway.StartAsync();
+        using RawMqtt watcher = await gateway.ConnectAsync("watcher");
+        await watcher.SubscribeAsync("#");
+        await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
+        while (await gateway.PostAsync("/queues/gw?group=workers&timeout=1s") != HttpStatusCode.ServiceUnavailable)
+        {
+            await watcher.PingAsync(); // It fails at the client's deadline.
+        }
+
+        using RawMqtt first = await gateway.ConnectAsync("first", change: TestMessages.Will("gw/status", "off"));
+        await first.SendAsync(gateway.Packet("status", "on", isRetained: true));
+        first.EndOutput();
+        await first.WhenClosedAsync();
+        using RawMqtt second = await gateway.ConnectAsync("second");
+        await second.SendAsync(gateway.Packet("status", "on again", isRetained: true));
+        await second.PingAsync();
+        await witnesses.StartWitnessAsync(0);
+
+        Assert.Equal(["on", "off", "on again"], await watcher.TakeAsync(3));
+        await watcher.SubscribeAsync("gw/status");
+        Assert.Equal(["on again"], await watcher.TakeAsync(1));
     }
 }

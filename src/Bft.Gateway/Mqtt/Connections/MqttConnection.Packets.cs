@@ -177,7 +177,7 @@ internal sealed partial class MqttConnection
     {
         ResolveName(publish);
         (ushort id, int qos) = (publish.PacketIdentifier, (int)publish.QualityOfServiceLevel);
-        if (_broker.BeforePublish(_client, id) is not var (origin, known, unreleased))
+        if (_broker.BeforePublish(_client, id, publish.Topic) is not var (origin, known, unreleased, wills))
         {
             return;
         }
@@ -195,6 +195,7 @@ internal sealed partial class MqttConnection
         {
             Publication? publication = original is null ? _broker.Messages.ToPublication(publish, _client.User, origin) : null;
             Task prepared = publication is null ? Task.CompletedTask : Prepare(publication);
+            prepared = wills.IsCompleted ? prepared : Task.WhenAll(prepared, wills);
             TaskCompletionSource<Task>? outcome = qos == 2 && publication is not null ? new() : null;
             MqttSession? session = outcome is null ? null : _broker.AddUnreleased(_client, id, original = outcome.Task.Unwrap());
             _pipeline.Add(new(new Ack(id, qos, Session: session), publication) { Prepared = prepared, Original = original, Outcome = outcome });

@@ -43,6 +43,8 @@ internal sealed class Broker
 
     public MessageMap Messages { get; }
 
+    public int WillsSending => Hub.State.Locked(() => _wills.Sending);
+
     public async Task RunAsync()
     {
         await using Timer timer = new(_ => _due.Set(), null, Tick, Tick);
@@ -186,17 +188,19 @@ internal sealed class Broker
     }
 
     /// <summary>
-    /// Returns the mark for No Local, the wait of the unreleased message with this identifier, and how many are
-    /// unreleased.
+    /// Returns the mark for No Local, the wait of the unreleased message with this identifier, how many are
+    /// unreleased, and the wait for the wills that must come first.
     /// </summary>
-    public (byte[]? Origin, Task? Original, int Unreleased)? BeforePublish(Attachment client, ushort packetId)
+    public (byte[]? Origin, Task? Original, int Unreleased, Task Wills)? BeforePublish(
+        Attachment client, ushort packetId, string name)
     {
         using (Hub.State.Enter())
         {
             return client.Session is not { } session ? null : (
                 client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
                 session.Unreleased.GetValueOrDefault(packetId) is { IsFaulted: false, IsCanceled: false } known ? known : null,
-                session.Unreleased.Count);
+                session.Unreleased.Count,
+                _wills.DueFor(name));
         }
     }
 

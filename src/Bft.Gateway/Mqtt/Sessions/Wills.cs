@@ -14,9 +14,12 @@ internal sealed class Wills(Hub hub, MessageMap messages)
 
     private readonly Dictionary<string, Will> _delayed = new(StringComparer.Ordinal); // bound: the sessions
     private readonly Dictionary<string, Task> _last = new(StringComparer.Ordinal); // bound: the connections, and _sending
+    private readonly Dictionary<string, Task> _byName = new(StringComparer.Ordinal); // bound: _sending
     private readonly HashSet<Task> _sending = []; // bound: the limit on sessions
 
     public Task Sent => Task.WhenAll([.. _sending]);
+
+    public int Sending => _sending.Count;
 
     /// <summary>Takes up the wills that the last run has left. Their connections ended with it.</summary>
     public void Load(Func<string, bool> hasSession)
@@ -38,6 +41,12 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     /// <summary>Completes when all that a client's earlier connections sent or left has reached its subscribers.</summary>
     public Task Predecessor(string clientId) => _last.GetValueOrDefault(clientId, Task.CompletedTask);
 
+    /// <summary>
+    /// Completes when the wills with this name that are due have been published. A device may return under another client
+    /// identifier, and its "online" must still come last.
+    /// </summary>
+    public Task DueFor(string name) => _byName.GetValueOrDefault(name, Task.CompletedTask);
+
     public void Register(Will will) => hub.State.Put(Will.Kind, KeyOf(will), will);
 
     public void Discard(Will? will)
@@ -53,7 +62,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     /// <param name="will">Its will, if it has one still.</param>
     public void OnEnded(string clientId, Task drained, Will? will)
     {
-        Follow(clientId, Task.WhenAll(Predecessor(clientId), drained));
+        Follow(_last, clientId, Task.WhenAll(Predecessor(clientId), drained));
         if (will is not null)
         {
             Delay(will);
@@ -92,7 +101,8 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         Task sending = hub.Run(() => SendAsync(will, predecessor));
         _sending.Add(sending);
         After(sending, () => _sending.Remove(sending));
-        Follow(clientId, sending);
+        Follow(_last, clientId, sending);
+        Follow(_byName, will.Name, Task.WhenAll(DueFor(will.Name), sending));
     }
 
     private static string KeyOf(Will will) => will.Number.ToString(CultureInfo.InvariantCulture);
@@ -107,10 +117,10 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
     }
 
-    private void Follow(string clientId, Task last)
+    private void Follow(Dictionary<string, Task> tasks, string key, Task last)
     {
-        _last[clientId] = last;
-        After(last, () => _ = _last.GetValueOrDefault(clientId) == last && _last.Remove(clientId));
+        tasks[key] = last;
+        After(last, () => _ = tasks.GetValueOrDefault(key) == last && tasks.Remove(key));
     }
 
     private void After(Task task, Action underLock) => _ = task.ContinueWith(
