@@ -21,6 +21,7 @@ internal sealed class TelemetryExport : IDisposable
 
     /// <summary>A collector that does not answer delays the end of the process by at most this long for each signal.</summary>
     private const int ShutdownMs = 1000;
+    private const int TimeoutMsDefault = 10_000;
 
     private readonly TracerProvider? _traces;
 
@@ -42,7 +43,13 @@ internal sealed class TelemetryExport : IDisposable
 
         if (IsSent(collector, MetricsSignal))
         {
-            metrics.AddOtlpExporter(otlp => Aim(otlp, collector, MetricsSignal, "v1/metrics", onFailed));
+            metrics.AddOtlpExporter((otlp, reader) =>
+            {
+                Aim(otlp, collector, MetricsSignal, "v1/metrics", onFailed);
+                PeriodicExportingMetricReaderOptions times = reader.PeriodicExportingMetricReaderOptions;
+                times.ExportIntervalMilliseconds = Milliseconds("OTEL_METRIC_EXPORT_INTERVAL", onFailed);
+                times.ExportTimeoutMilliseconds = Milliseconds("OTEL_METRIC_EXPORT_TIMEOUT", onFailed);
+            });
         }
 
         if (IsSent(collector, TracesSignal))
@@ -104,25 +111,69 @@ internal sealed class TelemetryExport : IDisposable
         string? protocol = Variable(NameOf(signal, "PROTOCOL")) ?? Variable("OTEL_EXPORTER_OTLP_PROTOCOL");
 
         // Port 4318 is the standard one for OTLP over HTTP.
-        bool isHttp = protocol is null ? (own ?? collector).Port == 4318 : protocol.Trim() == "http/protobuf";
+        bool isHttp = protocol is null ? (own ?? collector).Port == 4318 : protocol.Trim() is "http/protobuf" or "http/json";
         otlp.Protocol = isHttp ? OtlpExportProtocol.HttpProtobuf : OtlpExportProtocol.Grpc;
         otlp.Endpoint = own ?? (isHttp ? new Uri($"{collector.AbsoluteUri.TrimEnd('/')}/{path}") : collector);
-        otlp.Headers = Variable(NameOf(signal, "HEADERS")) ?? otlp.Headers;
-        if (otlp.Headers is { } headers && !Array.TrueForAll(headers.TrimEnd(',').Split(','), pair => pair.IndexOf('=', StringComparison.Ordinal) > 0))
+        if (protocol?.Trim() is not (null or "grpc" or "http/protobuf"))
+        {
+            onFailed?.Invoke($"The protocol '{protocol}' is not supported, so {(isHttp ? "http/protobuf" : "grpc")} is used.");
+        }
+
+        // The exporter decodes the list before it splits it, and throws on a name that is repeated.
+        Dictionary<string, string>? headers = ParseHeaders(Variable(NameOf(signal, "HEADERS")) ?? otlp.Headers ?? "");
+        otlp.Headers = null;
+        if (headers is null)
         {
             onFailed?.Invoke($"{NameOf(signal, "HEADERS")} and OTEL_EXPORTER_OTLP_HEADERS must have the form NAME=VALUE,NAME=VALUE.");
-            otlp.Headers = null;
         }
 
-        if (int.TryParse(Variable(NameOf(signal, "TIMEOUT")), CultureInfo.InvariantCulture, out int timeoutMs) && timeoutMs > 0)
-        {
-            otlp.TimeoutMilliseconds = timeoutMs;
-        }
-
+        otlp.TimeoutMilliseconds = Milliseconds(NameOf(signal, "TIMEOUT"), onFailed)
+            ?? Milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT", onFailed) ?? TimeoutMsDefault;
         Func<HttpClient> connect = otlp.HttpClientFactory;
-        otlp.HttpClientFactory = () => new HttpClient(new CollectorHandler(connect, onFailed))
+        otlp.HttpClientFactory = () =>
         {
-            Timeout = TimeSpan.FromMilliseconds(otlp.TimeoutMilliseconds),
+            HttpClient client = new(new CollectorHandler(connect, onFailed)) { Timeout = TimeSpan.FromMilliseconds(otlp.TimeoutMilliseconds) };
+            foreach ((string name, string value) in headers ?? [])
+            {
+                client.DefaultRequestHeaders.TryAddWithoutValidation(name, value);
+            }
+
+            return client;
         };
+    }
+
+    /// <summary>Returns null if the list is malformed. Of a repeated name, the last value counts.</summary>
+    private static Dictionary<string, string>? ParseHeaders(string list)
+    {
+        using HttpRequestMessage trial = new();
+        Dictionary<string, string> headers = new(StringComparer.OrdinalIgnoreCase);
+        foreach (string pair in list.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
+        {
+            string[] parts = [.. pair.Split('=', 2, StringSplitOptions.TrimEntries).Select(Uri.UnescapeDataString)];
+            if (parts is not [var name, var value] || value.Any(char.IsControl) || !trial.Headers.TryAddWithoutValidation(name, value))
+            {
+                return null;
+            }
+
+            headers[name] = value;
+        }
+
+        return headers;
+    }
+
+    /// <summary>Returns a variable's value if it is above 0. The exporter would throw on any other.</summary>
+    private static int? Milliseconds(string name, Action<string>? onFailed)
+    {
+        if (int.TryParse(Variable(name), CultureInfo.InvariantCulture, out int value) && value > 0)
+        {
+            return value;
+        }
+
+        if (Variable(name) is not null)
+        {
+            onFailed?.Invoke($"{name} is ignored, because it must be a number of milliseconds above 0.");
+        }
+
+        return null;
     }
 }

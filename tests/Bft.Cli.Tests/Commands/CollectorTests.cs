@@ -84,6 +84,21 @@ public sealed class CollectorTests : IDisposable
         await witness.SeenAsync("The collector answered with the HTTP status 401.");
     }
 
+    [Fact]
+    public async Task A_header_may_be_repeated_or_hold_a_comma_and_a_timeout_of_zero_is_reported()
+    {
+        await using WebApplication collector = await ListenAsync(listen => listen.Protocols = HttpProtocols.Http2);
+
+        using BftProcess witness = StartWitness(
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", collector.Urls.Single()),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "token=first, token=a%2Cb=="),
+            ("OTEL_EXPORTER_OTLP_TIMEOUT", "0"));
+
+        await witness.SeenAsync("OTEL_EXPORTER_OTLP_TIMEOUT is ignored");
+        await Deadline.UntilAsync(() => !_requests.IsEmpty, witness.Written);
+        Assert.EndsWith("/Export a,b==", _requests.First(), StringComparison.Ordinal);
+    }
+
     private static X509Certificate2 NewCertificate()
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
