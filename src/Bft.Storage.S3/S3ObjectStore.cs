@@ -118,6 +118,12 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
                     ByteRange = new ByteRange(offset, offset + length - 1),
                 };
                 using GetObjectResponse response = await s3.GetObjectAsync(request, timeout).ConfigureAwait(false);
+                if (response.Headers.ContentType?.StartsWith("text/html", StringComparison.OrdinalIgnoreCase) == true)
+                {
+                    // Its bytes would count as damage.
+                    throw new IOException("It answered with a web page. A proxy may be answering in place of the store.");
+                }
+
                 if (offset > 0 && response.HttpStatusCode != HttpStatusCode.PartialContent)
                 {
                     throw new IOException("The store ignores the Range header.");
@@ -307,7 +313,8 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
 
             // The SDK has no common base class for what a store's malformed answer makes it throw.
             string message = $"Cannot {operation.Verb} {Location}: {timeout.Reason ?? Describe(error)}."
-                + (IsDenied(error) ? $" For {_settings.Prefix}{key}, the credentials need {operation.Rights}." : "");
+                + (IsDenied(error) ? $" For {_settings.Prefix}{key}, the credentials need {operation.Rights}." : "")
+                + (client.Role?.Failure is { } renewal ? $" {renewal}" : "");
             throw IsRefusal(error) ? new StoreRefusedException(message, error) : new ObjectStoreException(message, error);
         }
     }

@@ -22,12 +22,16 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
 
     private readonly Lock _lock = new();
     private volatile ImmutableCredentials? _current;
+    private volatile string? _failure;
     private Task _renewal = Task.CompletedTask;
     private DateTimeOffset _askedAt;
     private DateTimeOffset _renewAt;
     private DateTimeOffset _usableUntil;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Why the last renewal failed, or null. Calls do not see that while the old credentials look valid.</summary>
+    public string? Failure => _failure;
 
     /// <summary>Returns the role that the standard variables name, or null.</summary>
     /// <exception cref="ClusterFileException">The address of the token service is invalid.</exception>
@@ -68,8 +72,10 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
     }
 
     /// <summary>Takes the credentials of the role before a reload, so that the token service need not answer just then.</summary>
+    /// <exception cref="ClusterFileException">The token is unreadable, so the next renewal would fail.</exception>
     public void Continue(WebIdentityRole earlier)
     {
+        ReadToken();
         lock (earlier._lock)
         {
             (_current, _renewAt, _usableUntil, _askedAt) = (earlier._current, earlier._renewAt, earlier._usableUntil, earlier._askedAt);
@@ -85,6 +91,8 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
         }
     }
 
+    private string ReadToken() => SettingsFile.Read(tokenFile, "Check AWS_WEB_IDENTITY_TOKEN_FILE.").Trim();
+
     private async Task RenewAsync(CancellationToken stopping)
     {
         using StallTimeout timeout = new(S3ObjectStore.StallSeconds, AnswerBytesMax, TimeProvider.System, stopping);
@@ -98,12 +106,14 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
                 left = left < LifetimeMax ? left : LifetimeMax;
                 _current = new ImmutableCredentials(granted.AccessKeyId, granted.SecretAccessKey, granted.SessionToken);
                 (_renewAt, _usableUntil) = (now + (left / 2), now + left - Margin);
+                _failure = null;
             }
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
             string reason = timeout.Reason ?? S3ObjectStore.Describe(error);
-            throw new ObjectStoreException($"Cannot assume the role {roleArn} at the token service: {reason}.", error);
+            _failure = $"Cannot assume the role {roleArn} at the token service: {reason}.";
+            throw new ObjectStoreException(_failure, error);
         }
     }
 
@@ -114,7 +124,7 @@ internal sealed class WebIdentityRole(TieringFile settings, string roleArn, stri
         {
             RoleArn = roleArn,
             RoleSessionName = StoreCredentials.Variable("AWS_ROLE_SESSION_NAME") ?? "bft-witness",
-            WebIdentityToken = SettingsFile.Read(tokenFile, "Check AWS_WEB_IDENTITY_TOKEN_FILE.").Trim(),
+            WebIdentityToken = ReadToken(),
         };
 
         // Amazon's service has a public certificate, also if the store has not.

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Security.Cryptography;
 using Bft.Storage;
 using Microsoft.Extensions.Logging;
 
@@ -7,6 +8,8 @@ namespace Bft.Node;
 /// <summary>Runs the mover and the audit, and tries again after a failure.</summary>
 internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger log)
 {
+    private const long TrialSegments = 1L << 32;
+
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan AuditInterval = TimeSpan.FromHours(1);
@@ -58,7 +61,9 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                 done = _isIdle || !Step() ? state : null;
                 if (Volatile.Read(ref _reloads) is var reloads && reloads != _checkedReloads)
                 {
-                    StoreWaiting.For(PrefixOwner.CheckAsync(tier));
+                    // Uploads wait meanwhile, so a backlog can grow.
+                    _isIdle = false;
+                    TryRights();
                     (_checkedReloads, _isAuditWanted) = (reloads, true);
                     log.SecretsAccepted(tier.Options.Store.Location);
                 }
@@ -87,6 +92,19 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                 }
             }
         }
+    }
+
+    /// <summary>Reads, lists, writes and deletes once, because the operator revokes the old key afterwards.</summary>
+    private void TryRights()
+    {
+        StoreWaiting.For(PrefixOwner.CheckAsync(tier));
+
+        // The name is that of a segment far in the future, so that an audit deletes the object if it is left behind.
+        string key = tier.Manifest.KeyOf(TrialSegments + RandomNumberGenerator.GetInt32(int.MaxValue));
+        using MemoryStream content = new([0]);
+        StoreWaiting.For(tier.Options.Store.ListAsync(key, null));
+        StoreWaiting.For(tier.Options.Store.PutAsync(key, content, CryptographicOperations.HashData(HashAlgorithmName.MD5, [0])));
+        mover.TryDelete(key);
     }
 
     private bool Step()

@@ -11,6 +11,7 @@ internal sealed class Tiering : IDisposable
 {
     /// <summary>A start waits only this long to learn whether the prefix is another witness's.</summary>
     private static readonly TimeSpan OwnerTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReadCheckInterval = TimeSpan.FromSeconds(4);
 
     private readonly S3ObjectStore _store;
     private readonly CancellationTokenSource _stop;
@@ -21,6 +22,7 @@ internal sealed class Tiering : IDisposable
     private readonly ILogger _log;
     private readonly CauseLog _readFailures;
     private volatile bool _isBehind;
+    private volatile bool _isUnreadable;
 
     private Tiering(NodeOptions options, NodeIdentity identity, IDisk disk, ILogger log, CancellationToken stopping)
     {
@@ -61,6 +63,7 @@ internal sealed class Tiering : IDisposable
     /// <summary>What the status says about the store; empty if all is well. Only the log has the store's own words.</summary>
     public string Warning =>
         _thread.IsFailing ? "The object store is failing, so old segments stay on the disk. The witness's log has the reason"
+        : _isUnreadable ? "Old history cannot be read from the object store. The witness's log has the reason"
         : Throttle.IsLimiting ? "Uploads to the object store lag and the disk is nearly full, so the witness slows publishers down"
         : _isBehind ? "Uploads to the object store are slower than publishing, so the disk is filling up"
         : Reload.HasFailed ? "The last reload of the tiering file or its credentials failed. The witness's log has the reason"
@@ -114,7 +117,9 @@ internal sealed class Tiering : IDisposable
             if (FreeBytes < 4 * SegmentBytes)
             {
                 _log.MakingRoom(FreeBytes >> 20);
-                while (_mover.Step())
+
+                // The rest of a backlog may take hours, and is uploaded while the witness serves.
+                while (FreeBytes < 2 * Throttle.StopBytes && _mover.Step())
                 {
                 }
             }
@@ -135,12 +140,13 @@ internal sealed class Tiering : IDisposable
     public async Task RunAsync(Journal journal, BatchStore batches, CoreMailbox core, NodeLifetime lifetime)
     {
         await using CancellationTokenRegistration ending = lifetime.Stopping.Register(_stop.Cancel);
-        await Task.WhenAll(_thread.RunAsync(journal, batches, core, _stop.Token), WatchDiskAsync());
+        await Task.WhenAll(_thread.RunAsync(journal, batches, core, _stop.Token), WatchDiskAsync(), WatchReadsAsync());
     }
 
     public void Register(Meter meter)
     {
-        Gauge("bft_tiering_failing", "1 while the object store is down or refuses requests, otherwise 0.", () => _thread.IsFailing ? 1 : 0);
+        Gauge("bft_tiering_failing", "1 while the object store is down or refuses requests, otherwise 0.",
+            () => _thread.IsFailing || _isUnreadable ? 1 : 0);
         Gauge("bft_tiering_behind", "1 while uploads lag so far that the disk is filling up, otherwise 0.", () => _isBehind ? 1 : 0);
         Gauge("bft_tiering_throttling", "1 while the witness slows publishers down to keep its disk from filling, otherwise 0.", () => Throttle.IsLimiting ? 1 : 0);
         Gauge("bft_tiering_objects", "Journal segments in the object store.", () => Tier.Manifest.Segments.Count);
@@ -183,6 +189,16 @@ internal sealed class Tiering : IDisposable
         {
             _readFailures.Report(reason);
             _thread.CheckStore();
+        }
+    }
+
+    /// <summary>Uploads and listings can work while reads fail, as for objects that were moved to an archive.</summary>
+    private async Task WatchReadsAsync()
+    {
+        using PeriodicTimer timer = new(ReadCheckInterval);
+        while (await timer.WaitForNextTickAsync(_stop.Token))
+        {
+            _isUnreadable = await Tier.IsUnreadableAsync();
         }
     }
 

@@ -1,11 +1,22 @@
 using Bft.Storage;
 using Microsoft.Extensions.Logging;
+using Polly;
+using Polly.Retry;
 
 namespace Bft.Node;
 
 /// <summary>Starts a witness without tiering on a data directory that has used it.</summary>
 internal static class TieringOff
 {
+    /// <summary>The SDK repeats a request, but not a download that is cut half-way.</summary>
+    private static readonly ResiliencePipeline Retrying = new ResiliencePipelineBuilder()
+        .AddRetry(new RetryStrategyOptions
+        {
+            Delay = TimeSpan.FromMilliseconds(250),
+            ShouldHandle = new PredicateBuilder().Handle<ObjectStoreException>(failure => failure is not StoreRefusedException),
+        })
+        .Build();
+
     /// <summary>Downloads every evicted segment. An interrupted download goes on at the next start.</summary>
     /// <exception cref="NodeFailure">The disk is too small, or the store failed.</exception>
     public static void BringBack(SegmentTier tier, long freeBytes, ILogger log)
@@ -28,11 +39,18 @@ internal static class TieringOff
         try
         {
             // No object is taken for missing unless this is the right store.
-            StoreWaiting.For(PrefixOwner.CheckAsync(tier));
+            if (StoreWaiting.For(PrefixOwner.CheckAsync(tier)) != tier.Manifest.Folder)
+            {
+                throw new NodeFailure(NodeExitCode.Disk,
+                    $"Tiering is not turned off, because {tier.Options.Store.Location} lacks this witness's object bft-owner, "
+                    + "and may lack its segments too. Restore the objects. If they are lost, start without --tiering-off "
+                    + "until the witness has repaired them from its peers.");
+            }
+
             foreach ((int index, long segment) in segments.Index())
             {
                 log.BringingBack(index + 1, segments.Length);
-                if (!SegmentTransfer.TryDownload(tier, segment, orEmpty: true))
+                if (!Retrying.Execute(() => SegmentTransfer.TryDownload(tier, segment, orEmpty: true)))
                 {
                     log.ObjectMissing(tier.Manifest.KeyOf(segment));
                 }

@@ -19,6 +19,13 @@ internal static class PrefixOwner
         string[] lines = Encoding.UTF8.GetString(bytes, 0, count ?? 0).Split('\n');
         if (count is not null && lines[0] != tier.Options.Owner)
         {
+            if (!lines[0].StartsWith("witness ", StringComparison.Ordinal))
+            {
+                // This may pass by itself, so it must not end the witness.
+                throw new ObjectStoreException(
+                    $"The object {Key} in {store.Location} names no witness. A proxy may be answering in place of the store.");
+            }
+
             throw new ForeignStoreException(
                 $"{store.Location} belongs to '{lines[0]}', as its object {Key} says, but this is {tier.Options.Owner}. "
                 + "Give each witness a bucket or prefix of its own.");

@@ -17,6 +17,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
     private readonly Dictionary<long, LocalSegment> _sealed = []; // bound: the local segments
     private readonly SortedDictionary<long, long> _pinnedBodies = []; // bound: the segments with uncertified batches
     private TierManifest? _saved;
+    private bool _hasReadBack;
 
     /// <summary>Is told the folder of an earlier data directory of this witness, whose objects nothing uses.</summary>
     public Action<string>? FoundEarlierFolder { get; init; }
@@ -45,7 +46,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
             long bytes = Survey(plan) + _pinnedBodies.Values.Sum();
 
             // Freeing the disk comes first, and uploading second. The rest must not hold them up if the store refuses it.
-            bool hasWorked = Evict(plan, bytes - tier.LocalBytes);
+            bool hasWorked = Evict(plan, bytes - tier.LocalBytes, out ObjectStoreException? failure);
             hasWorked |= Upload();
             hasWorked |= BringBack(plan);
             foreach (long segment in abandoned.Take(DeletionsMax))
@@ -54,7 +55,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
                 tier.OnObjectDeleted(segment);
             }
 
-            return hasWorked || abandoned.Length > 0;
+            return failure is null ? hasWorked || abandoned.Length > 0 : throw failure;
         }
         catch (ObjectStoreException)
         {
@@ -163,10 +164,11 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
         .Select(each => each.Key)
         .Order();
 
-    private bool Evict(TierPlan plan, long excess)
+    private bool Evict(TierPlan plan, long excess, out ObjectStoreException? failure)
     {
         bool hasWorked = false;
-        foreach (long segment in Movable(isUploaded: true).Except(plan.Wanted).ToArray())
+        failure = null;
+        foreach (long segment in Movable(isUploaded: true).Except(plan.Wanted).OrderBy(each => _sealed[each].Failures).ToArray())
         {
             if (excess <= 0)
             {
@@ -179,8 +181,19 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
                 continue;
             }
 
-            // The upload may be days old, so the store is asked once more before the last other copy goes.
-            StoredObject? stored = StoreWaiting.For(tier.Options.Store.FindAsync(tier.Manifest.KeyOf(segment)));
+            StoredObject? stored;
+            try
+            {
+                stored = Confirm(tier.Manifest.KeyOf(segment));
+            }
+            catch (ObjectStoreException error)
+            {
+                // One object that keeps failing must hold up neither the uploads nor the other segments.
+                _sealed[segment] = _sealed[segment] with { Failures = _sealed[segment].Failures + 1 };
+                failure = new ObjectStoreException($"{error.Message} The object is {tier.Manifest.KeyOf(segment)}.", error);
+                break;
+            }
+
             hasWorked = true;
             if (!tier.Manifest.Segments.TryGetValue(segment, out UploadedSegment uploaded))
             {
@@ -211,6 +224,14 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
         }
 
         return hasWorked;
+    }
+
+    /// <summary>The upload may be days old, so the store is asked once more before the last other copy goes.</summary>
+    private StoredObject? Confirm(string key)
+    {
+        // A store may take objects that it will not return, or not in ranges.
+        _hasReadBack = _hasReadBack || StoreWaiting.For(tier.Options.Store.ReadAsync(key, 1, new byte[1])) is not null;
+        return StoreWaiting.For(tier.Options.Store.FindAsync(key));
     }
 
     private bool Upload()
@@ -254,5 +275,5 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
         return wanted.Length > 0;
     }
 
-    private readonly record struct LocalSegment(long Length, bool IsMovable);
+    private readonly record struct LocalSegment(long Length, bool IsMovable, long Failures = 0);
 }

@@ -32,6 +32,7 @@ internal sealed class SegmentTier
     private volatile TierPlan _plan = TierPlan.None;
     private volatile bool _isClaimed;
     private volatile bool _hasArrivals;
+    private volatile string? _failedKey;
 
     /// <summary>Reads the manifest. It needs no answer from the store, and writes nothing.</summary>
     /// <exception cref="JournalDamageException">The manifest is damaged, or is all that is left of the journal.</exception>
@@ -86,6 +87,25 @@ internal sealed class SegmentTier
     {
         get => _hasArrivals;
         set => _hasArrivals = value;
+    }
+
+    /// <summary>Asks again for the object whose read has failed last, and returns whether the store still fails.</summary>
+    public async Task<bool> IsUnreadableAsync()
+    {
+        try
+        {
+            if (_failedKey is { } key)
+            {
+                await Options.Store.ReadAsync(key, 1, new byte[1]).ConfigureAwait(false);
+                Interlocked.CompareExchange(ref _failedKey, null, key);
+            }
+
+            return false;
+        }
+        catch (ObjectStoreException)
+        {
+            return true;
+        }
     }
 
     public bool IsMissing(long segment) => _missing.Contains(segment);
@@ -242,9 +262,17 @@ internal sealed class SegmentTier
             throw TierFiles.Missing(key);
         }
 
-        if (_cache.Read(key, uploaded.Length, offset, destination) is { } count)
+        try
         {
-            return count;
+            if (_cache.Read(key, uploaded.Length, offset, destination) is { } count)
+            {
+                return count;
+            }
+        }
+        catch (ObjectStoreException) when (StoreWaiting.IsAllowed)
+        {
+            _failedKey = key;
+            throw;
         }
 
         if (!IsClaimed)

@@ -1,4 +1,6 @@
+using Bft.Client;
 using Bft.Cluster.Tests.Support;
+using Bft.Node;
 using Bft.Storage;
 using Bft.Storage.S3;
 
@@ -83,6 +85,67 @@ public sealed class RefusingStoreTests
 
         await cluster[0].SaysAsync("error[610]: Readers of old history must use another witness. Cannot read");
         await cluster[0].SaysAsync("error[600]");
+    }
+
+    [Fact]
+    public async Task One_object_that_keeps_failing_holds_up_no_other_segment()
+    {
+        await using MockStore store = await MockStore.StartedAsync();
+        await using ProcessCluster cluster = await ProcessCluster.MadeAsync();
+        Blobs blobs = await EvictAsync(cluster, store);
+        string[] local = [.. Segments(store).Where(IsLocal)];
+        store.Refuse((request, key) => request.Method == "HEAD" && key == local[^2] ? "400 InvalidObjectState" : null);
+
+        await blobs.PublishAsync(100);
+
+        await cluster[0].SaysAsync("error[600]");
+        await Wait.UntilAsync(() => !IsLocal(local[^1]), "a later segment is evicted", () => cluster[0].Log);
+        Assert.True(IsLocal(local[^2]));
+
+        bool IsLocal(string key) => File.Exists(Path.Combine(cluster.DataOf(0), Path.GetFileName(key)));
+    }
+
+    [Fact]
+    public async Task The_status_warns_for_as_long_as_segments_cannot_be_read_although_all_else_works()
+    {
+        await using MockStore store = await MockStore.StartedAsync();
+        await using ProcessCluster cluster = await ProcessCluster.MadeAsync();
+        Blobs blobs = await EvictAsync(cluster, store);
+        store.Refuse((request, key) => request.Method == "GET" && Segments(store).Contains(key) ? "403 InvalidObjectState" : null);
+        using RawClient raw = new(cluster, 0);
+        await using BftClient client = cluster.Connect("reader");
+
+        await Assert.ThrowsAnyAsync<Exception>(() => raw.FirstBodyAsync(blobs.Topic));
+
+        await WarnsAsync(true);
+        store.Refuse((_, _) => null);
+        await WarnsAsync(false);
+
+        Task WarnsAsync(bool warns) => Wait.UntilAsync(
+            async () => (await client.GetStatusAsync())[0].Status?.Text.Contains("cannot be read", StringComparison.Ordinal) == warns,
+            () => cluster[0].Log);
+    }
+
+    [Fact]
+    public async Task A_store_that_is_in_maintenance_or_empty_for_the_moment_costs_no_history()
+    {
+        await using MockStore store = await MockStore.StartedAsync();
+        await using ProcessCluster cluster = await ProcessCluster.MadeAsync();
+        Blobs blobs = await EvictAsync(cluster, store);
+        await cluster.KillAsync(0);
+        store.Refuse((_, _) => "200 DownForMaintenance");
+        await cluster.StartAsync(0);
+        await cluster[0].SaysAsync("A proxy may be answering");
+        await cluster.KillAsync(0);
+
+        store.Refuse((_, _) => "404 NoSuchKey");
+        cluster.PutOptions(0, "--tiering", store.WriteSettings(), "--tiering-off");
+        Assert.Equal(NodeExitCode.Disk, await cluster.Launch(0).EndedAsync());
+        await cluster.KillAsync(0);
+
+        store.Refuse((_, _) => null);
+        await cluster.StartAsync(0);
+        await blobs.AssertServedByAsync(0);
     }
 
     private static IEnumerable<string> Segments(MockStore store) =>

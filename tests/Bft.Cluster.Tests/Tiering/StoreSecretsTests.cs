@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Cluster.Tests.Support;
+using Bft.Configuration;
 using Bft.Storage;
 using Bft.Storage.S3;
 
@@ -117,6 +118,45 @@ public sealed class StoreSecretsTests
         await Assert.ThrowsAnyAsync<ObjectStoreException>(() => store.ListAsync("", null));
         await Record.ExceptionAsync(() => store.ListAsync("", null));
         await Wait.UntilAsync(() => mock.Key == "key-of-new", "the role is renewed", () => mock.Key);
+    }
+
+    [Fact]
+    public async Task A_missing_token_is_named_although_the_old_credentials_look_valid()
+    {
+        await using MockStore mock = await MockStore.StartedAsync();
+        AdvancedTime time = new();
+        string token = mock.Write("token", "old");
+        WebIdentityRole NewRole() => new(new TieringFile("history", 0), "arn:aws:iam::1:role/history", token, mock.Endpoint) { Time = time };
+        using S3ObjectStore store = mock.Connect(NewRole());
+        await store.ListAsync("", null);
+
+        File.Delete(token);
+        mock.Refuse((_, _) => "400 ExpiredToken");
+        time.Ahead = TimeSpan.FromSeconds(11);
+
+        TieringFile settings = TieringFile.Load(mock.WriteSettings(more: ""));
+        Assert.Throws<ClusterFileException>(() => store.Reload(settings, NewRole()));
+        await Wait.UntilAsync(
+            async () => (await Record.ExceptionAsync(() => store.ListAsync("", null))).Message.Contains(token, StringComparison.Ordinal),
+            () => "No failure names the token.");
+    }
+
+    [Fact]
+    public async Task A_key_that_cannot_write_is_not_reported_as_accepted()
+    {
+        await using MockStore store = await MockStore.StartedAsync();
+        await using ProcessCluster cluster = await ProcessCluster.MadeAsync();
+        cluster.PutOptions(0, "--tiering", store.WriteSettings());
+        await cluster.StartAsync(0);
+        await Wait.UntilAsync(() => store.Objects.ContainsKey("w0/bft-owner"), "the witness takes its prefix", () => cluster[0].Log);
+        store.Refuse((request, _) => request.Method == "PUT" ? "403 AccessDenied" : null);
+
+        await cluster[0].HangUpAsync("s3:PutObject");
+
+        Assert.Equal(0, cluster[0].CountOf("[614]"));
+        store.Refuse((_, _) => null);
+        await cluster[0].SaysAsync("[614]");
+        Assert.Equal(["w0/bft-owner"], store.Objects.Keys);
     }
 
     private static X509Certificate2 NewCertificate()
