@@ -14,6 +14,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
     private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan AuditInterval = TimeSpan.FromHours(1);
     private static readonly TimeSpan AuditPauseMin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MissingPause = TimeSpan.FromSeconds(15);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly CauseLog _failures = new(log.StoreFailing, TimeProvider.System);
@@ -143,7 +144,9 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
         }
 
         (_damagesSeen, _isAuditWanted) = (damages, false);
-        _auditDue = _clock.Elapsed + AuditInterval;
         _auditAllowed = _clock.Elapsed + AuditPauseMin + (10 * (_clock.Elapsed - begun));
+
+        // A missing object may come back, as when a bucket is being restored, and the peers may lack it too.
+        _auditDue = tier.HasMissing ? _auditAllowed + MissingPause : _clock.Elapsed + AuditInterval;
     }
 }

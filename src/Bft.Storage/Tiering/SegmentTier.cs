@@ -108,6 +108,8 @@ internal sealed class SegmentTier
         }
     }
 
+    public bool HasMissing => !_missing.IsEmpty;
+
     public bool IsMissing(long segment) => _missing.Contains(segment);
 
     /// <summary>Forgets the segments that the replayed journal does not need, and returns the evicted ones that it needs.</summary>

@@ -148,6 +148,27 @@ public sealed class RefusingStoreTests
         await blobs.AssertServedByAsync(0);
     }
 
+    [Fact]
+    public async Task An_object_that_comes_back_is_served_again_although_no_peer_could_repair_it()
+    {
+        await using MockStore store = await MockStore.StartedAsync();
+        await using ProcessCluster cluster = await ProcessCluster.MadeAsync();
+        Blobs blobs = await EvictAsync(cluster, store);
+        await cluster.KillAsync();
+        string oldest = Segments(store).First();
+        store.Objects.TryRemove(oldest, out byte[]? bytes);
+        await cluster.StartAsync(0);
+        int checks = 0;
+        store.Refuse((request, key) => request.Method == "HEAD" && key == oldest && Interlocked.Increment(ref checks) <= 2 ? "404 NoSuchKey" : null);
+
+        // The first audits follow from the start and from the damage that it finds.
+        await Wait.UntilAsync(() => checks >= 2, "two audits have missed the object", () => cluster[0].Log);
+        store.Objects[oldest] = bytes!;
+
+        using RawClient raw = new(cluster, 0);
+        await Wait.UntilAsync(async () => await Record.ExceptionAsync(() => raw.FirstBodyAsync(blobs.Topic)) is null, () => cluster[0].Log);
+    }
+
     private static IEnumerable<string> Segments(MockStore store) =>
         store.Objects.Keys.Where(key => key.EndsWith(".journal", StringComparison.Ordinal)).Order(StringComparer.Ordinal);
 

@@ -153,9 +153,9 @@ public sealed class StoreSecretsTests
 
         await cluster[0].HangUpAsync("s3:PutObject");
 
-        Assert.Equal(0, cluster[0].CountOf("[614]"));
+        Assert.Equal(0, cluster[0].CountOf("accepts the credentials"));
         store.Refuse((_, _) => null);
-        await cluster[0].SaysAsync("[614]");
+        await cluster[0].SaysAsync("accepts the credentials");
         Assert.Equal(["w0/bft-owner"], store.Objects.Keys);
     }
 
