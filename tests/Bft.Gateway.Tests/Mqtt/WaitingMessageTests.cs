@@ -1,4 +1,5 @@
 using Bft.Protocol.Bodies;
+using MQTTnet.Packets;
 using static Bft.Gateway.Tests.TestMessages;
 
 namespace Bft.Gateway.Tests;
@@ -87,6 +88,36 @@ public sealed class WaitingMessageTests(GatewayCluster cluster)
 
         using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
         Assert.Equal(values, (await back.TakeAsync(43))[40..]);
+    }
+
+    [Fact]
+    public async Task A_backlog_keeps_the_QoS_that_its_filter_had_when_the_messages_came()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { QueuedBytes = 1024 } });
+        using RawMqtt writer = await gateway.ConnectAsync("writer");
+        using (RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true, connect => connect.ReceiveMaximum = 1))
+        {
+            await reader.SubscribeAsync("#");
+            for (int i = 0; i < 5; i++)
+            {
+                await writer.PublishAsync(gateway.Packet("a", "before"));
+            }
+
+            await reader.ReadTextAsync();
+            await reader.SendAsync(new MqttSubscribePacket { PacketIdentifier = 1, TopicFilters = [new() { Topic = "#" }] });
+            await reader.ReadAsync<MqttSubAckPacket>();
+        }
+
+        await writer.PublishAsync(gateway.Packet("a", "after"));
+        await gateway.RestartAsync();
+
+        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
+        for (int i = 0; i < 6; i++)
+        {
+            MqttPublishPacket message = await back.ReadAsync<MqttPublishPacket>();
+            Assert.Equal(i < 5 ? 1 : 0, (int)message.QualityOfServiceLevel);
+            await (i < 5 ? back.AckAsync(message) : Task.CompletedTask);
+        }
     }
 
     private async Task<LocalGateway> StartWithOfflineSessionAsync()

@@ -11,6 +11,7 @@ internal sealed class Backlog : ISaved
     private readonly DeliveryQueue _queue;
     private readonly TopicFeed _feed;
     private readonly Dictionary<string, Cursor> _starts = new(StringComparer.Ordinal); // bound: Router.Positions
+    private readonly Dictionary<string, (Filter Old, Cursor Until)> _replaced = new(StringComparer.Ordinal); // bound: the same
 
     public Backlog(DeliveryQueue queue, TopicFeed feed, Cursor position)
     {
@@ -46,10 +47,29 @@ internal sealed class Backlog : ISaved
         OnChanged();
     }
 
-    public void End(string filter) => _queue.Router.Positions -= _starts.Remove(filter) ? 1 : 0;
+    /// <summary>Keeps a filter's earlier options for what was published before the client changed them.</summary>
+    public void Replace(Filter old, Cursor? until = null)
+    {
+        bool isKnown = _replaced.TryGetValue(old.Text, out (Filter Old, Cursor Until) earlier);
+        if (!isKnown || Reader.Position.Covers(earlier.Until))
+        {
+            _queue.Router.Positions += isKnown ? 0 : 1;
+            _replaced[old.Text] = (old, until ?? Head);
+            OnChanged();
+        }
+    }
 
-    public bool IsBefore(Filter filter, Entry entry) =>
-        _starts.GetValueOrDefault(filter.Text)?.Covers(entry.Position.Stream, entry.After) == true;
+    public void End(string filter)
+    {
+        _queue.Router.Positions -= (_starts.Remove(filter) ? 1 : 0) + (_replaced.Remove(filter) ? 1 : 0);
+        OnChanged();
+    }
+
+    /// <summary>Returns a filter as it was when a message came, or null if it did not exist then.</summary>
+    public Filter? FilterAt(Filter filter, Entry entry) =>
+        _starts.GetValueOrDefault(filter.Text)?.Covers(entry.Position.Stream, entry.After) == true ? null
+        : _replaced.GetValueOrDefault(filter.Text) is ({ } old, var until) && until.Covers(entry.Position.Stream, entry.After) ? old
+        : filter;
 
     public void OnChanged()
     {
@@ -63,7 +83,7 @@ internal sealed class Backlog : ISaved
     {
         Reader.Stop();
         IsRemoved = true;
-        _queue.Router.Positions -= 1 + _starts.Count;
+        _queue.Router.Positions -= 1 + _starts.Count + _replaced.Count;
         if (_queue.IsSaved)
         {
             State.CancelSave(this);
@@ -72,7 +92,15 @@ internal sealed class Backlog : ISaved
     }
 
     public void Save() => State.Put(Kind, Key, new Saved(
-        _queue.Key, Reader.Position.Encode(), _starts.ToDictionary(start => start.Key, start => start.Value.Encode(), StringComparer.Ordinal)));
+        _queue.Key, Reader.Position.Encode(), _starts.ToDictionary(start => start.Key, start => start.Value.Encode(), StringComparer.Ordinal))
+    {
+        Replaced = [.. _replaced.Values.Select(one => new SavedFilter(one.Old, one.Until.Encode()))],
+    });
 
-    internal sealed record Saved(string Queue, byte[] Cursor, Dictionary<string, byte[]> Starts);
+    internal sealed record Saved(string Queue, byte[] Cursor, Dictionary<string, byte[]> Starts)
+    {
+        public SavedFilter[]? Replaced { get; init; }
+    }
+
+    internal sealed record SavedFilter(Filter Old, byte[] Until);
 }

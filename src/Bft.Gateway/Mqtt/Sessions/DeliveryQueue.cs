@@ -127,6 +127,14 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         }
     }
 
+    public void OnFilterReplaced(Filter old)
+    {
+        foreach (Backlog backlog in Backlogs.Where(backlog => router.Spans(old, backlog.Topic)))
+        {
+            backlog.Replace(old);
+        }
+    }
+
     public void OnFilterRemoved(string filter)
     {
         EndRetained(filter);

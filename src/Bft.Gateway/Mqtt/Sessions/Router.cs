@@ -100,7 +100,7 @@ internal sealed class Router(Hub hub)
         Outgoing? outgoing = null;
         foreach (Dictionary<DeliveryQueue, Filter> queues in _matched)
         {
-            if (queues.TryGetValue(queue, out Filter? filter) && backlog?.IsBefore(filter, entry) != true
+            if (queues.TryGetValue(queue, out Filter? present) && (backlog is null ? present : backlog.FilterAt(present, entry)) is { } filter
                 && !(filter.NoLocal && IsOwn(queue, entry)))
             {
                 (outgoing ??= new Outgoing(queue, entry)).Apply(filter);

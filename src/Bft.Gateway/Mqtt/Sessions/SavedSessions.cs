@@ -99,6 +99,8 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             {
                 backlog?.Begin(filter, Cursors.Parse(start));
             }
+
+            Array.ForEach(saved.Replaced ?? [], one => backlog?.Replace(one.Old, Cursors.Parse(one.Until)));
         });
         _hub.State.Load<RetainedRun.Saved>(RetainedRun.Kind, (key, saved) =>
         {

@@ -137,6 +137,10 @@ internal sealed class Subscriptions(Router router, Action wake)
         if (!filter.IsShared)
         {
             router.Add(session.Queue, filter);
+            if (old is not null && old with { Topics = filter.Topics } != filter)
+            {
+                session.Queue.OnFilterReplaced(old);
+            }
         }
         else if (old?.GroupKey != filter.GroupKey)
         {
