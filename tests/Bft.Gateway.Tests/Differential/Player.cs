@@ -159,9 +159,11 @@ internal sealed class Player(Script script, IMqttServer server, bool isMosquitto
         List<Received> messages = _clients[client].Messages;
         List<(string Order, string Line)> lines = [];
 
-        // Mosquitto sends a copy for each filter that matches. Empty messages of one name cannot be told apart.
+        // Mosquitto sends a copy for each filter that matches. Empty messages of one name cannot be told apart, except
+        // at the monitor with its one filter. It counts them, or a step could end before the last one has arrived.
+        bool MayBeCopy(Received message) => client != Script.Monitor && (isMosquitto || message.Text is "");
         foreach (IGrouping<string, (Received Message, int Place)> copies in messages.Select((message, place) => (message, place))
-            .GroupBy(one => KeyOf(one.message.Name, one.message.Text) + (isMosquitto || one.message.Text is "" ? "" : $"#{one.place}")))
+            .GroupBy(one => KeyOf(one.message.Name, one.message.Text) + (MayBeCopy(one.message) ? "" : $"#{one.place}")))
         {
             (Received best, int place) = copies.MaxBy(copy => copy.Message.Qos);
             string line = $"client {client}: {best.Name} '{best.Text}' q{best.Qos} {best.Rest}";
