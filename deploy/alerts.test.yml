@@ -218,6 +218,7 @@ tests:
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="+Inf"}', values: 0+100x25}
       - {series: 'bft_tiering_failing{job="bft"}', values: 0x4 1x20}
       - {series: 'bft_tiering_behind{job="bft"}', values: 0x4 1x20}
+      - {series: 'bft_limit_used_ratio{job="bft",limit="key_streams"}', values: 0.4x4 0.5x20}
       - {series: 'bft_reload_failed{job="bft"}', values: 0x4 1x20}
       - {series: 'bft_log_dropped_lines_total{job="bft"}', values: 0x4 1+1x20}
     promql_expr_test:
@@ -234,5 +235,6 @@ tests:
           - {labels: '{alertname="BftSlowDisk"}', value: 1}
           - {labels: '{alertname="BftObjectStoreFailing"}', value: 1}
           - {labels: '{alertname="BftUploadsBehind"}', value: 1}
+          - {labels: '{alertname="BftLimitHalfUsed"}', value: 1}
           - {labels: '{alertname="BftReloadFailed"}', value: 1}
           - {labels: '{alertname="BftLogDropped"}', value: 1}

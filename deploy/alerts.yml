@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: Uploads to the object store lag behind, so this witness's disk is filling up.
 
+      - alert: BftLimitHalfUsed
+        expr: bft_limit_used_ratio >= 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Half of the limit {{ $labels.limit }} is used, and its use only grows. The witness's log has the details.
+
       - alert: BftReloadFailed
         expr: bft_reload_failed == 1
         labels: {severity: warning}

@@ -42,6 +42,7 @@ internal sealed class WitnessDriver
     {
         _repairs = new Repairs(journal, store, outputs, () => role.Sources);
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
+        Growth = new GrowthWatch(role.UsedLimits, outputs.Log);
         _heldAcks = new HeldAcks(store);
         _replicatedEnd = role.ReplicatedEnd;
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
@@ -75,6 +76,8 @@ internal sealed class WitnessDriver
 
     /// <summary>Evidence kept, offenders counted once. Any thread reads it.</summary>
     public long EvidenceCount => _journal.EvidenceCount;
+
+    public GrowthWatch Growth { get; }
 
     public RecordCounts Recorded { get; } = new();
 
@@ -196,6 +199,7 @@ internal sealed class WitnessDriver
         _publisherTips.TellTo(_outputs);
         _journal.OnTick(nowMs, _replicatedEnd);
         _repairs.OnTick();
+        Growth.OnTick();
         CheckpointIfDue();
     }
 

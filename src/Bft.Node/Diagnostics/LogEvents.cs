@@ -59,6 +59,9 @@ internal static partial class LogEvents
     [LoggerMessage(112, LogLevel.Warning, "Cannot send telemetry to {Problem}")]
     public static partial void TelemetryFailed(this ILogger log, string problem);
 
+    [LoggerMessage(113, LogLevel.Warning, "{Use}.")]
+    public static partial void LimitHalfUsed(this ILogger log, string use);
+
     [LoggerMessage(200, LogLevel.Information,
         "Reloaded {File} and the TLS certificate (clients: {Clients}, topic policies: {Policies}). Clients and "
         + "peers will reconnect.")]

@@ -31,6 +31,8 @@ internal sealed class StatusReport(
     /// <summary>Null unless the witness uses an object store.</summary>
     public Tiering? Tiering { get; init; }
 
+    public GrowthWatch Growth => driver.Growth;
+
     public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
 
     public Probe Probe() => new(
@@ -53,7 +55,7 @@ internal sealed class StatusReport(
     public StatusFrame Summary()
     {
         (WitnessState state, bool hasReloadFailed) = (State, reload.HasFailed);
-        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed, Tiering?.Warning ?? ""))
+        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed, Tiering?.Warning ?? "", Growth.Warning))
         {
             HasReloadFailed = hasReloadFailed || Tiering?.Reload.HasFailed == true,
             Load = load.Now,
@@ -72,7 +74,8 @@ internal sealed class StatusReport(
     }
 
     /// <summary>What an operator should know, as a sentence without its full stop; nothing when all is well.</summary>
-    internal static string TextOf(WitnessState state, long freeBytes, bool hasReloadFailed = false, string tiering = "") => string.Join(". ", ((string[])
+    internal static string TextOf(
+        WitnessState state, long freeBytes, bool hasReloadFailed = false, string tiering = "", string growth = "") => string.Join(". ", ((string[])
     [
         state switch
         {
@@ -94,6 +97,7 @@ internal sealed class StatusReport(
                 + "The witness's log has the reason"
             : "",
         tiering,
+        growth,
         freeBytes < LowSpace
             ? $"Only {freeBytes >> 20} MiB of disk space is left. The witness stops when the disk is full"
             : "",

@@ -7,6 +7,9 @@ namespace Bft.Protocol.Roles;
 // How a stream becomes known to the witness, becomes live, and is forgotten. Rules W6, W11 and C3.
 public sealed partial class WitnessRole
 {
+    /// <summary>Returns the use of the limits that only grow. It looks at every publisher.</summary>
+    internal LimitUse[] UsedLimits() => _streams.UsedLimits();
+
     private void KeepUnknown(VerifiedAck ack, WitnessEffects effects)
     {
         if (!_unknownAcks.Add(ack, out int witnesses))

@@ -103,6 +103,18 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         : _countOf.GetValueOrDefault(statement.Header.Publisher) >= MostNow ? RefusalReason.OverLimit
         : null;
 
+    public LimitUse[] UsedLimits()
+    {
+        (PublicKey key, int most) = _countOf.DefaultIfEmpty().MaxBy(count => count.Value);
+        int left = Enumerable.Range(0, CommitteeSize.Max).Count(index => Committee.HasUsed(new WitnessIndex(index))) - Committee.Size.Count;
+        return
+        [
+            new(GrowingLimit.KeyStreams, most, limits.StreamsPerPublisherMax, key),
+            new(GrowingLimit.Streams, Count - _uncounted.Count, limits.StreamsMax),
+            new(GrowingLimit.WitnessIndexes, left, Math.Max(1, CommitteeSize.Max - Committee.Size.Count)),
+        ];
+    }
+
     /// <summary>Streams that each publisher may have now.</summary>
     private int MostNow => Count - _uncounted.Count is var count && count < limits.StreamsMax ? limits.StreamsPerPublisherMax
         : count < 2 * limits.StreamsMax ? limits.StreamsGuaranteed

@@ -1,0 +1,44 @@
+using Bft.Protocol.Witnessing;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>Shows the limits that only grow, long before they refuse anything. The core's thread ticks it, and any thread reads it.</summary>
+internal sealed class GrowthWatch(Func<LimitUse[]> measure, ILogger log)
+{
+    private const int IntervalTicks = 250;
+
+    private volatile LimitUse[] _uses = [];
+    private long _ticks;
+
+    public IReadOnlyList<LimitUse> Uses => _uses;
+
+    /// <summary>What the status says; empty if all is well. Every client can read that, so only the log names a key.</summary>
+    public string Warning => string.Join(". ", _uses.Where(use => use.IsHalfUsed).Select(use => Describe(use, "A key that the log names")));
+
+    public void OnTick()
+    {
+        if (_ticks++ % IntervalTicks != 0)
+        {
+            return;
+        }
+
+        (LimitUse[] before, _uses) = (_uses, measure());
+        foreach (LimitUse use in _uses.Where(use => use.IsHalfUsed))
+        {
+            // One line for each further tenth.
+            if (!Array.Exists(before, old => old.Limit == use.Limit && 10L * old.Used / old.Max >= 10L * use.Used / use.Max))
+            {
+                log.LimitHalfUsed(Describe(use, $"The key {use.Key}"));
+            }
+        }
+    }
+
+    private static string Describe(LimitUse use, string key) => use.Limit switch
+    {
+        GrowingLimit.KeyStreams =>
+            $"{key} has {use.Used} of the {use.Max} streams that one key may begin. Let its publishers end cleanly or keep their journals",
+        GrowingLimit.Streams => $"The witness has {use.Used} streams. From {use.Max} on, only keys with few streams may begin another",
+        GrowingLimit.WitnessIndexes or _ => $"Former witnesses have used {use.Used} of the {use.Max} spare indexes, and each newcomer needs one",
+    };
+}
