@@ -233,7 +233,8 @@ public sealed partial class BftClient : IBftClient
         (ClusterLimits limits, options) = WithinRates(options);
         BatchFiller filler = new(limits, options, memory);
         CommitteeView first = _committees.Current;
-        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify)
+        StreamReuse reuse = !options.ReuseStreams ? StreamReuse.None : journal is null ? StreamReuse.Allowed : StreamReuse.Overlapping;
+        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify, reuse)
         {
             OwnBatches = _ownBatches,
             OnCertified = _committees.CountBatch,

@@ -14,7 +14,7 @@ public interface IBftClient : IAsyncDisposable
     /// <summary>The cluster.yaml that the client was created with.</summary>
     ClusterFile Cluster { get; }
 
-    /// <summary>Opens a publisher. It continues the stream in its journal, or begins a new stream.</summary>
+    /// <summary>Opens a publisher. It continues the stream in its journal or a released one, or begins a new stream.</summary>
     /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     /// <exception cref="PublishRefusedException">The client's cluster.yaml does not let it publish in the topic.</exception>
     /// <exception cref="Bft.Storage.DiskException">The journal's folder cannot be used.</exception>

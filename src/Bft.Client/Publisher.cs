@@ -8,6 +8,9 @@ namespace Bft.Client;
 /// </summary>
 public sealed class Publisher : IPublisher
 {
+    /// <summary>A release that is lost only costs a stream, so the end does not wait long for it.</summary>
+    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(1);
+
     private readonly PublisherOptions _options;
     private readonly BatchFiller _filler;
     private readonly PublisherLoop _loop;
@@ -78,6 +81,7 @@ public sealed class Publisher : IPublisher
     /// </summary>
     /// <remarks>
     /// The tickets of messages that are not certified by then fail with <see cref="PublisherClosedException"/>.
+    /// A publisher without a journal then takes up to a second to release its stream.
     /// </remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
 
@@ -91,6 +95,7 @@ public sealed class Publisher : IPublisher
             await certified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
+        await _loop.LeaveAsync().WaitAsync(ReleaseTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _ending.CancelAsync().ConfigureAwait(false);
         await _running.ConfigureAwait(false);
         _folder?.Dispose();

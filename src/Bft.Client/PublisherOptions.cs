@@ -68,9 +68,16 @@ public sealed record PublisherOptions
     /// <value>At least 0. The default is 32 MiB.</value>
     public long SendQueueBytesMax { get; init; } = 32L * 1024 * 1024;
 
-    /// <summary>Keeps a journal in the data directory. Without one, each start begins a new stream.</summary>
+    /// <summary>Keeps a journal in the data directory. Without one, a crash loses the messages in flight.</summary>
     /// <value>The default is true.</value>
     public bool KeepJournal { get; init; } = true;
+
+    /// <summary>
+    /// Lets a publisher without a journal continue the stream of an earlier one that was disposed. Otherwise each start
+    /// begins a new stream, of which a key may have only 65,536.
+    /// </summary>
+    /// <value>The default is true.</value>
+    public bool ReuseStreams { get; init; } = true;
 
     /// <summary>How long <see cref="Publisher.DisposeAsync"/> waits for messages to be certified.</summary>
     /// <value>From 0 to 1 hour. The default is 5 s.</value>

@@ -56,7 +56,7 @@ public static class FrameCodec
         FieldReader reader = new(message);
         while (reader.Next())
         {
-            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Committee)
+            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Grant)
             {
                 continue;
             }
@@ -99,6 +99,8 @@ public static class FrameCodec
         FrameKind.Query => QueryFrame.Read(content),
         FrameKind.Listing => ListingFrame.Read(content),
         FrameKind.Committee => CommitteeFrame.Read(content),
+        FrameKind.Claim => ClaimFrame.Read(content),
+        FrameKind.Grant => GrantFrame.Read(content),
         FrameKind.None or _ => EmptyFrame.Instance,
     };
 

@@ -74,6 +74,15 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         new("recall_answer", new RecallFrame(Bundle, Answers: new Run(ulong.MaxValue)), 17, new V1.Recall { Bundle = Of(210, 30), Answers = ulong.MaxValue }),
         new("recall_of_nothing", new RecallFrame(default), 17, new V1.Recall()),
         new("inquiry", new InquiryFrame(Topic), 18, new V1.Inquiry { Topic = "orders/ä" }),
+        new("inquiry_for_offer", new InquiryFrame(Topic) { WantsOffer = true }, 18, new V1.Inquiry { Topic = "orders/ä", WantsOffer = true }),
+        new("standing_with_offer", new StandingFrame(Topic, [], []) { Offer = new([Bytes(164, 1)], default) }, 19,
+            new V1.Standing { Topic = "orders/ä", Releases = { Of(164, 1) }, InUse = ByteString.CopyFrom(new byte[16]) }),
+        new("claim", new ClaimFrame(ClaimStep.Claim, Bytes(164, 1), new Digest(Bytes(32, 2))), 25,
+            new V1.Claim { Step = V1.ClaimStep.Claim, Release = Of(164, 1), Nonce = Of(32, 2) }),
+        new("grant", new GrantFrame(new Digest(Bytes(32, 2)), true, Bytes(78, 7), null), 26,
+            new V1.Grant { Nonce = Of(32, 2), Granted = true, Certificate = Of(78, 7) }),
+        new("denial", new GrantFrame(new Digest(Bytes(32, 2)), false, default, new([], new(0x0706050403020100, 0x0f0e0d0c0b0a0908))), 26,
+            new V1.Grant { Nonce = Of(32, 2), InUse = Of(16, 0) }),
         new("standing", new StandingFrame(Topic, [Certificate, Bytes(78, 7)], [Statement, Longest]), 19, new V1.Standing
         {
             Topic = "orders/ä", Certificates = { Of(176, 20), Of(78, 7) }, Originals = { Generated(Statement), Generated(Longest) },

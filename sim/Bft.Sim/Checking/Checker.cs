@@ -353,6 +353,11 @@ internal abstract class RunFacts
     /// <summary>The party with this key; −1 when there is none.</summary>
     public abstract int PartyOf(Crypto.PublicKey key);
 
+    /// <summary>Returns the party whose key this one holds. Replicas of a publisher share one.</summary>
+    public virtual int IdentityOf(int party) => party;
+
+    public virtual bool HasNoJournal(int party) => false;
+
     /// <summary>The topic that a publisher publishes in or a receiver reads.</summary>
     public abstract Topic TopicOf(int party);
 

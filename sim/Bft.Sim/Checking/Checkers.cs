@@ -34,6 +34,7 @@ internal static class Checkers
         new GoodParts(),
         new FairVote(),
         new Completeness(),
+        new OneOwner(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

@@ -122,7 +122,7 @@ internal sealed class Durability : Checker
         }
 
         SeenFrame seen = Facts.Sightings.Of(from, frame);
-        if (seen.Batch is { } batch && _made.ContainsKey(from) && !_journaled.Contains(batch.Batch))
+        if (seen.Batch is { } batch && _made.ContainsKey(from) && !Facts.HasNoJournal(from) && !_journaled.Contains(batch.Batch))
         {
             Fail($"{NameOf(from)} sent {batch.Batch} before its journal held it (P2).", from);
         }

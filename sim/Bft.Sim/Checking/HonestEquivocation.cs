@@ -93,7 +93,7 @@ internal sealed class HonestEquivocation : Checker
         {
             Fail($"{NameOf(publisher)} sent two batches in slot {batch.Batch.Slot} (P2).", publisher);
         }
-        else if (Facts.PartyOf(batch.Publisher) != publisher)
+        else if (Facts.PartyOf(batch.Publisher) != Facts.IdentityOf(publisher))
         {
             Fail($"{NameOf(publisher)} sent {batch.Batch}, a batch of {NameOf(Facts.PartyOf(batch.Publisher))}.", publisher);
         }

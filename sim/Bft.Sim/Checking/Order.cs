@@ -16,6 +16,7 @@ internal sealed class Order : Checker
     private readonly SortedDictionary<int, SortedDictionary<UInt128, Run>> _stored = [];
     private readonly Dictionary<int, List<(UInt128 Incarnation, int Witness, Sequence Tip)>> _known = [];
     private readonly Dictionary<int, uint> _startEpochs = [];
+    private readonly Dictionary<int, BatchRef> _ownTips = []; // of the present runs without a journal
 
     public override string Name => "order";
 
@@ -70,9 +71,25 @@ internal sealed class Order : Checker
         }
     }
 
+    public override void OnCovered(int publisher, BatchRef batch, VerifiedCertificate certificate)
+    {
+        if (Facts.HasNoJournal(publisher))
+        {
+            _ownTips[publisher] = batch;
+        }
+    }
+
     public override void OnBroadcast(int publisher, VerifiedBatch batch)
     {
-        if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { Batch.Sequence.IsFirst: true } first && Facts.IsCorrect(publisher) && Known(publisher) is { } known
+        if (batch.Sequence.IsFirst && _ownTips.TryGetValue(publisher, out BatchRef own))
+        {
+            if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span)?.Link is not { } target
+                || target.Stream != own.Stream || target.Sequence < own.Sequence)
+            {
+                Fail($"{NameOf(publisher)} begins a new incarnation that does not follow its own {own} (P9).", publisher);
+            }
+        }
+        else if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { Batch.Sequence.IsFirst: true } first && Facts.IsCorrect(publisher) && Known(publisher) is { } known
             && !(LinkOf(publisher, first) is { } link && (link.Incarnation, link.Slot).CompareTo(known) >= 0))
         {
             Fail($"{NameOf(publisher)} begins a new incarnation with {first.Batch}, linked {(first.Link is { } to ? $"to {to}" : "to nothing")}, though n − f witnesses could not hide slot {known.Slot} of a later one (P7).", publisher);
@@ -83,8 +100,9 @@ internal sealed class Order : Checker
     {
         if (Facts.IsPublisher(party))
         {
+            _ownTips.Remove(party);
             _startEpochs[party] = Facts.EpochOf(party);
-            _known[party] = [.. _stored.GetValueOrDefault(party)?.SelectMany(run => run.Value.Tips.Select(tip => (run.Key, tip.Key, tip.Value))) ?? []];
+            _known[party] = [.. _stored.GetValueOrDefault(Facts.IdentityOf(party))?.SelectMany(run => run.Value.Tips.Select(tip => (run.Key, tip.Key, tip.Value))) ?? []];
         }
 
         foreach (((int receiver, StreamId _), Reader reader) in _readers)
@@ -135,7 +153,7 @@ internal sealed class Order : Checker
 
     private (UInt128 Incarnation, Sequence Slot)? LinkOf(int publisher, SeenStatement first)
     {
-        foreach ((UInt128 incarnation, Run run) in _stored.GetValueOrDefault(publisher) ?? [])
+        foreach ((UInt128 incarnation, Run run) in _stored.GetValueOrDefault(Facts.IdentityOf(publisher)) ?? [])
         {
             if (first.Link is { } link && run.Stream == link.Stream)
             {

@@ -59,6 +59,9 @@ internal sealed class Thresholds : Checker
             case StandingFrame:
                 heard.Standings.Add((Facts.EpochOf(party), witness));
                 break;
+            case GrantFrame grant when Facts.Sightings.Certificate(grant.Certificate.Span) is { Batch: var released }:
+                Raise(party, released);
+                break;
             case FetchedFrame fetched:
                 heard.Of(fetched.Stream, witness);
                 break;

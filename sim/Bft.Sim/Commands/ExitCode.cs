@@ -59,6 +59,7 @@ internal static class ExitCodes
         ["good-parts"] = "a good item of a message did not count at once",
         ["fair-vote"] = "a member confirmed a dropped proposal, or faulty members steered the vote or made a genuine vote count for nothing",
         ["completeness"] = "a reader got other messages than its filter, start and end select, or a listing was false",
+        ["one-owner"] = "two runs owned one stream, or a stream was released, granted or chosen against the rules",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>

@@ -23,6 +23,8 @@ internal sealed class FrameText(ClusterId cluster)
         RecallFrame recall => recall.Bundle.IsEmpty ? "recall nothing" : "recall",
         InquiryFrame => "inquiry",
         StandingFrame => "standing",
+        ClaimFrame claim => $"{claim.Step.ToString().ToLowerInvariant()} {claim.Nonce.ToString()[..8]}",
+        GrantFrame grant => $"{(grant.IsGranted ? "grant" : "no grant")} {grant.Nonce.ToString()[..8]}",
         StartFrame start => start.WithBodies ? "subscribe" : "subscribe tips",
         EndFrame end => $"end {end.Reason}",
         CommitteeFrame committee => committee.TryParse(cluster, out CommitteeMessage? message) ? Of(message) : "committee ?",

@@ -12,7 +12,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>A correct publisher's process: the client's own driver and journal, and an application that broadcasts.</summary>
-internal sealed class PublisherParty(SimulatedCluster cluster, int id, string name, Topic topic, int share) : Party(cluster, id, name), IPublisherOutputs
+internal class PublisherParty(SimulatedCluster cluster, int id, string name, Topic topic, int share) : Party(cluster, id, name), IPublisherOutputs
 {
     private readonly Connection?[] _calls = new Connection?[cluster.Plan.AllWitnesses];
     private readonly long[] _redialAt = new long[cluster.Plan.AllWitnesses];
@@ -53,26 +53,32 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
         _driver.OnCommittee(newest);
     }
 
-    protected override void OnStart()
+    protected virtual bool MayBroadcast => true;
+
+    protected virtual PublisherJournal? OpenJournal()
     {
-        PublisherJournal journal;
         try
         {
-            journal = PublisherJournal.Open(Disk, Cluster.JournalIdOf(this), Cluster.Plan.SegmentBytes);
+            return PublisherJournal.Open(Disk, Cluster.JournalIdOf(this), Cluster.Plan.SegmentBytes);
         }
         catch (Exception damage) when (damage is JournalDamageException or JournalMismatchException)
         {
             // As the client does: the damaged journal is put aside, and never continued (P7).
             Disk = new SimulatedDisk();
-            journal = PublisherJournal.Open(Disk, Cluster.JournalIdOf(this), Cluster.Plan.SegmentBytes);
+            return PublisherJournal.Open(Disk, Cluster.JournalIdOf(this), Cluster.Plan.SegmentBytes);
         }
+    }
 
+    protected override void OnStart()
+    {
+        PublisherJournal? journal = OpenJournal();
         IsEnded = false;
         _driver = new PublisherDriver(
             _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
         {
             Decided = OnDecided,
+            Reuse = StreamReuse.Allowed,
         };
         foreach (VerifiedBatch batch in _driver.Uncovered)
         {
@@ -244,7 +250,7 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
 
     private void Broadcast()
     {
-        if (Left == 0 || IsEnded || Cluster.Simulation.Now < _nextAt)
+        if (Left == 0 || IsEnded || !MayBroadcast || Cluster.Simulation.Now < _nextAt)
         {
             return;
         }
@@ -262,7 +268,7 @@ internal sealed class PublisherParty(SimulatedCluster cluster, int id, string na
             Message[] messages = [.. Enumerable.Range(0, Cluster.Plan.MessagesPerBatch)
                 .Select(i => Workload.MessageOf(Cluster.Plan, Name, _made, i))];
             Message[] added = [.. messages.TakeWhile(message => _body.TryAdd(message))];
-            Cluster.Checks.ForEach(check => check.OnSubmitted(Id, added));
+            Cluster.Checks.ForEach(check => check.OnSubmitted(Identity, added));
         }
 
         if (_driver.WhyMustWait(_body.BodyLength) is null)

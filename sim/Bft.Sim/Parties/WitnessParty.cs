@@ -32,6 +32,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     private Journal _journal = null!;
     private StoreScrub? _scrub;
     private BatchVerifier _batches = null!;
+    private StreamUsers _users = new();
+    private ReleaseLiar? _releaseLiar;
     private bool _isFlushing;
     private int _sendsLeft = int.MaxValue;
 
@@ -153,6 +155,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
     protected override void OnCrash()
     {
+        _users = new StreamUsers();
         _publishers.Clear();
         _readers.Clear();
         _fetches.Clear();
@@ -197,7 +200,10 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             case ChannelKind.Publish:
                 connection.ServerState = new PublishValidator(
                     File, _store, _batches, Cluster.Scheme, Cluster.KeyOf(connection.Client), _driver.WriteBacks,
-                    (frame, _) => Send(connection, frame));
+                    (frame, _) => Send(connection, IsByzantine ? (_releaseLiar ??= new(Cluster, Id)).Bend(frame) : frame))
+                {
+                    Call = new(_users, Cluster.KeyOf(connection.Client)),
+                };
                 _publishers.Add(connection);
                 break;
             case ChannelKind.Exchange:

@@ -89,6 +89,7 @@ internal static class PlanKeys
         new("WipePpm", 0, Million, 0, "ppm per restart: the disk is empty (counts against f)"),
         new("PublisherCrashPpm", 0, Million, 0, "ppm per publisher and tick: it crashes, beside crashPpm"),
         new("PublisherWipePpm", 0, Million, 0, "ppm per restart of a publisher: its journal is lost"),
+        new("Replicas", 0, 8, 0, "further publishers that share one key, have no journal, and often end and start again"),
         new("PublisherRollBackPpm", 0, Million, 0, "ppm per restart of a publisher: its journal is as it was at an earlier start (it counts as faulty then)"),
         new("RetiredTicks", 1, 10_000, 100, "ticks without a covered batch until one witness's word is enough for a new incarnation"),
         new("ClockSkewMilliseconds", 0, 24 * Hour, 0, "ms, how far clocks differ at most"),

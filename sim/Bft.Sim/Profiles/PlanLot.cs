@@ -126,6 +126,8 @@ internal enum Knob
     TakeOverFault = 400,
     SoleHolder,
     SilentBesideHolder,
+    Replicas = 900,
+    ReplicaSetting,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

@@ -10,6 +10,8 @@ internal static class Profiles
 
     public const string Groups = "groups";
 
+    public const string Releases = "releases";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -24,6 +26,7 @@ internal static class Profiles
         ("liveness", "faults that never heal around a core that does"),
         ("committee", "a swarm in which the committee changes, with f Byzantine members in each committee"),
         ("committee-storage", "the committee changes while witnesses crash, lose their disks or never come back"),
+        (Releases, "short runs of one key without a journal continue each other's streams, under the faults of other profiles"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
@@ -36,6 +39,15 @@ internal static class Profiles
     public static RunPlan Draw(string name, ulong seed)
     {
         PlanLot lot = new(seed);
+        if (name == Releases)
+        {
+            string setting = lot.Of(Knob.ReplicaSetting, "quick", "swarm", "swarm", "storage", "byzantine", "committee");
+            (RunPlan drawn, int replicas) = (Draw(setting, seed), lot.Of(Knob.Replicas, 1, 2, 3, 3, 4));
+
+            // W11: a key may have as many live incarnations as open calls.
+            return drawn with { Replicas = replicas, LiveIncarnations = Math.Max(drawn.LiveIncarnations, replicas) };
+        }
+
         RunPlan plan = DrawBasic(name, seed);
         return name switch
         {

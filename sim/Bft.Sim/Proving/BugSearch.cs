@@ -43,6 +43,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
 
         // Some bugs take hundreds of seeds in one profile, so the profile that found a bug last time is searched first.
         string[][] rounds = IsOfGroups ? [[Profiles.Groups]]
+            : bug.StartsWith("release-", StringComparison.Ordinal) || bug == "canary-one-owner" ? [[Profiles.Releases]]
             : RecordedRuns.Of(bug)?.Run.Profile is { } last ? [[last], Rotation]
             : [Rotation];
         foreach (string[] plots in rounds)

@@ -143,6 +143,9 @@ public sealed record RunPlan
     /// <summary>Per restart of a publisher: its journal is lost (P7).</summary>
     public int PublisherWipePpm { get; init; }
 
+    /// <summary>Further publishers that share one key, have no journal, and end after a few batches to start again (P8, P9).</summary>
+    public int Replicas { get; init; }
+
     /// <summary>Per restart of a publisher: its journal is as it was at an earlier start (P7). It counts as faulty then.</summary>
     public int PublisherRollBackPpm { get; init; }
 

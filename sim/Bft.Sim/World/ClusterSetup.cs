@@ -63,6 +63,7 @@ internal static class ClusterSetup
             ResendMaxTicks = 60,
             HandOverTicks = 4,
             RetiredTicks = plan.RetiredTicks,
+            SpareStreams = 1,
         };
 
     /// <summary>S2: one witness's policy for every topic.</summary>

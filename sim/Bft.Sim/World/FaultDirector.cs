@@ -302,7 +302,7 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
     /// <summary>P7: a publisher starts with an empty disk, or with an old one. There may be any number of such.</summary>
     private void LoseJournal(Party party)
     {
-        if (party is not PublisherParty publisher || party.IsByzantine)
+        if (party is not PublisherParty publisher || party is ReplicaParty || party.IsByzantine)
         {
             return;
         }

@@ -42,7 +42,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         int conspirator = plan.AllWitnesses + plan.Publishers + plan.Receivers;
         int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
         int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 2 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0)
-            + (plan.AuditEveryMilliseconds > 0 ? 1 : 0);
+            + (plan.AuditEveryMilliseconds > 0 ? 1 : 0) + Math.Min(1, plan.Replicas);
         for (int i = 0; i < usual + extras; i++)
         {
             ISigner signer = NewSigner(i);
@@ -222,6 +222,10 @@ internal sealed partial class SimulatedCluster : RunFacts
         && (!IsWitness(party) || Schedule.Committees[^1].Contains(party));
 
     public override int PartyOf(PublicKey key) => _byKey.GetValueOrDefault(key, -1);
+
+    public override int IdentityOf(int party) => _parties[party].Identity;
+
+    public override bool HasNoJournal(int party) => _parties[party] is ReplicaParty;
 
     public override Topic TopicOf(int party) => _parties[party] switch
     {
@@ -517,6 +521,11 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (Plan.AuditEveryMilliseconds > 0)
         {
             Add(new AuditorParty(this, _parties.Count, "A0"), isByzantine: false);
+        }
+
+        for (int i = 0, first = _parties.Count; i < Plan.Replicas; i++)
+        {
+            Add(new ReplicaParty(this, _parties.Count, $"Q{i}", _topics[0]) { Identity = first }, isByzantine: false);
         }
     }
 

@@ -174,13 +174,17 @@ internal sealed class RecallInput(WitnessIndex peer, VerifiedAck[] mine, Run? as
 /// <summary>P7: what is held of a publisher's incarnations in a topic. Decides nothing, but must not reveal what is not durable.</summary>
 internal sealed class InquiryInput(Topic topic, PublicKey publisher, Action<IPublishReply, int> reply) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects)
-    {
-    }
+    private OfferFields? _offer;
+
+    /// <summary>W12: the call, if it wants an offer.</summary>
+    public StreamUsers.Call? OfferTo { get; init; }
+
+    public override void Apply(WitnessRole role, WitnessEffects effects) =>
+        _offer = OfferTo is null ? null : ClaimInput.OfferOf(role, OfferTo, topic);
 
     public override Action Answer(BatchStore store)
     {
-        StandingFrame standing = Standing.Of(store, topic, publisher);
+        StandingFrame standing = Standing.Of(store, topic, publisher, OfferTo?.UsedByOthers(topic)) with { Offer = _offer };
         int bytes = FrameBytes.Of(standing);
         Charge(bytes);
         return () => reply(standing, bytes);

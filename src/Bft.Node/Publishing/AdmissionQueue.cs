@@ -241,7 +241,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         /// <returns>Whether it sends few batches.</returns>
         public async ValueTask<bool> PayAsync(PublishCost cost, ClientEntry? client, CancellationToken cancellationToken)
         {
-            if (client is { MessagesPerSecond: null, BytesPerSecond: null } or null)
+            if (cost.IsOnCredit || client is { MessagesPerSecond: null, BytesPerSecond: null } or null)
             {
                 return Take(cost, client);
             }

@@ -9,9 +9,14 @@ internal sealed class PublishCall(
     AuthenticatedCaller session, Committee committee, AdmissionQueue admissions, PublishValidator validator, CoreMailbox core,
     Outbox<IPublishReply> outbox, WaitingMemory memory)
 {
+    /// <summary>A run ends with its last certificate, which it may hand over twice, and its release.</summary>
+    private const int CreditFrames = 3;
+    private const int CreditBytesMax = 32 * 1024;
+
     private readonly Queue<Asked> _waiting = new(); // bound: AdmissionQueue.MayAskAhead
     private AdmissionQueue.Admission? _last;
     private long _waitingBytes;
+    private int _credit;
 
     /// <exception cref="RpcException">The client sent what no client should send.</exception>
     public async Task ReadAllAsync(IAsyncStreamReader<IPublishRequest> requests, CancellationToken cancellationToken)
@@ -79,7 +84,7 @@ internal sealed class PublishCall(
         }
 
         IPublishRequest frame = requests.Current;
-        PublishCost cost = PublishCost.Of(frame, committee);
+        PublishCost cost = CostOf(frame);
         memory.Take(cost.MemoryBytes);
         try
         {
@@ -92,6 +97,16 @@ internal sealed class PublishCall(
         }
 
         return new Asked(frame, _last);
+    }
+
+    /// <summary>P8: a run waits only a second for its release, and its last batch may take longer than that to pay for.</summary>
+    private PublishCost CostOf(IPublishRequest frame)
+    {
+        PublishCost cost = PublishCost.Of(frame, committee);
+        bool isOnCredit = _credit > 0 && cost.Bytes <= CreditBytesMax
+            && frame is CertifiedFrame { Statements.Count: 0 } or ClaimFrame { Step: ClaimStep.Release or ClaimStep.Withdraw };
+        _credit = isOnCredit ? _credit - 1 : CreditFrames;
+        return cost with { IsOnCredit = isOnCredit };
     }
 
     private void Take(Asked asked)

@@ -23,10 +23,15 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
 
     private const int InquiryBytes = 64 * 1024; // the answer
 
+    private const int OfferBytes = OfferFields.ReleasesMax * ClaimFrame.ReleaseBytes;
+
     private const int OwnBodiesBytes = PublishValidator.OwnBodiesBytes; // the answer, or one batch
 
     /// <summary>About what the frame takes while it waits for admission. Its answer does not exist yet.</summary>
     public long MemoryBytes => Bytes - Answer;
+
+    /// <summary>Whether the frame passes without waiting for the key's rates. It is charged all the same.</summary>
+    public bool IsOnCredit { get; init; }
 
     public static PublishCost Of(IPublishRequest frame, Committee committee) => frame switch
     {
@@ -39,6 +44,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
         CertifiedFrame { Statements.Count: 0 } handedOver => new PublishCost(SignatureBytes + FrameBytes.Of(handedOver), 0, SignatureBytes + FrameBytes.Of(handedOver)),
         CertifiedFrame certified => new PublishCost(FrameBytes.Of(certified) + (SignatureBytes * (certified.Statements.Count + 1L)), 1),
         InquiryFrame => new PublishCost(InquiryBytes, 1, Answer: InquiryBytes - FrameBytes.Overhead),
+        ClaimFrame => new PublishCost(SignatureBytes + OfferBytes, 0, Answer: OfferBytes),
         FetchFrame => new PublishCost(OwnBodiesBytes, 1, Answer: OwnBodiesBytes - FrameBytes.Overhead),
         CommitteeFrame question => new PublishCost(FrameBytes.Overhead + (ReadFactor * question.Message.Length) + question.Extension.Length, 0),
         _ => new PublishCost(FrameBytes.Overhead, 1),

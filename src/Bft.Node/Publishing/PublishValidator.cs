@@ -32,11 +32,18 @@ internal sealed class PublishValidator(
 
     public AckFilter AckFilter { get; } = new();
 
+    /// <summary>The call's place among the witness's other calls.</summary>
+    public StreamUsers.Call Call { get => field ??= new(new StreamUsers(), client); init; }
+
     public ValidatedFrame Take(IPublishRequest frame) => frame switch
     {
         BatchFrame batch => OnBatch(batch.Batch),
         CertifiedFrame certified => OnCertified(certified),
-        InquiryFrame inquiry => ValidatedFrame.Of(new InquiryInput(inquiry.Topic, client, reply)),
+        InquiryFrame inquiry =>
+            ValidatedFrame.Of(new InquiryInput(inquiry.Topic, client, reply) { OfferTo = inquiry.WantsOffer ? Call : null }),
+        ClaimFrame claim => Release.Parse(claim.Release.Span) is { } release
+            ? ValidatedFrame.Of(new ClaimInput(claim, release, Call, cluster, reply))
+            : ValidatedFrame.Faulty("The release is malformed."),
         FetchFrame fetch => ValidatedFrame.Of(new OwnBodiesInput(fetch, client, OwnBodiesBytes, reply)),
         CommitteeFrame message => OnQuestion(message),
         MalformedFrame malformed => ValidatedFrame.Faulty(malformed.Sentence),
@@ -44,7 +51,11 @@ internal sealed class PublishValidator(
     };
 
     /// <summary>The call is over.</summary>
-    public void OnClosed() => writeBacks.Leave(reply);
+    public void OnClosed()
+    {
+        writeBacks.Leave(reply);
+        Call.Close();
+    }
 
     private ValidatedFrame OnBatch(SignedBatch signed)
     {
@@ -68,6 +79,7 @@ internal sealed class PublishValidator(
             return Refuse(signed, refusal);
         }
 
+        Call.OnBatch(statement.Header);
         AckFilter.Add(statement.Reference.Slot);
         if (store.TryFind(statement.Header.Id, out StreamLog? log) && log.Tip is { } stored && !AckFilter.HearsTip(stored.Slot) && log.TryReadTip(out VerifiedCertificate? tip))
         {

@@ -22,7 +22,9 @@ internal static class FrameBytes
         + (2 * refusal.Text.Length) + refusal.Live.Sum(statement => Overhead + statement.Bytes.Length);
 
     public static int Of(StandingFrame frame) => Overhead + frame.Certificates.Sum(certificate => certificate.Length)
-        + frame.Originals.Sum(statement => Overhead + statement.Bytes.Length);
+        + frame.Originals.Sum(statement => Overhead + statement.Bytes.Length) + Of(frame.Offer);
+
+    public static int Of(OfferFields? offer) => (offer?.Releases.Count ?? 0) * ClaimFrame.ReleaseBytes;
 
     public static int Of(CertifiedFrame frame) => Overhead + frame.Certificate.Length + frame.Statements.Sum(statement => Overhead + statement.Bytes.Length);
 }

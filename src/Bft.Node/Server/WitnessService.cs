@@ -22,6 +22,7 @@ internal sealed class WitnessService(
     private static readonly TimeSpan TakeOverPoll = TimeSpan.FromMilliseconds(10);
 
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
+    private readonly StreamUsers _users = new();
     private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
 
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
@@ -121,7 +122,10 @@ internal sealed class WitnessService(
         ThrowIfNoMember();
         Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
-        PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post);
+        PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post)
+        {
+            Call = new(_users, session.Client),
+        };
         PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, _waiting);
         validator.AckFilter.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
         publishers.Add(session.Client, outbox, validator.AckFilter);

@@ -18,6 +18,9 @@ public sealed record PublisherPatience
     /// <summary>P6: one "retired" or "full" and no batch covered for this long call for a new incarnation. Unit: ticks of the host. <value>Default 1,500 (of 20 ms), at least 1.</value></summary>
     public int RetiredTicks { get; init; } = 1500;
 
+    /// <summary>P9: a run takes a lower stream only if this many released streams of one day lie unused.</summary>
+    internal int SpareStreams { get; init; } = 16;
+
     /// <summary>What is wrong with these options, as a sentence that names the option; null when they are legal.</summary>
     public string? WhyIllegal() =>
         ResendFirstTicks < 1 ? "resendFirstTicks is at least 1."

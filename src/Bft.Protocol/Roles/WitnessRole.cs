@@ -54,11 +54,14 @@ public sealed partial class WitnessRole
         _tally = new AckTally(_roster, _offenders, _fetches);
         _tips = new TipExchange(committee);
         _succession = new Succession(_roster, _streams, _incarnations, _recall, limits);
-        Memory = new DurableMemory(_streams, _incarnations, _recall, _offenders, _succession);
+        Releases = new Releases(_streams, _incarnations, _recall, _succession);
+        Memory = new DurableMemory(_streams, _incarnations, _recall, _offenders, _succession, Releases);
     }
 
     /// <summary>What a restart rebuilds from records.</summary>
     public DurableMemory Memory { get; }
+
+    internal Releases Releases { get; }
 
     /// <summary>Streams known, in no order.</summary>
     public int StreamCount => _streams.Count;
@@ -519,6 +522,7 @@ public sealed partial class WitnessRole
             stream.OnRisen();
             _streams.CountIn(witness);
             _tips.OnRisen(witness);
+            Releases.OnStored(witness.Header!);
             foreach (KnownStream linked in _streams.Links.WaitingFor(witness.Id))
             {
                 Resume(linked, effects);

@@ -25,4 +25,6 @@ public static class StatementTag
     public static ReadOnlySpan<byte> Change => "bft.change\0\0\0\0\0\u0001"u8;
 
     public static ReadOnlySpan<byte> Vote => "bft.vote\0\0\0\0\0\0\0\u0001"u8;
+
+    internal static ReadOnlySpan<byte> Release => "bft.release\0\0\0\0\u0001"u8;
 }

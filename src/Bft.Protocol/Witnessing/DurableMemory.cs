@@ -12,9 +12,12 @@ public sealed class DurableMemory
     private readonly Recall _recall;
     private readonly Offenders _offenders;
     private readonly Succession _succession;
+    private readonly Releases _releases;
 
-    internal DurableMemory(KnownStreams streams, Incarnations incarnations, Recall recall, Offenders offenders, Succession succession)
+    internal DurableMemory(
+        KnownStreams streams, Incarnations incarnations, Recall recall, Offenders offenders, Succession succession, Releases releases)
     {
+        _releases = releases;
         _succession = succession;
         _streams = streams;
         _incarnations = incarnations;
@@ -100,7 +103,10 @@ public sealed class DurableMemory
 
     /// <summary>S2: what a checkpoint has to hold beside streams and evidence.</summary>
     public IEnumerable<WitnessRecord> Remembered() =>
-        [.. _succession.Remembered(), .. _incarnations.Remembered(), .. _incarnations.RememberedMarks(_streams.Committee.Cluster), .. _recall.Remembered()];
+    [
+        .. _succession.Remembered(), .. _incarnations.Remembered(), .. _incarnations.RememberedMarks(_streams.Committee.Cluster),
+        .. _releases.Remembered(), .. _recall.Remembered(),
+    ];
 
     /// <summary>Replays a record about a change of committee.</summary>
     /// <exception cref="ArgumentException">The record is of another kind.</exception>
@@ -139,6 +145,9 @@ public sealed class DurableMemory
                 throw new ArgumentException($"{record} is not about a change of committee.", nameof(record));
         }
     }
+
+    /// <summary>W12: a release or a grant is replayed.</summary>
+    internal void RestoreRelease(ReleaseRecord record) => _releases.Restore(record);
 
     /// <summary>W11: a release before 0.3.0 forgot a retired stream.</summary>
     public void RestoreForgotten(StreamId stream)

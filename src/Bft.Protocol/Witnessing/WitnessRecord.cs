@@ -106,3 +106,6 @@ public sealed record BarredRecord(StreamHeader Header) : WitnessRecord;
 /// <summary>E7: an ack of a batch whose body is recorded already.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AckRecord(VerifiedStatement Statement, Sequence Base) : WitnessRecord;
+
+/// <summary>W12: the highest release of a stream that the witness knows, and the nonce of the claim that has its grant.</summary>
+internal sealed record ReleaseRecord(StreamHeader Header, Release Release, Digest? Owner) : WitnessRecord;

@@ -166,6 +166,9 @@ public sealed class WitnessJournal : IDisposable
             default:
                 (WitnessRecordKind kind, byte[] of) = HeadOf(record);
                 Journal.Append((byte)kind, of);
+
+                // Each release record replaces the one before, and a key can write them without any batch.
+                _cutBytes += record is ReleaseRecord release && _retention?.Limits(release.Header.Topic) == true ? of.Length : 0;
                 break;
         }
     }
@@ -406,6 +409,7 @@ public sealed class WitnessJournal : IDisposable
         IncarnationsRecord incarnations => (WitnessRecordKind.Incarnations, CheckpointRecords.Incarnations(incarnations)),
         PeerRootRecord root => (WitnessRecordKind.PeerRoot, root.Bundle.Encode()),
         LostMemoryRecord lost => (WitnessRecordKind.LostMemory, WitnessRecords.LostMemory(lost)),
+        ReleaseRecord release => (WitnessRecordKind.Release, ReleaseRecords.HeadOf(release)),
         _ => CommitteeRecords.HeadOf(record) ?? throw new ArgumentException($"{record} is not a record that this version writes.", nameof(record)),
     };
 

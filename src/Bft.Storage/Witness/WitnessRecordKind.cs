@@ -101,6 +101,9 @@ internal enum WitnessRecordKind : byte
 
     /// <summary>Head: stream id, sequence and digest of a tip that could not be copied. Nothing is acked until it is stored (E6).</summary>
     SetAside = 62,
+
+    /// <summary>Head: a release, whether it is granted, the nonce of that claim, publisher key, incarnation, topic (W12).</summary>
+    Release = 63,
 }
 
 /// <summary>First byte of a batch record.</summary>

@@ -73,6 +73,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.Retired => OnRetired(head),
             WitnessRecordKind.Forgotten => OnForgotten(head),
             >= WitnessRecordKind.Reserved and <= WitnessRecordKind.SetAside => OnCommitteeRecord((WitnessRecordKind)kind, head),
+            WitnessRecordKind.Release => OnRelease(head),
             WitnessRecordKind.Floor => OnFloor(head),
             WitnessRecordKind.Clock => OnClock(head),
             WitnessRecordKind.Moved => null,
@@ -156,6 +157,17 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         }
 
         role.Memory.RestorePeerRoot(bundle);
+        return null;
+    }
+
+    private string? OnRelease(ReadOnlySpan<byte> head)
+    {
+        if (ReleaseRecords.Read(role.Committee.Cluster, head) is not { } record)
+        {
+            return "the record of a released stream is malformed.";
+        }
+
+        role.Memory.RestoreRelease(record);
         return null;
     }
 

@@ -156,4 +156,6 @@ internal enum FrameKind
     Query = 22,
     Listing = 23,
     Committee = 24,
+    Claim = 25,
+    Grant = 26,
 }

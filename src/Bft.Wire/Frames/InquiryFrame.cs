@@ -11,10 +11,27 @@ public sealed record InquiryFrame(Topic Topic) : IPublishRequest
 {
     FrameKind IFrame.Kind => FrameKind.Inquiry;
 
-    void IFrame.Write(ref FieldWriter writer) => writer.Text(1, Topic.Name);
+    /// <summary>P9: whether the answer should name the streams that this run can continue.</summary>
+    internal bool WantsOffer { get; init; }
 
-    internal static InquiryFrame? Read(in ReadOnlySequence<byte> bytes) =>
-        bytes.TryField(1, out ReadOnlySequence<byte> topic) && topic.TryTopic(out Topic value) ? new InquiryFrame(value) : null;
+    void IFrame.Write(ref FieldWriter writer)
+    {
+        writer.Text(1, Topic.Name);
+        writer.Flag(2, WantsOffer);
+    }
+
+    internal static InquiryFrame? Read(in ReadOnlySequence<byte> bytes)
+    {
+        bool wantsOffer = false;
+        ReadOnlySequence<byte> topic = default;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
+        {
+            _ = reader.Bytes(1, ref topic) || reader.Flag(2, ref wantsOffer);
+        }
+
+        return reader.IsWhole && topic.TryTopic(out Topic value) ? new InquiryFrame(value) { WantsOffer = wantsOffer } : null;
+    }
 }
 
 /// <summary>Answers an inquiry (P7); it counts by its proof.</summary>
@@ -26,6 +43,8 @@ public sealed record StandingFrame(Topic Topic, IReadOnlyList<ReadOnlyMemory<byt
 {
     FrameKind IFrame.Kind => FrameKind.Standing;
 
+    internal OfferFields? Offer { get; init; }
+
     void IFrame.Write(ref FieldWriter writer)
     {
         writer.Text(1, Topic.Name);
@@ -35,6 +54,7 @@ public sealed record StandingFrame(Topic Topic, IReadOnlyList<ReadOnlyMemory<byt
         }
 
         StatementFields.Write(ref writer, 3, Originals);
+        Offer?.Write(ref writer);
     }
 
     internal static StandingFrame? Read(in ReadOnlySequence<byte> bytes) =>
@@ -42,6 +62,7 @@ public sealed record StandingFrame(Topic Topic, IReadOnlyList<ReadOnlyMemory<byt
             && topic.TryTopic(out Topic value)
             && bytes.TryList(2, FrameLimits.StandingCertificatesMax, FrameLimits.CertificateBytesMin, StatementFields.TryCertificate, out ReadOnlyMemory<byte>[] certificates)
             && bytes.TryStatements(3, FrameLimits.StandingOriginalsMax, out SignedStatement[] originals)
-            ? new StandingFrame(value, certificates, originals)
+            && OfferFields.TryRead(bytes, out OfferFields? offer)
+            ? new StandingFrame(value, certificates, originals) { Offer = offer }
             : null;
 }

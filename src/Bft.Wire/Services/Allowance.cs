@@ -42,6 +42,7 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
         AcksFrame acks => CostOfAcks(acks.Bundle.Length),
         RecallFrame recall => CostOfAcks(recall.Bundle.Length),
         CommitteeFrame committee => CostOfAcks(committee.Message.Length + committee.Extension.Length),
+        GrantFrame grant => CostOfAcks(grant.Certificate.Length + ((grant.Offer?.Releases.Count ?? 0) * ClaimFrame.ReleaseBytes)),
         _ => Frame,
     };
 

@@ -79,7 +79,7 @@ public sealed class InquiryTests
         foreach (string text in texts)
         {
             StreamId stream;
-            await using (Publisher publisher = await client.OpenPublisherAsync(topic, NoJournal))
+            await using (Publisher publisher = await client.OpenPublisherAsync(topic, NoJournal with { ReuseStreams = false }))
             {
                 await publisher.PublishAsync(new Message(Encoding.UTF8.GetBytes(text)), Clients.Deadline);
                 stream = publisher.Stream!.Id;

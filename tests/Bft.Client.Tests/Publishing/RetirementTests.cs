@@ -32,7 +32,7 @@ public sealed class RetirementTests
         for (int run = 0; run < Live; run++)
         {
             await using BftClient other = cluster.Connect();
-            await using Publisher newcomer = await other.OpenPublisherAsync(topic, new PublisherOptions { KeepJournal = false });
+            await using Publisher newcomer = await other.OpenPublisherAsync(topic, new() { KeepJournal = false, ReuseStreams = false });
             await PublishAsync(newcomer, $"other {run}");
         }
 

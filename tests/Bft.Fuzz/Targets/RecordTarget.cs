@@ -33,6 +33,8 @@ internal sealed class RecordTarget() : Target<byte[]?>("witness-record")
             (WitnessRecordKind.Skip, WitnessRecords.Of(header, CheckpointRecords.Number(3))),
             (WitnessRecordKind.Jump, WitnessRecords.Of(header, World.Certificates[1].Certificate.Bytes.Span)),
             (WitnessRecordKind.Stream, [.. WitnessRecords.Header(header), .. new byte[8 + 8], .. new byte[8], 8, 0, 0, 0, 8, 0, 0, 0, .. new byte[16]]),
+            (WitnessRecordKind.Release, ReleaseRecords.HeadOf(
+                new ReleaseRecord(header, new Release(default, header.Incarnation, statement.Reference, 1, default), statement.Digest))),
         ];
         return samples.SelectMany((sample, index) => Edges.Of($"{sample.Kind}{index}", [(byte)sample.Kind, .. sample.Head]));
     }
@@ -72,6 +74,8 @@ internal sealed class RecordTarget() : Target<byte[]?>("witness-record")
                 return WitnessRecords.TryOf(World.Committee.Cluster, head, out StreamHeader before, out ReadOnlySpan<byte> rest) ? WitnessRecords.Of(before, rest) : null;
             case WitnessRecordKind.Stream:
                 return TryStream(head) ? NotWrittenAgain : null;
+            case WitnessRecordKind.Release:
+                return ReleaseRecords.Read(World.Committee.Cluster, head) is { } release ? ReleaseRecords.HeadOf(release) : null;
             default:
                 return null;
         }

@@ -64,7 +64,7 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         for (int i = 0; i < 10; i++)
         {
             await using Client.Publisher publisher =
-                await other.OpenPublisherAsync(new(gateway.Name), new() { KeepJournal = false });
+                await other.OpenPublisherAsync(new(gateway.Name), new() { KeepJournal = false, ReuseStreams = false });
             await publisher.PublishAsync(TestMessages.Of("", $"{i}"));
         }
 

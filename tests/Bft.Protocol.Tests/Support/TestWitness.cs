@@ -256,6 +256,9 @@ public sealed class TestWitness
             case ReservedRecord or ForgottenMarkRecord or SetAsideRecord:
                 _role.Memory.Restore(record);
                 break;
+            case ReleaseRecord release:
+                _role.Memory.RestoreRelease(release);
+                break;
             case EvidenceRecord evidence:
                 _role.Memory.RestoreEvidence(evidence.Evidence);
                 break;

@@ -14,6 +14,9 @@ public sealed class ForgeryTests
     /// <summary>These hold votes, which <see cref="VoteLiar"/> forges in runs that change the committee.</summary>
     private static readonly string[] Votes = ["ChallengeFrame.Chain", "CommitteeFrame.Extension", "CommitteeFrame.Message", "HelloFrame.NextChange"];
 
+    /// <summary><see cref="ReleaseLiar"/> forges what witnesses say of releases. A witness relies on no signature in a claim.</summary>
+    private static readonly string[] Releases = ["ClaimFrame.Release", "GrantFrame.Certificate", "GrantFrame.Offer.Releases"];
+
     private static IEnumerable<(SignedField Field, Flaw Flaw)> AllForgeries =>
         SignedFields.All.SelectMany(one => SignedFields.FlawsOf(one.Credential).Select(flaw => (one, flaw)));
 
@@ -26,7 +29,7 @@ public sealed class ForgeryTests
             .SelectMany(frame => SignedParts(frame, frame.Name, depth: 0));
 
         Assert.Equal(
-            fields.Except([.. PartsOfOtherFields, .. Votes], StringComparer.Ordinal).Order(StringComparer.Ordinal),
+            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases], StringComparer.Ordinal).Order(StringComparer.Ordinal),
             SignedFields.All.Select(one => one.Name).Order(StringComparer.Ordinal),
             StringComparer.Ordinal);
     }

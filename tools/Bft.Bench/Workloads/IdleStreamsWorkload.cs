@@ -66,7 +66,7 @@ internal static class IdleStreamsWorkload
                 byte[] payload = new byte[options.Size];
                 payloads.Write(index, payload);
                 Topic topic = new(string.Create(CultureInfo.InvariantCulture, $"idle.{index}"));
-                await using Publisher publisher = await clients[index % keys].OpenPublisherAsync(topic, new PublisherOptions { KeepJournal = false }, token);
+                await using Publisher publisher = await clients[index % keys].OpenPublisherAsync(topic, new PublisherOptions { KeepJournal = false, ReuseStreams = false }, token);
                 await publisher.PublishAsync(new Message(payload), token);
                 output.Doing(string.Create(CultureInfo.InvariantCulture, $"{Name}: {Interlocked.Increment(ref opened)} streams"));
             });

@@ -19,7 +19,10 @@ internal sealed record CertificateReply(VerifiedCertificate Certificate) : Verif
 internal sealed record RefusalReply(CheckedRefusal Refusal) : VerifiedReply;
 
 /// <summary>P7: what the witness holds of our incarnations.</summary>
-internal sealed record StandingReply(CheckedStanding Standing) : VerifiedReply;
+internal sealed record StandingReply(CheckedStanding Standing, ReleaseOffer? Offer = null) : VerifiedReply;
+
+/// <summary>W12: an answer to a claim. The driver verifies the certificate, because it needs only one.</summary>
+internal sealed record GrantReply(Digest Nonce, bool IsGranted, QuorumCertificate? Certificate, ReleaseOffer? Offer) : VerifiedReply;
 
 /// <summary>P7: a body of ours that we asked for. Whether it is the right one is for who knows its statement to judge.</summary>
 internal sealed record BodyReply(BodyFrame Body) : VerifiedReply;
@@ -76,7 +79,11 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
             case RefusalFrame frame when frame.TryParse(committee.Cluster, out Refusal? refusal):
                 return new RefusalReply(CheckedRefusal.Check(LiveOnce(refusal), _batches, _acks));
             case StandingFrame standing when standing.Topic == topic && TryParse(standing.Certificates, out List<QuorumCertificate> tips):
-                return new StandingReply(CheckedStanding.Check(publisher, topic, standing.Originals, tips, _batches, _acks));
+                return new StandingReply(
+                    CheckedStanding.Check(publisher, topic, standing.Originals, tips, _batches, _acks), OfferOf(standing.Offer));
+            case GrantFrame grant:
+                _ = QuorumCertificate.TryParse(grant.Certificate.Span, out QuorumCertificate? released);
+                return new GrantReply(grant.Nonce, grant.IsGranted, released, OfferOf(grant.Offer));
             case BodyFrame body:
                 return new BodyReply(body);
             case AcksFrame or CertifiedFrame or TipFrame or RefusalFrame or StandingFrame or MalformedFrame:
@@ -86,6 +93,9 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
                 return null;
         }
     }
+
+    private static ReleaseOffer? OfferOf(OfferFields? fields) => fields is null ? null : new(
+        [.. fields.Releases.Select(bytes => Release.Parse(bytes.Span)).OfType<Release>()], fields.InUse == default ? null : fields.InUse);
 
     private static bool TryParse(IEnumerable<ReadOnlyMemory<byte>> bytes, out List<QuorumCertificate> parsed)
     {

@@ -18,7 +18,7 @@ namespace Bft.Client;
 /// One thread at a time owns it, except for <see cref="IsCovered"/> and <see cref="RepliesOf"/>. Its host submits what <see cref="WhyMustWait"/> allows, and after each input performs what
 /// <see cref="Seal"/> gives: nothing leaves before <see cref="OnCommitted"/> (P2). A disk that refuses is an exception out of any input, and the end.
 /// </remarks>
-internal sealed class PublisherDriver
+internal sealed partial class PublisherDriver
 {
     private readonly Topic _topic;
     private readonly ISigner _signer;
@@ -53,7 +53,7 @@ internal sealed class PublisherDriver
     /// <param name="signer">Holds the publisher's key.</param>
     /// <param name="scheme">Verifies signatures.</param>
     /// <param name="patience">In ticks of <see cref="OnTick"/>.</param>
-    /// <param name="journal">P2; without one each start opens a new incarnation.</param>
+    /// <param name="journal">P2; without one each start opens a new incarnation, or claims a released one (P9).</param>
     /// <param name="random">Random bits for incarnations.</param>
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     /// <param name="outputs">Performs what is decided.</param>
@@ -110,6 +110,7 @@ internal sealed class PublisherDriver
         (_connected, _notAdmitting) = (WitnessSet.Empty, WitnessSet.Empty);
         _role?.OnCommittee(next);
         _recovery.OnCommittee(next);
+        _claims = NewClaims();
     }
 
     /// <summary>A session with the witness is open.</summary>
@@ -119,6 +120,11 @@ internal sealed class PublisherDriver
         _notAdmitting = _notAdmitting.Without(witness);
         _full.OnOpened(witness);
         _recovery.OnConnected(witness);
+        if (_claims?.Open is { } claim)
+        {
+            _outputs.Send(witness, claim);
+        }
+
         _role?.OnConnected(witness, _effects);
         Perform();
     }
@@ -173,7 +179,11 @@ internal sealed class PublisherDriver
                 On(refusal.Refusal.Slot.Stream, (role, effects) => role.OnRefusal(witness, refusal, effects));
                 break;
             case StandingReply standing:
-                OnStanding(witness, standing.Standing);
+                OnStanding(witness, standing);
+                break;
+            case GrantReply grant:
+                _claims?.OnGrant(witness, grant);
+                TryOpen();
                 break;
             case BodyReply body:
                 _recovery.OnBody(body.Body);
@@ -207,12 +217,14 @@ internal sealed class PublisherDriver
             }
         }
 
-        if (_role is null && _ticks == _sayAt)
+        if (_role is null && !_recovery.IsAnswered && _ticks == _sayAt)
         {
             _sayAt *= 2;
             _outputs.Asking(_recovery.Answers, _committee.Size.Responsive);
         }
 
+        _claims?.OnTick();
+        TryOpen();
         _recovery.OnTick();
         _role?.OnTick(_effects);
 
@@ -296,34 +308,52 @@ internal sealed class PublisherDriver
     }
 
     /// <summary>P7: a witness says what it holds of us.</summary>
-    private void OnStanding(WitnessIndex witness, CheckedStanding standing)
+    private void OnStanding(WitnessIndex witness, StandingReply reply)
     {
-        if (!_recovery.TryStanding(witness, standing))
+        if (!_recovery.TryStanding(witness, reply.Standing))
         {
             return;
         }
 
-        if (_role is null && _recovery.IsAnswered)
+        _claims?.OnStanding(witness, reply.Offer);
+        if (_role is null)
         {
-            IReadOnlyList<VerifiedBatch> heldBack = _recovery.TakeHeldBack(_nowMs);
-            if (_recovery.WhyNotContinued() is { } why)
-            {
-                Begin(why);
-                foreach (VerifiedBatch batch in heldBack)
-                {
-                    PublishAgain(batch, null);
-                }
-            }
-            else
-            {
-                Continue();
-            }
+            TryOpen();
         }
-
-        if (_role is not null)
+        else
         {
             _recovery.FinishShown(_role.Header.Id);
         }
+    }
+
+    /// <summary>Chooses the stream once n − f witnesses have answered (P7), and no claim is open (P9).</summary>
+    private void TryOpen()
+    {
+        if (_role is not null || IsEnded || !_recovery.IsAnswered
+            || _claims?.GoOn(_recovery.HighestCertified, Reuse == StreamReuse.Overlapping) == true)
+        {
+            return;
+        }
+
+        IReadOnlyList<VerifiedBatch> heldBack = _recovery.TakeHeldBack(_nowMs);
+        if (_claims?.Won is var (release, tip))
+        {
+            ContinueReleased(release, tip);
+        }
+        else if (_recovery.WhyNotContinued() is { } why)
+        {
+            Begin(why);
+            foreach (VerifiedBatch batch in heldBack)
+            {
+                PublishAgain(batch, null);
+            }
+        }
+        else
+        {
+            Continue();
+        }
+
+        _recovery.FinishShown(Role.Header.Id);
     }
 
     private void Continue()
@@ -432,7 +462,7 @@ internal sealed class PublisherDriver
 
             if (_journal is null && batches.Length > 0 && batches[^1].Reference.Stream == Role.Header.Id)
             {
-                // P2 without a journal: every start opens a new incarnation, so nothing has to be durable first.
+                // P2 without a journal: no later run continues the stream unless this one releases it, so nothing has to be durable first.
                 Role.OnDurable(batches[^1].Sequence, _effects);
             }
         }
@@ -458,6 +488,7 @@ internal sealed class PublisherDriver
         }
 
         _covered = covered[^1].Certificate;
+        _recovery.OwnTip = Reuse == StreamReuse.None ? null : (Role.Header, _covered);
         _fullWaitTicks = 0;
     }
 

@@ -84,7 +84,7 @@ internal sealed class PublisherLink(WitnessConnection connection, SessionOpener 
             using (body)
             {
                 await requests.WriteAsync(frame, cancellationToken).ConfigureAwait(false);
-                _earned.Earn(body is null ? Allowance.Frame : AnswerCost);
+                _earned.Earn(body is null && frame is not ClaimFrame ? Allowance.Frame : AnswerCost);
             }
         }
     }

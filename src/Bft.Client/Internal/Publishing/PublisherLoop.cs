@@ -38,6 +38,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private readonly Slot? _lastInJournal;
     private SendQueue?[] _queues = []; // by index
     private PublishException? _end;
+    private TaskCompletionSource? _left;
     private (JournalCommit Commit, Task Done)? _flushing;
     private int _isWoken;
     private long _leftAt; // the last batch
@@ -47,7 +48,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private volatile bool _hasTicked;
 
     public PublisherLoop(
-        Committee committee, ISigner signer, Topic topic, BatchFiller filler, PublisherJournal? journal, Action<ClientNotice> notify)
+        Committee committee, ISigner signer, Topic topic, BatchFiller filler, PublisherJournal? journal, Action<ClientNotice> notify,
+        StreamReuse reuse = StreamReuse.None)
     {
         _committee = committee;
         _topic = topic;
@@ -56,7 +58,10 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _hasJournal = journal is not null;
         _onWoken = _ => Volatile.Write(ref _isWoken, 0);
         _driver = new PublisherDriver(
-            committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal, () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this);
+            committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal, () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this)
+        {
+            Reuse = reuse,
+        };
         _fits = length => _driver.WhyMustWait(length) is null;
         _lastInJournal = _driver.Uncovered.LastOrDefault()?.Reference.Slot;
         if (_lastInJournal is null)
@@ -114,6 +119,10 @@ internal sealed class PublisherLoop : IPublisherOutputs
                 Fill();
                 Seal();
                 StallCheck?.Look(isWaiting: _driver.InFlight > 0, Environment.TickCount64);
+                if (_left is not null && !_driver.IsLeaving)
+                {
+                    _left.TrySetResult();
+                }
             }
         }
         catch (OperationCanceledException)
@@ -205,6 +214,23 @@ internal sealed class PublisherLoop : IPublisherOutputs
         catch (ChannelClosedException)
         {
             // The publisher has ended: nothing matters any more.
+        }
+    }
+
+    /// <summary>P8: releases the stream if it can, and completes when a quorum knows that.</summary>
+    public async Task LeaveAsync()
+    {
+        TaskCompletionSource left = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        if (_driver.Reuse != StreamReuse.None)
+        {
+            await PostAsync(Leave, CancellationToken.None).ConfigureAwait(false);
+            await Task.WhenAny(left.Task, Completion).ConfigureAwait(false);
+        }
+
+        void Leave(PublisherDriver driver)
+        {
+            _left = left;
+            driver.Leave();
         }
     }
 

@@ -67,6 +67,15 @@ internal sealed class PublisherRecovery
     /// <summary>What the witnesses have shown of the publisher's incarnations.</summary>
     public IReadOnlyCollection<ShownStream> Shown => _inquiry.Shown;
 
+    /// <summary>The highest certified incarnation that was shown, or zero.</summary>
+    public Incarnation HighestCertified => _inquiry.Certified?.Header.Incarnation ?? default;
+
+    /// <inheritdoc cref="InquiryFrame.WantsOffer"/>
+    public bool WantsOffer { get; set; }
+
+    /// <summary>P9: the run's own last certified batch. A new incarnation follows it, even if other runs have higher streams.</summary>
+    public (StreamHeader Header, VerifiedCertificate Certificate)? OwnTip { get; set; }
+
     public bool AwaitsStanding(WitnessIndex witness) => _questions[witness.Value] > 0;
 
     public StreamHeader HeaderOf(Incarnation incarnation) => new(_committee.Cluster, _signer.PublicKey, _topic, incarnation);
@@ -209,8 +218,15 @@ internal sealed class PublisherRecovery
             }
         }
 
+        ShownStream? followed = _inquiry.Certified;
+        if (OwnTip is var (header, tip))
+        {
+            followed = _inquiry.StreamOf(header);
+            followed.Add(tip);
+        }
+
         Ancestor link = default;
-        if (_inquiry.Certified is { Certificate: { } target } linked)
+        if (followed is { Certificate: { } target } linked)
         {
             link = Ancestor.Link(linked.Header.Incarnation, target.Batch.Sequence, target.Batch.Digest);
             _linkTarget = linked;
@@ -292,7 +308,7 @@ internal sealed class PublisherRecovery
     private void Ask(WitnessIndex witness)
     {
         _questions[witness.Value]++;
-        _outputs.Send(witness, new InquiryFrame(_topic));
+        _outputs.Send(witness, new InquiryFrame(_topic) { WantsOffer = WantsOffer });
     }
 
     /// <summary>W1: a batch with a link is acked only where the link's target is stored.</summary>
