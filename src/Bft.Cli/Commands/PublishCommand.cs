@@ -26,8 +26,8 @@ internal static class PublishCommand
         [
             PublishOptions.Topic, PublishOptions.Text, Options.Cluster, Options.Identity, PublishOptions.Lines,
             PublishOptions.Encoding, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt,
-            PublishOptions.Compress, PublishOptions.Timeout, MessageOptions.Id, .. MessageOptions.All,
-            .. PatternOptions.All, .. HostOptions.OfClient,
+            PublishOptions.Compress, PublishOptions.NoJournal, PublishOptions.Timeout, MessageOptions.Id,
+            .. MessageOptions.All, .. PatternOptions.All, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -96,6 +96,7 @@ internal static class PublishCommand
             topic,
             new PublisherOptions
             {
+                KeepJournal = !session.Get(PublishOptions.NoJournal),
                 KeepReceipts = receipts is not null,
                 Compression = session.Get(PublishOptions.Compress) ? BatchCompression.Lz4 : BatchCompression.None,
                 DisposeTimeout = TimeSpan.Zero,
@@ -108,7 +109,10 @@ internal static class PublishCommand
         {
             Volatile.Read(ref patience)?.OnProgress();
             Show(session, batch);
-        });
+        })
+        {
+            IsWithoutJournal = session.Get(PublishOptions.NoJournal),
+        };
         await using Patience waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting, "nothing was certified", session.Interrupted);
         Volatile.Write(ref patience, waiting);
         await using (new ProgressLine(session, () => Progress(run), isHidden: source.IsTyped))
@@ -196,6 +200,8 @@ internal static class PublishCommand
         return known + run.Kept switch
         {
             null => " The next publish to this topic may still complete the batches that were already signed.",
+            _ when run.IsWithoutJournal =>
+                " No journal holds the uncertified messages; publish them again. Some may then arrive twice.",
             long kept when kept == sent => " The rest is in the journal, and the next publish to this topic completes it.",
             long kept when kept == certified => " The uncertified messages were not saved; publish them again.",
             long kept => string.Create(

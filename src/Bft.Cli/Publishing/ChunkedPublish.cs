@@ -22,7 +22,11 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
         string path = session.Get(PublishOptions.OneFile) ?? InputFile.StandardInput;
         await using InputFile input = await PublishSource.OpenAsync(path, session.Interrupted);
         long total = path != InputFile.StandardInput && File.Exists(path) ? new FileInfo(path).Length : 0;
-        await using MessageBus bus = connection.CreateBus(new PublisherOptions { DisposeTimeout = TimeSpan.Zero });
+        await using MessageBus bus = connection.CreateBus(new PublisherOptions
+        {
+            KeepJournal = !session.Get(PublishOptions.NoJournal),
+            DisposeTimeout = TimeSpan.Zero,
+        });
         SendOptions options = PatternOptions.SendOptionsOf(session) with
         {
             Subject = source.Template.Subject,

@@ -50,6 +50,12 @@ internal static class PublishOptions
         Description = "Compress batches with LZ4 when that saves space. Subscribers must support LZ4; Bft's own do.",
     };
 
+    public static Option<bool> NoJournal { get; } = new("--no-journal")
+    {
+        Description = "Keep no journal, and continue the stream of a run that ended cleanly. Use it where the disk does "
+            + "not outlive the run, as in a container.",
+    };
+
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
         "Give up when nothing is certified for this long. Default: 60s, or 10s if no witness has been reached yet.");
 }

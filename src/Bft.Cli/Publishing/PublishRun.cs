@@ -65,6 +65,9 @@ internal sealed class PublishRun : IAsyncDisposable
     /// <summary>After the end: of how many of the first messages the journal takes care, in the next run. Null when all is certified, or it is not known.</summary>
     public long? Kept { get; private set; }
 
+    /// <summary>Whether the user has turned the journal off.</summary>
+    public bool IsWithoutJournal { get; init; }
+
     /// <summary>Messages after <see cref="Certified"/> that were certified too, but whose receipts could not be saved.</summary>
     public long WithoutReceipt { get; private set; }
 

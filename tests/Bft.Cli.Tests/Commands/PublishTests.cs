@@ -207,6 +207,19 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    public async Task Runs_without_a_journal_continue_one_stream_that_is_not_the_journals()
+    {
+        string[] command = ["publish", "no-journal", "text", "--json"];
+        JsonElement kept = Published(await _cluster.RunAsync(command));
+        JsonElement first = Published(await _cluster.RunAsync([.. command, "--no-journal"]));
+        JsonElement second = Published(await _cluster.RunAsync([.. command, "--no-journal"]));
+
+        Assert.NotEqual(kept.GetProperty("stream").GetString(), first.GetProperty("stream").GetString());
+        Assert.Equal(first.GetProperty("stream").GetString(), second.GetProperty("stream").GetString());
+        Assert.Equal(1UL, second.GetProperty("lastSequence").GetUInt64());
+    }
+
+    [Fact]
     public async Task Signals_end_it_with_their_codes_and_say_what_was_certified()
     {
         foreach ((Action<BftProcess> signal, ExitCode code) in new (Action<BftProcess>, ExitCode)[] { (bft => bft.Terminate(), ExitCode.Terminated), (bft => bft.Interrupt(), ExitCode.Interrupted) })
