@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -222,6 +223,9 @@ internal sealed class S3ObjectStore : IObjectStore, IDisposable
             $"it answered {(int)bare.StatusCode} {bare.StatusCode}",
         AmazonServiceException { StatusCode: >= HttpStatusCode.Continue } refusal =>
             $"it answered {(int)refusal.StatusCode} {refusal.ErrorCode}: {refusal.Message}",
+        _ when error.GetBaseException() is SocketException { SocketErrorCode: SocketError.Shutdown or SocketError.ConnectionReset } cut =>
+            $"it closed the connection during the request ({cut.Message}). A store or proxy may do that to refuse an "
+            + "upload, so check its log, its quota and its limit on the size of a request",
         _ => error.GetBaseException().Message,
     });
 
