@@ -89,7 +89,8 @@ internal sealed class Order : Checker
                 Fail($"{NameOf(publisher)} begins a new incarnation that does not follow its own {own} (P9).", publisher);
             }
         }
-        else if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { Batch.Sequence.IsFirst: true } first && Facts.IsCorrect(publisher) && Known(publisher) is { } known
+        else if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { Batch.Sequence.IsFirst: true } first
+            && Facts.IsCorrect(publisher) && Known(publisher) is { } known
             && !(LinkOf(publisher, first) is { } link && (link.Incarnation, link.Slot).CompareTo(known) >= 0))
         {
             Fail($"{NameOf(publisher)} begins a new incarnation with {first.Batch}, linked {(first.Link is { } to ? $"to {to}" : "to nothing")}, though n − f witnesses could not hide slot {known.Slot} of a later one (P7).", publisher);
@@ -102,7 +103,8 @@ internal sealed class Order : Checker
         {
             _ownTips.Remove(party);
             _startEpochs[party] = Facts.EpochOf(party);
-            _known[party] = [.. _stored.GetValueOrDefault(Facts.IdentityOf(party))?.SelectMany(run => run.Value.Tips.Select(tip => (run.Key, tip.Key, tip.Value))) ?? []];
+            _known[party] = [.. _stored.GetValueOrDefault(Facts.IdentityOf(party))
+                ?.SelectMany(run => run.Value.Tips.Select(tip => (run.Key, tip.Key, tip.Value))) ?? []];
         }
 
         foreach (((int receiver, StreamId _), Reader reader) in _readers)

@@ -58,7 +58,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _hasJournal = journal is not null;
         _onWoken = _ => Volatile.Write(ref _isWoken, 0);
         _driver = new PublisherDriver(
-            committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal, () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this)
+            committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal,
+            () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this)
         {
             Reuse = reuse,
         };
