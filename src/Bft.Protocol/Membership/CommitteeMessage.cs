@@ -65,9 +65,10 @@ public abstract record CommitteeMessage
             CommitteeReport report => report with { Voter = VoterState.Read(ref reader) },
             ApprovalRequest request => request with { Terms = ApprovalTerms.Read(ref reader) },
             BatchQuestion { Batches: [] } => ReadinessQuestion.Read(ref reader),
+            InventoryPage page => page with { Prerequisites = Prerequisites.Read(ref reader) },
             _ => message,
         };
-        message = reader.IsComplete ? extended : message is ApprovalRequest ? null : message;
+        message = reader.IsComplete ? extended : message is ApprovalRequest or InventoryPage ? null : message;
         return message is not null;
     }
 

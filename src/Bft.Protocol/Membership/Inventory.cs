@@ -58,6 +58,10 @@ public sealed record InventoryPage(
     /// <summary>The most entries in each list of a page.</summary>
     public const int EntriesMax = 2048;
 
+    internal Prerequisites? Prerequisites { get; init; }
+
+    public override byte[] EncodeExtension() => Prerequisites?.Encode() ?? [];
+
     public override byte[] Encode()
     {
         byte[] rest = new byte[8 + 4 + 2 + Retired.Sum(stream => PublicKey.Length + Incarnation.Length + 2 + stream.Topic.Length)];

@@ -24,6 +24,9 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
 
     public StreamId Id => id;
 
+    /// <summary>X6: the counter of its incarnation, once a statement or a link has shown it.</summary>
+    public ulong? Counter { get; set; }
+
     /// <summary>The slot delivered next.</summary>
     public Sequence Next { get; private set; } = start.Next;
 

@@ -10,7 +10,7 @@ namespace Bft.Protocol.Roles;
 /// <summary>A receiver's side of one topic, all its streams. Implements rules R1 to R5 and R7 of docs/protocol.md.</summary>
 /// <remarks>Not thread-safe: one thread at a time owns it. Decoding is the host's, after delivery: it never affects order (R1).</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReceiverRole
+public sealed partial class ReceiverRole
 {
     private readonly Committee _committee;
     private readonly BatchVerifier _verifier;
@@ -149,7 +149,14 @@ public sealed class ReceiverRole
             return;
         }
 
+        if (range.Header.Incarnation.Counter <= _streams.PurgedUpTo)
+        {
+            effects.Ignored.Add(ReceiverIgnored.AlreadyKnown);
+            return;
+        }
+
         ReceivedStream stream = _streams.For(range.Header.Id);
+        stream.Counter = range.Header.Incarnation.Counter;
         if (ForkSearch.Find(stream, range) is { } fork)
         {
             StopAt(fork, effects);
@@ -477,6 +484,7 @@ public sealed class ReceiverRole
         if (stream.LinkTarget is null && _streams.LinkTargetOf(range) is { } target)
         {
             ReceivedStream before = _streams.For(target.Stream);
+            before.Counter = range.Statements[0].Statement.Ancestor.Incarnation.Counter;
             before.AddFollower(stream, target.Sequence);
             Watch(before);
         }

@@ -129,7 +129,7 @@ public sealed partial class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(batch);
         ArgumentNullException.ThrowIfNull(effects);
-        if (!batch.Statement.IsSigned)
+        if (!batch.Statement.IsSigned || IsPurged(batch.Statement.Statement.Header, effects))
         {
             return;
         }
@@ -150,7 +150,7 @@ public sealed partial class WitnessRole
     /// <summary>E6: a peer answers a fetch with the signed original alone, because it cannot give the body.</summary>
     internal void OnOriginalToKeep(WitnessIndex peer, VerifiedStatement original, WitnessEffects effects)
     {
-        if (original.IsSigned && _succession.TakeOver.OnOriginal(peer, original))
+        if (original.IsSigned && !IsPurged(original.Statement.Header, effects) && _succession.TakeOver.OnOriginal(peer, original))
         {
             StreamToKeep(original.Reference.Stream, effects).Reserve(original, effects);
         }
@@ -217,6 +217,7 @@ public sealed partial class WitnessRole
         }
 
         _signer.DropWithheld();
+        PurgeExchange.OnCommittee();
         _unknownAcks = new UnknownAcks(Committee.IndexEnd, _limits.UnknownAcksMax);
         _streams.IsClear = header => !_incarnations.IsBarred(header) && _succession.TakeOver.IsClear(header);
         foreach (KnownStream stream in _streams.All)

@@ -146,6 +146,13 @@ public sealed partial class WitnessRole
         ArgumentNullException.ThrowIfNull(batch);
         ArgumentNullException.ThrowIfNull(effects);
         BatchStatement statement = batch.Statement.Statement;
+        if (IsPurged(statement.Header, effects))
+        {
+            effects.Refusals.Add(new PublisherRefusal(statement.Header, new Refusal(batch.Reference.Slot, RefusalReason.Retired)));
+            effects.Ignored.Add(IgnoreReason.NotLive);
+            return;
+        }
+
         StreamWitness? known = _streams.Find(statement.Header.Id)?.Witness;
         bool isFresh = known is not { ListedIn: not null } && known?.IsDecided(batch.Sequence) != true;
         if (isFresh && !batch.Statement.IsSigned)
@@ -220,7 +227,7 @@ public sealed partial class WitnessRole
                 stream.HeardAt = _now;
                 _tally.Count(stream, ack, effects);
             }
-            else
+            else if (!Purged.WasDropped(ack.Batch.Stream))
             {
                 KeepUnknown(ack, effects);
             }
@@ -230,7 +237,10 @@ public sealed partial class WitnessRole
     }
 
     /// <summary>W5: a verified certificate, with the verified statements that its sender showed of the slots that it covers.</summary>
-    public void OnCertificate(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements, WitnessEffects effects)
+    public void OnCertificate(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements, WitnessEffects effects) =>
+        OnCertificate(certificate, statements, tipOf: null, effects);
+
+    internal void OnCertificate(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements, WitnessIndex? tipOf, WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(certificate);
         ArgumentNullException.ThrowIfNull(effects);
@@ -238,6 +248,12 @@ public sealed partial class WitnessRole
         if (!Believes(certificate, effects))
         {
             effects.Ignored.Add(IgnoreReason.OtherEpoch);
+            return;
+        }
+
+        if (Purged.Count > 0 && !AdmitsCertificate(certificate.Batch.Stream, statements, tipOf, effects))
+        {
+            effects.Ignored.Add(IgnoreReason.NotLive);
             return;
         }
 
@@ -349,6 +365,7 @@ public sealed partial class WitnessRole
         _succession.TakeOver.OnConnected(peer, effects);
         _tips.OnPeerConnected(peer, effects);
         _acks.OnPeerConnected(peer, effects);
+        PurgeExchange.OnPeerConnected(peer);
 #if PLANTED
         effects.PeerResends.RemoveAll(_ => Planted.Is("acks-not-exchanged"));
 #endif
@@ -380,6 +397,7 @@ public sealed partial class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(effects);
         _streams.NowMs = _now = now;
+        OnPurgeTick(effects);
         _incarnations.OnTick(now);
         _offenders.OnTick(effects);
         if (_recall.OnTick(now, effects))
@@ -454,7 +472,10 @@ public sealed partial class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(stored);
         ArgumentNullException.ThrowIfNull(offered);
-        StreamFor(stored.Reference.Stream, effects).Witness.Prove(stored, offered, effects);
+        if (!Purged.Covers(stored.Statement.Header))
+        {
+            StreamFor(stored.Reference.Stream, effects).Witness.Prove(stored, offered, effects);
+        }
     }
 
     /// <summary>W10: the first evidence about each offender, by their keys.</summary>

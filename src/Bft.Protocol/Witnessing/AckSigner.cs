@@ -48,6 +48,8 @@ internal sealed class AckSigner(Roster roster, Recall recall)
     /// <summary>E5: the epoch is closed, so the acks that wait are not signed.</summary>
     public void DropWithheld() => _withheld.Clear();
 
+    public void DropWithheld(Predicate<StreamHeader> isGone) => _withheld.RemoveAll(ack => isGone(ack.Stream.Header!));
+
     private VerifiedAck[] Sign((StreamWitness Stream, AckStatement Statement)[] claims, Mark mark)
     {
         Committee committee = roster.Committee;

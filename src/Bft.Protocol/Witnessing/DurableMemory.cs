@@ -105,8 +105,17 @@ public sealed class DurableMemory
     public IEnumerable<WitnessRecord> Remembered() =>
     [
         .. _succession.Remembered(), .. _incarnations.Remembered(), .. _incarnations.RememberedMarks(_streams.Committee.Cluster),
-        .. _releases.Remembered(), .. _recall.Remembered(),
+        .. _releases.Remembered(),
+#if PLANTED
+        .. Crypto.Planted.Is("purge-not-in-checkpoint") ? [] : RememberedPurges(),
+#else
+        .. RememberedPurges(),
+#endif
+        .. _recall.Remembered(),
     ];
+
+    private IEnumerable<WitnessRecord> RememberedPurges() =>
+        _streams.Purged.From(0).Chunk(PurgeRecord.MarksMax).Select(marks => new PurgeRecord(marks));
 
     /// <summary>Replays a record about a change of committee.</summary>
     /// <exception cref="ArgumentException">The record is of another kind.</exception>

@@ -16,6 +16,11 @@ internal interface IWholeWitness
     /// <summary>E7: whether the topic's policy admits a publisher whose batch was only kept.</summary>
     bool MayPublish(StreamHeader header);
 
+    /// <summary>X2: tells whether the target of a link is purged, so that it counts as stored.</summary>
+    bool IsPurged(StreamHeader header, Ancestor link);
+
+    IDirectoryView? Directory { get; }
+
     /// <summary>E6: the stream has kept a batch, which it may come to ack.</summary>
     void OnKept(StreamWitness stream);
 

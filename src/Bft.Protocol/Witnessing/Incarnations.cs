@@ -98,6 +98,18 @@ internal sealed class Incarnations(NodeLimits limits)
         return null;
     }
 
+    /// <summary>X2: the purge's counter replaces a list in which nothing higher was ever live.</summary>
+    public void OnPurged(StreamWitness stream, PurgedTopics purged)
+    {
+        StreamHeader header = stream.Header!;
+        stream.ListedIn?.Remove(stream);
+        if (Find(header) is { Live.Count: 0 } list
+            && Array.TrueForAll([list.HighestRetired, list.HighestForgotten, list.HighestBarred], mark => purged.Covers(header.Topic, mark ?? default)))
+        {
+            _lists.Remove((header.Publisher, header.Topic));
+        }
+    }
+
     public bool IsRetired(StreamHeader header) => Find(header)?.IsAboveMark(header.Incarnation) == false;
 
     /// <summary>A stream that was admitted, or is being replayed, is live.</summary>

@@ -48,6 +48,9 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
     /// <summary>The peer to ask next; rises with every order, so that one that is silent or lies is left behind (W8).</summary>
     public int FetchTurn { get; set; }
 
+    /// <summary>X4: how often all peers have been asked for the stream without any progress.</summary>
+    public byte FruitlessRounds { get; set; }
+
     /// <summary>The next batch is waited for so many times as long before it is fetched; see <see cref="Fetches.OnBatch"/>.</summary>
     public byte FetchPatience { get; set; }
 

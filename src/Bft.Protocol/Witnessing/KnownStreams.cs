@@ -39,6 +39,10 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     /// <summary>In the order of their ids.</summary>
     public IEnumerable<KnownStream> All => _streams;
 
+    public IDirectoryView? Directory { get; set; }
+
+    public PurgedTopics Purged { get; } = new();
+
     public HeldBytes HeldBytes { get; } = new(limits.HeldBytesMax);
 
     public UncertifiedSlots UncertifiedSlots { get; } = new(limits);
@@ -52,7 +56,8 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
 
     public KnownStream? Find(StreamId id) => _streams.GetValueOrDefault(id);
 
-    public bool IsStored(BatchRef batch) => Find(batch.Stream)?.Witness.RecordedTip?.Sequence >= batch.Sequence;
+    /// <summary>E6: tells whether nothing is left to get of a batch, because it is stored or purged.</summary>
+    public bool IsStored(BatchRef batch) => Find(batch.Stream)?.Witness.RecordedTip?.Sequence >= batch.Sequence || Purged.WasDropped(batch.Stream);
 
     /// <summary>C3: a stream counts against no bound while all that it has is kept or reserved.</summary>
     public void Uncount(StreamWitness stream)
@@ -73,7 +78,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     }
 
     /// <summary>C3: tells whether a stream does not count yet, and its publisher may begin no other.</summary>
-    public bool IsUncountedBeyondBound(StreamHeader header) => _uncounted.Contains(header.Id) && _countOf.GetValueOrDefault(header.Publisher) >= MostNow;
+    public bool IsUncountedBeyondBound(StreamHeader header) => _uncounted.Contains(header.Id) && IsAtBound(header.Publisher);
 
     /// <summary>The streams from this id on, in order.</summary>
     public IEnumerable<KnownStream> From(StreamId first) => _streams.FromPartOf(first).Where(stream => stream.Id >= first);
@@ -100,7 +105,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         IsTooFarAhead(statement.Header) ? RefusalReason.TooFarAhead
         : statement.Sequence.Value >= (ulong)Committee.Limits.WindowSlots ? RefusalReason.OutOfWindow
         : offenders.StreamsOf(statement.Header.Publisher) >= limits.ProvenStreamsMax ? RefusalReason.ProvenFaulty
-        : _countOf.GetValueOrDefault(statement.Header.Publisher) >= MostNow ? RefusalReason.OverLimit
+        : IsAtBound(statement.Header.Publisher) ? RefusalReason.OverLimit
         : null;
 
     public LimitUse[] UsedLimits()
@@ -128,9 +133,9 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
             stream.Witness.Abandon();
             Links.Update(stream);
             _streams.Remove(id);
-            if (!_uncounted.Remove(id) && stream.Witness.Header is { } header)
+            if (!_uncounted.Remove(id) && stream.Witness.Header is { } header && --_countOf[header.Publisher] == 0)
             {
-                _countOf[header.Publisher]--;
+                _countOf.Remove(header.Publisher);
             }
 
             stream.IsForgotten = true;
@@ -159,6 +164,20 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     public bool IsAckedByCorrect(BatchRef batch) => Find(batch.Stream)?.Collector.VotesFor(batch) >= Committee.Size.OneCorrect;
 
     void IWholeWitness.Keep(VerifiedEvidence evidence, WitnessEffects effects) => offenders.Keep(evidence, isKnownStream: true, effects);
+
+    bool IWholeWitness.IsPurged(StreamHeader header, Ancestor link) =>
+#if PLANTED
+        !Planted.Is("purged-link-awaited") &&
+#endif
+        Purged.Covers(header.Topic, link.Incarnation);
+
+    /// <summary>
+    /// D8: an organisation can make any number of keys, so on a full witness its keys together get only its part.
+    /// </summary>
+    private bool IsAtBound(PublicKey publisher) =>
+        _countOf.GetValueOrDefault(publisher) >= MostNow
+        || (Count - _uncounted.Count >= limits.StreamsMax && Directory?.OrganisationOf(publisher) is { } own
+            && _countOf.Where(key => Directory.OrganisationOf(key.Key) == own).Sum(key => key.Value) >= limits.StreamsMax / (Directory.Organisations + 1));
 
     private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;
 }

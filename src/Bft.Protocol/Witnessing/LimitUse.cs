@@ -13,6 +13,9 @@ internal enum GrowingLimit
 
     /// <summary>An index that has left the committee never returns.</summary>
     WitnessIndexes,
+
+    /// <summary>D7: the bytes that the admin key with the most has published to the directory.</summary>
+    DirectoryBytes,
 }
 
 /// <summary>How much of a limit is used, and by which key if the limit is one for each key.</summary>

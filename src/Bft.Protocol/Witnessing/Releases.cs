@@ -70,7 +70,15 @@ internal sealed class Releases(KnownStreams streams, Incarnations incarnations, 
     {
         if (_records.Count > 0 && Find(header) is { } known && IsPassed(known.Release))
         {
-            _records[(header.Publisher, header.Topic)].Remove(header.Incarnation);
+            Forget(header);
+        }
+    }
+
+    public void Forget(StreamHeader header)
+    {
+        if (_records.GetValueOrDefault((header.Publisher, header.Topic)) is { } records && records.Remove(header.Incarnation) && records.Count == 0)
+        {
+            _records.Remove((header.Publisher, header.Topic));
         }
     }
 

@@ -6,10 +6,16 @@ namespace Bft.Protocol.Witnessing;
 /// <remarks>Whoever publishes to one witness alone is never certified, and would fill its memory and its disk, two windows in each of many streams.</remarks>
 internal sealed class UncertifiedSlots(NodeLimits limits)
 {
-    private readonly Dictionary<PublicKey, (int Slots, long Bytes)> _byPublisher = []; // bound: publishers that a policy admits
+    /// <summary>D8: all keys of an organisation together have the room of so many keys.</summary>
+    private const int KeysPerOrganisation = 4;
 
-    public bool HasRoomFor(in PublicKey publisher) =>
-        !_byPublisher.TryGetValue(publisher, out (int Slots, long Bytes) used) || (used.Slots < limits.UncertifiedSlotsMax && used.Bytes < limits.UncertifiedBytesMax);
+    private readonly Dictionary<PublicKey, (int Slots, long Bytes)> _byPublisher = []; // bound: publishers that a policy admits
+    private (int Slots, long Bytes) _all;
+
+    public bool HasRoomFor(in PublicKey publisher, IDirectoryView? directory) =>
+        IsWithin(_byPublisher.GetValueOrDefault(publisher), keys: 1)
+        && (IsWithin(_all, KeysPerOrganisation) || directory?.OrganisationOf(publisher) is not { } own
+            || IsWithin(UsedBy(own, directory), KeysPerOrganisation));
 
     /// <summary>A slot was acked.</summary>
     public void Add(in PublicKey publisher, int bytes) => Change(publisher, 1, bytes);
@@ -17,9 +23,21 @@ internal sealed class UncertifiedSlots(NodeLimits limits)
     /// <summary>It is stored, or forgotten.</summary>
     public void Remove(in PublicKey publisher, int bytes) => Change(publisher, -1, -bytes);
 
+    private bool IsWithin((int Slots, long Bytes) used, int keys) =>
+        used.Slots / keys < limits.UncertifiedSlotsMax && used.Bytes / keys < limits.UncertifiedBytesMax;
+
+    private (int Slots, long Bytes) UsedBy(string organisation, IDirectoryView directory) => _byPublisher
+        .Where(key => directory.OrganisationOf(key.Key) == organisation)
+        .Aggregate((Slots: 0, Bytes: 0L), (sum, key) => (sum.Slots + key.Value.Slots, sum.Bytes + key.Value.Bytes));
+
     private void Change(in PublicKey publisher, int slots, long bytes)
     {
         (int Slots, long Bytes) used = _byPublisher.GetValueOrDefault(publisher);
         _byPublisher[publisher] = (used.Slots + slots, used.Bytes + bytes);
+        _all = (_all.Slots + slots, _all.Bytes + bytes);
+        if (used.Slots + slots == 0)
+        {
+            _byPublisher.Remove(publisher);
+        }
     }
 }

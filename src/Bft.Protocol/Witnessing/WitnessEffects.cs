@@ -139,9 +139,17 @@ public sealed class WitnessEffects
 
     public List<IgnoreReason> Ignored { get; } = [];
 
+    /// <summary>X3: purges for one peer, or (null) for all.</summary>
+    internal List<(WitnessIndex? Peer, PurgeMark Mark)> PeerPurges { get; } = [];
+
+    /// <summary>X2, X4: streams that the witness no longer has or waits for.</summary>
+    internal List<StreamId> Dropped { get; } = [];
+
     public void Clear()
     {
         Records.Clear();
+        PeerPurges.Clear();
+        Dropped.Clear();
         Recalls.Clear();
         LostMemory = null;
         PeerAcks.Clear();

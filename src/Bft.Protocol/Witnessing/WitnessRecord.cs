@@ -109,3 +109,9 @@ public sealed record AckRecord(VerifiedStatement Statement, Sequence Base) : Wit
 
 /// <summary>W12: the highest release of a stream that the witness knows, and the nonce of the claim that has its grant.</summary>
 internal sealed record ReleaseRecord(StreamHeader Header, Release Release, Digest? Owner) : WitnessRecord;
+
+/// <summary>X2: the streams up to these counters are deleted, and nothing in them is acked or stored again.</summary>
+internal sealed record PurgeRecord(IReadOnlyList<PurgeMark> Marks) : WitnessRecord
+{
+    public const int MarksMax = 16_384;
+}

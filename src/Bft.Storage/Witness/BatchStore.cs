@@ -22,6 +22,7 @@ public sealed class BatchStore(int pageRows = 512)
     private readonly ConcurrentDictionary<Topic, TopicStreams> _topics = new();
     private readonly List<TopicStreams> _shown = []; // the same, in the order in which they came
     private readonly ConcurrentDictionary<BatchRef, VerifiedStatement> _reserved = new(); // bound: the shares of E6
+    private readonly ConcurrentDictionary<Topic, ulong> _purged = new(); // bound: the records that D7 allows
     private List<TopicStreams> _touched = []; // bound: each topic once
 
     /// <summary>Streams of which something is recorded.</summary>
@@ -44,7 +45,7 @@ public sealed class BatchStore(int pageRows = 512)
     /// <summary>The slot is at or below the stored tip of its stream.</summary>
     public bool IsStored(Slot slot) => _streams.TryGetValue(slot.Stream, out StreamLog? log) && slot.Sequence < log.End;
 
-    /// <summary>Streams of a topic of which something is stored. Their number only rises, and their order stays.</summary>
+    /// <summary>Streams of a topic of which something is stored. Until a purge, their number only rises and their order stays.</summary>
     public int StreamCountOf(Topic topic) => _topics.TryGetValue(topic, out TopicStreams? streams) ? (int)streams.Count : 0;
 
     /// <param name="topic">A topic with streams.</param>
@@ -108,6 +109,51 @@ public sealed class BatchStore(int pageRows = 512)
         touched.ForEach(topic => topic.IsTouched = false);
         _touched = [];
         return touched;
+    }
+
+    internal bool HasPurges => !_purged.IsEmpty;
+
+    /// <summary>X2: returns the counter up to which a topic is purged, or 0. It rises after the streams have gone.</summary>
+    internal ulong PurgedUpTo(Topic topic) => _purged.GetValueOrDefault(topic);
+
+    /// <summary>
+    /// Returns the list of a topic's stored streams, which only grows. A purge puts another list in its place.
+    /// </summary>
+    internal TopicStreams? ListOf(Topic topic) => _topics.GetValueOrDefault(topic);
+
+    internal IEnumerable<StreamLog> StoredIn(Topic topic) =>
+        ListOf(topic) is { } list ? Enumerable.Range(0, (int)list.Count).Select(place => list[place]) : [];
+
+    /// <summary>
+    /// X2: forgets the streams up to these counters, and returns about how many bytes they take in the journal.
+    /// </summary>
+    internal long Purge(IReadOnlyList<PurgeMark> marks)
+    {
+        Dictionary<Topic, ulong> counters = marks.AggregateBy(mark => mark.Topic, PurgedUpTo, (most, mark) => Math.Max(most, mark.Counter)).ToDictionary();
+        bool IsPurged(StreamHeader header) => counters.TryGetValue(header.Topic, out ulong counter) && header.Incarnation.Counter <= counter;
+
+        StreamLog[] gone = [.. _streams.Where(log => IsPurged(log.Header))];
+        Array.ForEach(gone, log => _streams.Remove(log.Header.Id));
+        _publishers.RemoveAll(gone, log => IsPurged(log.Header));
+        foreach ((BatchRef batch, _) in _reserved.Where(pair => IsPurged(pair.Value.Statement.Header)))
+        {
+            _reserved.TryRemove(batch, out _);
+        }
+
+        HashSet<TopicStreams> old = [.. gone.Select(log => log.Streams).OfType<TopicStreams>()];
+        _shown.RemoveAll(old.Contains);
+        _touched.RemoveAll(old.Contains);
+        foreach (Topic topic in old.Select(list => list.Topic))
+        {
+            Relist(topic, counters[topic]);
+        }
+
+        foreach ((Topic topic, ulong counter) in counters)
+        {
+            _purged[topic] = counter;
+        }
+
+        return gone.Sum(log => log.JournalBytes);
     }
 
     internal int PageRows => pageRows;
@@ -208,6 +254,26 @@ public sealed class BatchStore(int pageRows = 512)
         }
 
         throw new StoreDamageException(part.Stream, read);
+    }
+
+    /// <summary>The new list is whole before a reader can see it.</summary>
+    private void Relist(Topic topic, ulong purged)
+    {
+        TopicStreams rest = new();
+        foreach (StreamLog log in StoredIn(topic).Where(log => log.Header.Incarnation.Counter > purged))
+        {
+            log.Orders = 0;
+            log.Join(rest);
+        }
+
+        if (rest.Count == 0)
+        {
+            _topics.TryRemove(topic, out _);
+        }
+        else
+        {
+            _shown.Add(_topics[topic] = rest);
+        }
     }
 
     private StreamLog LogOf(StreamHeader header)

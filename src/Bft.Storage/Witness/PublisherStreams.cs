@@ -24,6 +24,15 @@ internal sealed class PublisherStreams
         part.RemoveAt(_isSorted ? PlaceOf(part, log.Header.Publisher, log.Header.Topic, log.Header.Incarnation) - 1 : part.IndexOf(log));
     }
 
+    /// <summary>Removes many streams, with one pass over each part that has any of them.</summary>
+    public void RemoveAll(IEnumerable<StreamLog> logs, Predicate<StreamLog> isAmongThem)
+    {
+        foreach (int part in logs.Select(log => PartOf(log.Header.Publisher)).Distinct())
+        {
+            _parts[part]!.RemoveAll(isAmongThem);
+        }
+    }
+
     public void Sort()
     {
         foreach (List<StreamLog>? part in _isSorted ? [] : _parts)

@@ -145,7 +145,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             {
                 topic.Bodies.MoveOldest(stream.OldestAt);
             }
-            else if (policy.Bytes > 0 && stream.OldestBytes == bytes && !IsOver(policy.Age, at, now))
+            else if (policy is { Bytes: > 0, IsStrict: false } && stream.OldestBytes == bytes && !IsOver(policy.Age, at, now))
             {
                 break; // what came last stays, however much it is: else nobody would ever read it
             }

@@ -10,6 +10,9 @@ public sealed record RetentionPolicy
     /// <summary>Most body bytes of the topic's certified batches, over all its streams; the oldest go first. <value>Default: no limit.</value></summary>
     public long? Bytes { get; init; }
 
+    /// <summary>D8: whether even the newest batch goes if it exceeds <see cref="Bytes"/>.</summary>
+    internal bool IsStrict { get; init; }
+
     /// <summary>How long a certified body is kept. <value>Default: for ever.</value></summary>
     public TimeSpan? Age { get; init; }
 

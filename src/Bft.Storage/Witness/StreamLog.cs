@@ -202,6 +202,13 @@ public sealed class StreamLog : IOfStream
     /// <summary>What is recorded above the stored tip, by sequence, durable or about to be. For the thread that owns the journal.</summary>
     public IEnumerable<VerifiedStatement> RecordedAboveTip() => Candidates().Select(candidate => candidate.Statement);
 
+    /// <summary>
+    /// About how much of the journal the stream keeps from being deleted. For the thread that owns the journal.
+    /// </summary>
+    internal long JournalBytes =>
+        BodyBytes + Candidates().Sum(candidate => (long)candidate.Slot.BodyLength + BlockHeader.Alignment)
+        + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
+
     internal int StatementLength => _statementLength;
 
     /// <summary>What is recorded above the stored tip, by sequence; most streams have nothing there. For the thread that owns the journal.</summary>

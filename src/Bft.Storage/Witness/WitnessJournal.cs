@@ -31,6 +31,8 @@ public sealed class WitnessJournal : IDisposable
     private long _looked;
     private long _storedSinceLook;
     private long _cutBytes;
+    private long _purgedBytes;
+    private int _purgeCheckpoints; // that are still due
     private readonly SortedSet<long> _superseded; // segments of earlier checkpoints, some of which hold pages that are named still; bound: the archive
     private HashSet<long> _named = []; // segments with pages that the last checkpoint names
     private bool _isCopyLost;
@@ -49,6 +51,8 @@ public sealed class WitnessJournal : IDisposable
         _clock = new SteadyClock(replay.Clock);
         _clockRecorded = replay.Clock;
         _evidence = replay.Evidence;
+        List<byte[]> directory = replay.Directory;
+        Directory = () => directory;
         _retention = retention is null ? null : new Retention(store, retention);
         _superseded = [.. replay.Superseded];
         _isCopyLost = replay.HasLostCopy;
@@ -76,7 +80,12 @@ public sealed class WitnessJournal : IDisposable
         || Journal.BytesSinceCheckpoint >= Math.Max(_segmentBytes - (_segmentBytes / 16), 8 * Journal.CheckpointBytes)
         || IsCompactionDue || Journal.Tier?.HasArrivals == true;
 
-    private bool IsCompactionDue => _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes);
+    /// <summary>
+    /// D6: returns the directory's records for a checkpoint. Until the host sets it, these are the replayed ones.
+    /// </summary>
+    internal Func<IEnumerable<byte[]>> Directory { get; set; }
+
+    private bool IsCompactionDue => _purgeCheckpoints > 0 || _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes);
 
     /// <summary>Opens or creates the journal of a directory; its records rebuild the role and the store (W9).</summary>
     /// <param name="disk">The directory.</param>
@@ -105,7 +114,8 @@ public sealed class WitnessJournal : IDisposable
         journal._retention?.Start();
 
         // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
-        journal._cutBytes = new Compaction(store, journal.Journal).CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll);
+        journal._cutBytes = new Compaction(store, journal.Journal).CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
+        journal.OnPurged(replay.PurgedBytes);
         options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)
         {
@@ -149,6 +159,10 @@ public sealed class WitnessJournal : IDisposable
             case ForgottenRecord forgotten:
                 Journal.Append((byte)WitnessRecordKind.Forgotten, WitnessRecords.Stream(forgotten.Stream));
                 _cutBytes += _store.Forget(forgotten.Stream);
+                break;
+            case PurgeRecord purge:
+                Journal.Append((byte)WitnessRecordKind.Purge, HeadOf(record).Head);
+                OnPurged(_store.Purge(purge.Marks));
                 break;
             case FloorRecord floor:
                 Journal.Append((byte)WitnessRecordKind.Skip, WitnessRecords.Of(floor.Header, CheckpointRecords.Number((long)floor.Floor.Value)));
@@ -318,6 +332,7 @@ public sealed class WitnessJournal : IDisposable
             _cutBytes = 0;
         }
 
+        _purgeCheckpoints = Math.Max(0, _purgeCheckpoints - 1);
         _wanted = compaction.Wanted;
         compaction.MergePages();
         _superseded.UnionWith(Journal.CheckpointSegments);
@@ -361,6 +376,22 @@ public sealed class WitnessJournal : IDisposable
 
     public void Dispose() => Journal.Dispose();
 
+    internal void AppendDirectory(byte[] part) => Journal.Append((byte)WitnessRecordKind.Directory, part);
+
+    /// <summary>
+    /// X2: an admin expects the space back now. The first checkpoint ends the present segment, and the second compacts
+    /// it.
+    /// </summary>
+    private void OnPurged(long bytes)
+    {
+        _cutBytes += bytes;
+        _purgedBytes += bytes;
+        if (_purgedBytes >= Math.Max(_segmentBytes / 64, 4 * Journal.CheckpointBytes))
+        {
+            (_purgedBytes, _purgeCheckpoints) = (0, 2);
+        }
+    }
+
     private void OnMended(DamagedPart part, Action apply)
     {
         _store.Damages.Remove(part);
@@ -387,6 +418,11 @@ public sealed class WitnessJournal : IDisposable
             snapshot.Add(WitnessRecordKind.Placed, CheckpointRecords.Placed(candidate));
         }
 
+        foreach (byte[] part in Directory())
+        {
+            snapshot.Add(WitnessRecordKind.Directory, part);
+        }
+
         foreach (byte[] proof in _evidence)
         {
             snapshot.Add(WitnessRecordKind.Evidence, proof);
@@ -410,6 +446,7 @@ public sealed class WitnessJournal : IDisposable
         PeerRootRecord root => (WitnessRecordKind.PeerRoot, root.Bundle.Encode()),
         LostMemoryRecord lost => (WitnessRecordKind.LostMemory, WitnessRecords.LostMemory(lost)),
         ReleaseRecord release => (WitnessRecordKind.Release, ReleaseRecords.HeadOf(release)),
+        PurgeRecord purge => (WitnessRecordKind.Purge, Prerequisites.Encode(purge.Marks)),
         _ => CommitteeRecords.HeadOf(record) ?? throw new ArgumentException($"{record} is not a record that this version writes.", nameof(record)),
     };
 

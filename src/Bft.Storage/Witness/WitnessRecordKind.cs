@@ -104,6 +104,12 @@ internal enum WitnessRecordKind : byte
 
     /// <summary>Head: a release, whether it is granted, the nonce of that claim, publisher key, incarnation, topic (W12).</summary>
     Release = 63,
+
+    /// <summary>Head: topics, each with the counter up to which its streams are deleted (X2).</summary>
+    Purge = 64,
+
+    /// <summary>Head: verified records of one admin of the directory (D6).</summary>
+    Directory = 65,
 }
 
 /// <summary>First byte of a batch record.</summary>

@@ -37,6 +37,11 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
 
     public List<byte[]> Evidence { get; } = [];
 
+    public List<byte[]> Directory { get; } = [];
+
+    /// <summary>X2: what the purges after the checkpoint have freed.</summary>
+    public long PurgedBytes { get; private set; }
+
     /// <summary>S2: the steady clock as far as it was recorded.</summary>
     public long Clock { get; private set; }
 
@@ -74,6 +79,8 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.Forgotten => OnForgotten(head),
             >= WitnessRecordKind.Reserved and <= WitnessRecordKind.SetAside => OnCommitteeRecord((WitnessRecordKind)kind, head),
             WitnessRecordKind.Release => OnRelease(head),
+            WitnessRecordKind.Purge => OnPurge(head),
+            WitnessRecordKind.Directory => OnDirectory(head),
             WitnessRecordKind.Floor => OnFloor(head),
             WitnessRecordKind.Clock => OnClock(head),
             WitnessRecordKind.Moved => null,
@@ -168,6 +175,26 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         }
 
         role.Memory.RestoreRelease(record);
+        return null;
+    }
+
+    private string? OnPurge(ReadOnlySpan<byte> head)
+    {
+        StatementReader reader = new(head);
+        List<PurgeMark> marks = Prerequisites.ReadPurges(ref reader, PurgeRecord.MarksMax);
+        if (!reader.IsComplete)
+        {
+            return "the record of a purge is malformed.";
+        }
+
+        role.RestorePurges(marks);
+        PurgedBytes += store.Purge(marks);
+        return null;
+    }
+
+    private string? OnDirectory(ReadOnlySpan<byte> head)
+    {
+        Directory.Add(head.ToArray());
         return null;
     }
 

@@ -17,15 +17,23 @@ internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnat
     {
         (List<BatchRef> tips, List<BatchRef> open) = ([], []);
         InventoryCursor? next = cursor.List == 0 ? ListStreams(cursor, tips, open) : null;
-        List<StreamHeader> retired = [];
-        if (next is null)
+        if (next is not null)
         {
-            int first = Math.Max(cursor.List, 1) - 1;
-            retired.AddRange(incarnations.HighestForgotten(cluster, first, entriesMax));
-            next = incarnations.ListCount - first > entriesMax ? cursor with { List = first + entriesMax + 1 } : null;
+            return new InventoryPage(cursor, next, run, takenOver, tips, open, []);
         }
 
-        return new InventoryPage(cursor, next, run, takenOver, tips, open, retired);
+        // E13: the purges follow the streams, so they cover every stream that an earlier page has left out.
+        int first = Math.Clamp(cursor.List, 1, int.MaxValue - entriesMax) - 1;
+        Slot[] applied = [.. streams.Directory?.Tips ?? []];
+        int prerequisites = streams.Purged.Count + applied.Length;
+        int end = first + (first < prerequisites ? Math.Min(entriesMax, Prerequisites.CountMax) : entriesMax);
+        next = end < prerequisites + incarnations.ListCount ? cursor with { List = end + 1 } : null;
+        IEnumerable<StreamHeader> retired = incarnations.HighestForgotten(cluster, first - prerequisites, end - Math.Max(first, prerequisites));
+        return new InventoryPage(cursor, next, run, takenOver, tips, open, [.. retired])
+        {
+            Prerequisites = first >= prerequisites ? null : new Prerequisites(
+                [.. streams.Purged.From(first).Take(end - first)], [.. applied.Take(end - streams.Purged.Count).Skip(first - streams.Purged.Count)]),
+        };
     }
 
     /// <returns>Where the next page begins, or null if all streams are listed.</returns>

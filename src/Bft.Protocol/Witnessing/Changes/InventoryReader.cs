@@ -9,9 +9,13 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
 {
     private const int RetryFirstTicks = 3;
 
+    /// <summary>The reading waits while so many pages of prerequisites are not met.</summary>
+    private const int UnmetPagesMax = 64;
+
     /// <summary>An inventory that makes no progress for this many fetch timeouts is read again, as it may name what is gone.</summary>
     private const int StaleTimeouts = 5;
 
+    private readonly Queue<Prerequisites> _unmet = new(); // bound: UnmetPagesMax
     private BackOff _retry = NewRetry(limits);
     private InventoryPass? _reading;
     private long _progressAt;
@@ -70,6 +74,27 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
     /// <summary>The peer has just connected, so a request that was lost can be repeated at once.</summary>
     public void OnConnected() => _retry = NewRetry(limits);
 
+    /// <summary>
+    /// E13: tells whether this witness has applied all purges and changes of the directory that the peer has named.
+    /// </summary>
+    public bool ArePrerequisitesMet(KnownStreams streams)
+    {
+        while (_unmet.TryPeek(out Prerequisites? first)
+            && first.Purges.All(purge => streams.Purged.CounterOf(purge.Topic) >= purge.Counter)
+            && first.DirectoryTips.All(tip => streams.Directory?.HasApplied(tip) != false))
+        {
+            _unmet.Dequeue();
+        }
+
+#if PLANTED
+        if (Crypto.Planted.Is("take-over-ignores-directory"))
+        {
+            _unmet.Clear();
+        }
+#endif
+        return _unmet.Count == 0;
+    }
+
     public void OnProgress(long tick) => _progressAt = tick;
 
     /// <param name="page">The page.</param>
@@ -78,7 +103,7 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
     /// <returns>True if this page completed the inventory.</returns>
     public bool OnPage(InventoryPage page, Predicate<BatchRef> isStored, long tick)
     {
-        if (_reading is not { } pass || page.From != pass.Cursor || IsPaused)
+        if (_reading is not { } pass || page.From != pass.Cursor || IsPaused || _unmet.Count == UnmetPagesMax)
         {
             return false;
         }
@@ -92,6 +117,11 @@ internal sealed class InventoryReader(WitnessIndex peer, NodeLimits limits)
         {
             _reading = null;
             return false;
+        }
+
+        if (page.Prerequisites is { } prerequisites)
+        {
+            _unmet.Enqueue(prerequisites);
         }
 
         (_retry, _progressAt) = (NewRetry(limits), tick);

@@ -95,7 +95,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
 #if PLANTED
         page = Crypto.Planted.Is("open-batches-not-kept") ? page with { Open = [] } : page;
 #endif
-        bool isWhole = reader.OnPage(IsDone ? page with { Open = [] } : page, streams.IsStored, _tick);
+        bool isWhole = reader.OnPage(IsDone ? page with { Open = [], Prerequisites = null } : page, streams.IsStored, _tick);
         Ask(reader, effects);
         if (isWhole)
         {
@@ -170,7 +170,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
         Committee previous = Committee.Previous!;
         (WitnessSet closed, WitnessSet knowing, WitnessSet done) = (WitnessSet.Empty.With(roster.Self), WitnessSet.Empty, WitnessSet.Empty);
         knowing = Level == previous.Epoch ? closed : knowing;
-        foreach (InventoryReader reader in _readers)
+        foreach (InventoryReader reader in _readers.Where(reader => reader.ArePrerequisitesMet(streams)))
         {
             foreach (InventoryPass pass in reader.Wholes.Where(pass => isSatisfied(reader, pass)))
             {

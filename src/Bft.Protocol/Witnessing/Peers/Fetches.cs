@@ -67,7 +67,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     /// <summary>A stream may be behind.</summary>
     public void Want(KnownStream stream)
     {
-        if (stream.Witness.IsBehind && !_pursuits.ContainsKey((stream.Witness.Id, Sequence.Zero, default)))
+        if (stream.Witness.IsBehind && _pursuits.GetValueOrDefault((stream.Witness.Id, Sequence.Zero, default)) is null or { Stream.IsForgotten: true })
         {
             Add(new Pursuit(stream, null, _tick));
             stream.Skipping = null;
@@ -157,7 +157,12 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         Pursuit pursuit = _turns.Dequeue();
         if (pursuit.IsDone && pursuit.Running.Count == 0)
         {
-            _pursuits.Remove(pursuit.Key);
+            // X4: a stream that was given up may have come back, with a pursuit of its own.
+            if (_pursuits.GetValueOrDefault(pursuit.Key) == pursuit)
+            {
+                _pursuits.Remove(pursuit.Key);
+            }
+
             return;
         }
 
@@ -189,7 +194,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
 
     private void Add(Pursuit pursuit)
     {
-        _pursuits.Add(pursuit.Key, pursuit);
+        _pursuits[pursuit.Key] = pursuit;
         _turns.Enqueue(pursuit);
     }
 
@@ -243,6 +248,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
                 };
                 pursuit.Running.Add(new Running(order) { WereAllAsked = pursuit.Tries + 1 >= roster.Sources.Count });
                 pursuit.Since = _tick;
+                pursuit.Stream.FruitlessRounds = (byte)DoublingsOf(pursuit);
                 pursuit.Tries++;
                 _running++;
                 if (pursuit.Running.Count == 1)

@@ -39,6 +39,19 @@ internal sealed class TipExchange(Committee committee)
         _risen.TryAdd(stream);
     }
 
+    /// <summary>
+    /// X2: the later streams move up, so a peer that is being told all tips is told one again and misses none.
+    /// </summary>
+    public void Forget(StreamId stream)
+    {
+        _tips.Forget(stream);
+        _risen.Remove(stream);
+        for (int peer = 0; peer < _peerEnd; peer++)
+        {
+            _telling[peer] -= _telling[peer] > 0 ? 1 : 0;
+        }
+    }
+
     /// <summary>A tip that was stored before this run.</summary>
     public void Restore(StreamWitness stream) => _tips.OnRisen(stream);
 
@@ -102,7 +115,7 @@ internal sealed class TipExchange(Committee committee)
         }
     }
 
-    /// <summary>Streams only come: one that becomes known meanwhile may make another be told twice, and none be left out.</summary>
+    /// <summary>A stream that becomes known meanwhile may make another be told twice, and none be left out.</summary>
     private void TellMore(WitnessIndex peer, WitnessEffects effects)
     {
         if (_telling[peer.Value] is not { } told)

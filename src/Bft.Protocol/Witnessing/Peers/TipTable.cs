@@ -26,6 +26,13 @@ internal sealed class TipTable
         _digest = null;
     }
 
+    public void Forget(StreamId stream)
+    {
+        _streams.Remove(stream);
+        _digests[StreamTable<StreamWitness>.PartOf(stream)] = null;
+        _digest = null;
+    }
+
     /// <summary>The tips without the first ones.</summary>
     public IEnumerable<BatchRef> From(int skipped) => _streams.From(skipped).Select(stream => stream.StoredTip!.Value);
 

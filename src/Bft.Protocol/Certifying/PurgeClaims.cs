@@ -1,0 +1,22 @@
+using Bft.Protocol.Membership;
+
+namespace Bft.Protocol.Certifying;
+
+/// <summary>X3: the counters up to which witnesses say that one topic is purged.</summary>
+internal sealed class PurgeClaims
+{
+    private readonly Dictionary<WitnessIndex, ulong> _counters = []; // bound: the witnesses
+
+    public IEnumerable<WitnessIndex> Witnesses => _counters.Keys;
+
+    public ulong Of(WitnessIndex witness) => _counters.GetValueOrDefault(witness);
+
+    public void Set(WitnessIndex witness, ulong counter) => _counters[witness] = counter;
+
+    /// <summary>Returns the highest counter that f + 1 members of a committee have reached, or 0.</summary>
+    public ulong BelievedBy(Committee committee) =>
+#if PLANTED
+        Crypto.Planted.Is("purge-on-one-word") ? committee.Members.Max(Of) :
+#endif
+        committee.Members.Select(Of).OrderDescending().ElementAt(committee.Size.FaultyMax);
+}

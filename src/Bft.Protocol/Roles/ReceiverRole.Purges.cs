@@ -1,0 +1,52 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Protocol.Roles;
+
+// What a purge of its topic means to a receiver. Rule X6.
+public sealed partial class ReceiverRole
+{
+    /// <summary>
+    /// The streams that the receiver waits for, or with <paramref name="all"/> every stream that it has a position in.
+    /// </summary>
+    internal IEnumerable<StreamId> StreamsToCheck(bool all) => all ? _streams.Ids : _watched.Select(stream => stream.Id);
+
+    internal bool IsListedBy(WitnessIndex witness, StreamId stream) => _watchedTips.TipOf(witness, stream) is not null;
+
+    /// <summary>Tells whether a statement or a link has shown that a stream is above the purge.</summary>
+    internal bool IsNamed(StreamId stream) => _streams.Find(stream)?.Counter is not null;
+
+    /// <summary>
+    /// A correct witness has purged the topic up to a counter. Returns the streams that are known to be gone thereby.
+    /// </summary>
+    internal StreamId[] OnPurged(ulong counter, ReceiverEffects effects)
+    {
+        _streams.PurgedUpTo = counter;
+        StreamId[] gone = [.. _streams.All.Where(stream => stream.Counter <= counter).Select(stream => stream.Id)];
+        OnGone(gone, effects);
+        return gone;
+    }
+
+    /// <summary>Forgets purged streams, and delivers what has waited for them.</summary>
+    internal void OnGone(IEnumerable<StreamId> ids, ReceiverEffects effects)
+    {
+        List<ReceivedStream> gone = _streams.Remove([.. ids]);
+        _watched.RemoveAll(stream => _streams.Find(stream.Id) is null);
+        _cut.RemoveAll(stream => _streams.Find(stream.Id) is null);
+        foreach (ReceivedStream stream in gone)
+        {
+            (long bytes, int batches) = stream.SkipTo(new Sequence(Sequence.MaxValue));
+            _bufferedBytes -= bytes;
+            _bufferedBatches -= batches;
+        }
+
+        foreach (ReceivedStream follower in gone.SelectMany(stream => stream.TakeReleasedFollowers()))
+        {
+            if (!_isStopped && _streams.Find(follower.Id) == follower)
+            {
+                Deliver(follower, effects);
+            }
+        }
+    }
+}

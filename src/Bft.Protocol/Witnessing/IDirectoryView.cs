@@ -1,0 +1,23 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Protocol.Witnessing;
+
+/// <summary>What a witness's rules need to know of the directory.</summary>
+internal interface IDirectoryView
+{
+    /// <summary>E13: the last batch that the witness has read in each stream of an admin.</summary>
+    IEnumerable<Slot> Tips { get; }
+
+    /// <summary>The number of organisations.</summary>
+    int Organisations { get; }
+
+    /// <summary>E13: tells whether a batch is stored, and whether its records, if they count here, are in force.</summary>
+    bool HasApplied(Slot slot);
+
+    /// <summary>D6: tells whether a publisher has lost its right since its batch was taken.</summary>
+    bool Refuses(StreamHeader header);
+
+    /// <summary>Returns the organisation to whose share a key counts, or null if it has none.</summary>
+    string? OrganisationOf(PublicKey key);
+}
