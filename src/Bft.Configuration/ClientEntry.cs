@@ -9,6 +9,9 @@ public sealed record ClientEntry(string Name, PublicKey Key)
 {
     public const int WeightMax = 1000;
 
+    /// <summary>The organisation whose client or admin this is, or null for a client that cluster.yaml lists.</summary>
+    public string? Organisation { get; init; }
+
     /// <summary>The client's relative share of a witness's capacity when publishers compete for it.</summary>
     /// <value>From 1 to 1,000. The default is 1.</value>
     public int Weight { get; init; } = 1;

@@ -18,6 +18,7 @@ public sealed partial class ClusterFile
     public const int LengthMax = 1024 * 1024;
 
     private readonly Dictionary<PublicKey, ClientEntry> _clients;
+    private readonly Dictionary<string, ClientEntry> _names;
 
     internal ClusterFile(Genesis genesis, string nonce, IReadOnlyList<WitnessEntry> witnesses, IReadOnlyList<ClientEntry> clients, IReadOnlyList<TopicPolicy> topics)
     {
@@ -28,6 +29,7 @@ public sealed partial class ClusterFile
         Clients = clients;
         Topics = topics;
         _clients = clients.ToDictionary(client => client.Key);
+        _names = clients.DistinctBy(client => client.Name, StringComparer.Ordinal).ToDictionary(client => client.Name, StringComparer.Ordinal);
     }
 
     /// <summary>The settings that determine the cluster id.</summary>
@@ -42,7 +44,7 @@ public sealed partial class ClusterFile
     /// <summary>The members of that committee, in index order. After a change, use <see cref="EntryOf(WitnessIndex)"/> to find one by index.</summary>
     public IReadOnlyList<WitnessEntry> Witnesses { get; private set; }
 
-    /// <summary>The clients that may connect.</summary>
+    /// <summary>The clients that the file lists. <see cref="AllClients"/> includes those of the directory.</summary>
     public IReadOnlyList<ClientEntry> Clients { get; }
 
     /// <summary>The topic policies, in file order.</summary>
@@ -81,7 +83,7 @@ public sealed partial class ClusterFile
     public static ClusterFile Parse(string text, string name) => new ClusterFileReader(name).Read(text);
 
     /// <summary>Returns the client with this public key, or null if there is none.</summary>
-    public ClientEntry? ClientOf(PublicKey key) => _clients.GetValueOrDefault(key);
+    public ClientEntry? ClientOf(PublicKey key) => _clients.GetValueOrDefault(key) ?? UnlistedClientOf(key);
 
     /// <summary>Returns whether a policy matches the topic. Nobody may use a topic without a policy.</summary>
     public bool HasPolicyFor(Topic topic) => PolicyFor(topic) is not null;
@@ -98,5 +100,8 @@ public sealed partial class ClusterFile
     /// <summary>
     /// Returns the policy for a topic: an exact match, otherwise the longest matching prefix, otherwise null.
     /// </summary>
-    public TopicPolicy? PolicyFor(Topic topic) => Topics.Where(policy => policy.FitOf(topic) >= 0).MaxBy(policy => policy.FitOf(topic));
+    public TopicPolicy? PolicyFor(Topic topic) =>
+        !Directory.IsUsed ? ListedFor(topic) : EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null;
+
+    private TopicPolicy? ListedFor(Topic topic) => Topics.Where(policy => policy.FitOf(topic) >= 0).MaxBy(policy => policy.FitOf(topic));
 }

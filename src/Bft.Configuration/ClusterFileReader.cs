@@ -7,7 +7,7 @@ namespace Bft.Configuration;
 /// <summary>Reads the sections of cluster.yaml, and checks that they agree with each other.</summary>
 internal sealed class ClusterFileReader(string file)
 {
-    private static readonly string[] RootKeys = ["cluster", "nonce", "limits", "witnesses", "followers", "clients", "topics", "sharing", "edge"];
+    private static readonly string[] RootKeys = ["cluster", "nonce", "limits", "witnesses", "followers", "clients", "topics", "sharing", "edge", "organisations", "blocked"];
     private static readonly string[] LimitKeys = ["batchBytesMax", "messageBytesMax", "messageCountMax", "tableBytesMax", "windowSlots", "windowBytes"];
 
     private readonly StrictYaml _yaml = new(file);
@@ -44,7 +44,14 @@ internal sealed class ClusterFileReader(string file)
         ClientEntry[] clients = fields["clients"] is { } clientsNode ? Clients(clientsNode) : [];
         SharingPolicy sharing = fields["sharing"] is { } sharingNode ? Sharing(sharingNode) : new();
         EdgePolicy edge = fields["edge"] is { } edgeNode ? Edge(edgeNode) : new();
-        TopicsReader topicsReader = new(_yaml, clients);
+        Organisation[] organisations = new OrganisationsReader(_yaml).Read(fields.Items("organisations"));
+        bool IsOfDirectory(string client) => Array.Exists(organisations, one => one.Name == DirectoryNames.OrganisationOf(client));
+        if (fields.Items("blocked").FirstOrDefault(item => !IsOfDirectory(_yaml.Text(item))) is { } stray)
+        {
+            throw _yaml.Fault(stray, "'blocked' takes the full names of clients of the organisations, such as alice@acme or \"*@acme\".");
+        }
+
+        TopicsReader topicsReader = new(_yaml, clients) { IsOfDirectory = IsOfDirectory };
         TopicPolicy[] topics = fields["topics"] is { } topicsNode ? topicsReader.Read(topicsNode) : [];
         try
         {
@@ -54,10 +61,11 @@ internal sealed class ClusterFileReader(string file)
                 Followers = followers,
                 Sharing = sharing,
                 Edge = edge,
+                Blocked = fields.Texts("blocked"),
                 Warnings = [.. _warnings, .. topicsReader.Warnings],
                 SuspectPatterns = topicsReader.SuspectPatterns,
             };
-            return followers.Length == 0 ? read : read.With(read.Committee);
+            return (followers.Length == 0 ? read : read.With(read.Committee)).WithOrganisations(organisations);
         }
         catch (ArgumentException error)
         {

@@ -43,6 +43,13 @@ internal static class ClusterFileWriter
             text.AppendJoin("", file.Followers.Select(FollowerText));
         }
 
+        if (file.Ownership.Organisations is { Count: > 0 } organisations)
+        {
+            text.Append("\n# Who manages which topics with `bft client`, `bft topic` and `bft group`, and with which keys.\norganisations:\n");
+            text.AppendJoin("", organisations.Select(one => $"  - {DirectoryFileWriter.TextOf(one)}\n"));
+            text.Append(file.Blocked.Count == 0 ? "" : $"blocked: {DirectoryFileWriter.List(file.Blocked)}\n");
+        }
+
         text.Append("""
 
             # The clients that may connect, with their public keys. `bft identity NAME` creates another one.
@@ -69,7 +76,8 @@ internal static class ClusterFileWriter
         text.Append(file.Topics.Count == 0 ? " {}\n" : "\n");
         foreach (TopicPolicy topic in file.Topics)
         {
-            text.Append(CultureInfo.InvariantCulture, $"  {Quoted(topic.Pattern)}:\n    publish: [{Names(file, topic.Publishers)}]\n    read: [{Names(file, topic.Readers)}]\n");
+            (string publish, string read) = (Names(file, topic.Publishers, topic.PublisherNames), Names(file, topic.Readers, topic.ReaderNames));
+            text.Append(CultureInfo.InvariantCulture, $"  {Quoted(topic.Pattern)}:\n    publish: {publish}\n    read: {read}\n");
             text.Append(Line("retainBytes", Number(topic.RetainBytes)));
             text.Append(Line("retainAge", Duration(topic.RetainAge)));
             text.Append(Line("retainHistoryAge", Duration(topic.RetainHistoryAge)));
@@ -106,17 +114,17 @@ internal static class ClusterFileWriter
 
     private static string Line(string key, string? value, string indent = "    ") => value is null ? "" : $"{indent}{key}: {value}\n";
 
-    private static string? Number(long? value) => value?.ToString(CultureInfo.InvariantCulture);
+    public static string? Number(long? value) => value?.ToString(CultureInfo.InvariantCulture);
 
-    private static string? Duration(TimeSpan? duration) => duration is not { } value ? null
+    public static string? Duration(TimeSpan? duration) => duration is not { } value ? null
         : value.Ticks % TimeSpan.TicksPerDay == 0 ? string.Create(CultureInfo.InvariantCulture, $"{value.TotalDays}d")
         : string.Create(CultureInfo.InvariantCulture, $"{value.TotalSeconds}s");
 
-    private static string Names(ClusterFile file, IReadOnlySet<PublicKey> keys) =>
-        string.Join(", ", file.Clients.Where(client => keys.Contains(client.Key)).Select(client => Quoted(client.Name)));
+    private static string Names(ClusterFile file, IReadOnlySet<PublicKey> keys, IReadOnlyList<string>? written) => DirectoryFileWriter.List(
+        (file.Directory.IsUsed ? written : null) ?? file.Clients.Where(client => keys.Contains(client.Key)).Select(client => client.Name));
 
     /// <summary>In double quotes; what a reader would take for a break, or not see, as its number.</summary>
-    private static string Quoted(string text)
+    public static string Quoted(string text)
     {
         StringBuilder quoted = new("\"");
         foreach (char character in text)

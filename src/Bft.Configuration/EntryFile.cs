@@ -10,7 +10,10 @@ internal static class EntryFile
 
     /// <summary>Reads a witness.yaml.</summary>
     /// <exception cref="ClusterFileException">The file is unreadable or invalid, or contains a private key.</exception>
-    public static WitnessEntry LoadWitness(string path, int index)
+    public static WitnessEntry LoadWitness(string path, int index) => LoadWitness(path, index, out _);
+
+    /// <inheritdoc cref="LoadWitness(string, int)"/>
+    public static WitnessEntry LoadWitness(string path, int index, out Organisation? organisation)
     {
         StrictYaml yaml = new(path);
         IList<YamlNode> entries = Entries(yaml, path, WitnessSource);
@@ -24,6 +27,9 @@ internal static class EntryFile
             throw yaml.Fault(entries[0], "this is a client's entry, not a witness's. Give it with --client-from.");
         }
 
+        organisation = entries[0] is YamlMappingNode entry && entry.Children.Remove(new YamlScalarNode("organisation"), out YamlNode? own)
+            ? new OrganisationsReader(yaml).Read(own)
+            : null;
         WitnessEntry witness = new EntryReader(yaml).Witness(entries[0], index);
         return WitnessAddress.WhyUnusable(witness.Address) is { } problem ? throw yaml.Fault(entries[0], problem) : witness;
     }
@@ -37,6 +43,13 @@ internal static class EntryFile
         return StrictYaml.HasKey(entries[0], "address")
             ? throw yaml.Fault(entries[0], "this is a witness's entry, not a client's. Give it with --from.")
             : [.. entries.Select(new EntryReader(yaml).Client)];
+    }
+
+    /// <inheritdoc cref="LoadClients"/>
+    public static DirectoryClient[] LoadSignedClients(string path)
+    {
+        StrictYaml yaml = new(path);
+        return [.. Entries(yaml, path, ClientSource).Select(new EntryReader(yaml).SignedClient)];
     }
 
     /// <summary>Returns the text of a witness.yaml.</summary>

@@ -34,7 +34,7 @@ internal sealed class EntryReader(StrictYaml yaml)
 
     public ClientEntry Client(YamlNode node)
     {
-        YamlFields fields = yaml.Fields(node, ["name", "key", "weight", "messagesPerSecond", "bytesPerSecond"], "a client");
+        YamlFields fields = ClientFields(node);
         YamlNode nameNode = fields.Required("name");
         string name = yaml.Text(nameNode);
         if (Topic.WhyIllegal(name) is not null)
@@ -54,6 +54,29 @@ internal sealed class EntryReader(StrictYaml yaml)
             BytesPerSecond = fields.Bytes("bytesPerSecond"),
         };
     }
+
+    /// <summary>
+    /// Reads a client for the directory. Its proof begins with the organisation, because the name may be the short one.
+    /// </summary>
+    public DirectoryClient SignedClient(YamlNode node)
+    {
+        ClientEntry client = Client(node);
+        YamlNode proof = ClientFields(node)["proof"] ?? throw yaml.Fault(
+            node, "this entry has no 'proof'. The key's owner gets one with `bft identity NAME@ORGANISATION --out DIR --show`.");
+        Span<byte> bytes = stackalloc byte[Signature.Length];
+        return yaml.Text(proof).Split(':') is [var organisation, var text]
+            && Convert.TryFromBase64String(text, bytes, out int length) && length == bytes.Length
+            ? new DirectoryClient(DirectoryNames.FullOf(client.Name, organisation), client.Key, new Signature(bytes))
+            {
+                Weight = client.Weight,
+                MessagesPerSecond = client.MessagesPerSecond,
+                BytesPerSecond = client.BytesPerSecond,
+            }
+            : throw yaml.Fault(proof, "this is not a proof as `bft identity` prints it. Check that it was copied whole.");
+    }
+
+    private YamlFields ClientFields(YamlNode node) =>
+        yaml.Fields(node, ["name", "key", "weight", "messagesPerSecond", "bytesPerSecond", "proof"], "a client");
 
     private WitnessEntry Witness(YamlFields fields, int index) =>
         new(new WitnessIndex(index), Address(fields.Required("address")), Key(fields.Required("key")), Pin(fields.Required("pin")))
@@ -79,7 +102,7 @@ internal sealed class EntryReader(StrictYaml yaml)
 
     private Digest Pin(YamlNode node) => new(yaml.Hex(node, Digest.Length, "pin"));
 
-    private PublicKey Key(YamlNode node)
+    public PublicKey Key(YamlNode node)
     {
         PublicKey key = new(yaml.Hex(node, PublicKey.Length, "key"));
         return Ed25519.Instance.IsAcceptableKey(key)

@@ -5,19 +5,19 @@ internal static class SettingsFile
 {
     /// <param name="path">The file.</param>
     /// <param name="ifMissing">A sentence that says how to get the file.</param>
+    /// <param name="lengthMax">The most bytes that the file may have.</param>
     /// <exception cref="ClusterFileException">The file is missing, unreadable, too large or not text.</exception>
-    public static string Read(string path, string ifMissing)
+    public static string Read(string path, string ifMissing, int lengthMax = ClusterFile.LengthMax)
     {
-        const int LengthMax = ClusterFile.LengthMax;
         try
         {
             // One byte more than is allowed shows what is too large; a pipe or a device has no length to ask for.
             using FileStream file = File.OpenRead(path);
-            byte[] bytes = new byte[file.CanSeek && file.Length is > 0 and < LengthMax ? (int)file.Length + 1 : LengthMax + 1];
+            byte[] bytes = new byte[file.CanSeek && file.Length > 0 && file.Length < lengthMax ? (int)file.Length + 1 : lengthMax + 1];
             int length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            return length <= LengthMax
+            return length <= lengthMax
                 ? Text(bytes, length, path)
-                : throw new ClusterFileException(path, 0, $"the file is larger than {LengthMax} bytes.");
+                : throw new ClusterFileException(path, 0, $"the file is larger than {lengthMax} bytes.");
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {

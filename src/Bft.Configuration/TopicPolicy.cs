@@ -25,6 +25,11 @@ public sealed record TopicPolicy(string Pattern, IReadOnlySet<PublicKey> Publish
     /// <value>At least <see cref="RetainAge"/>. The default, null, means forever.</value>
     public TimeSpan? RetainHistoryAge { get; init; }
 
+    /// <summary>The lists as cluster.yaml has them, because they may name clients of the directory.</summary>
+    internal IReadOnlyList<string>? PublisherNames { get; init; }
+
+    internal IReadOnlyList<string>? ReaderNames { get; init; }
+
     /// <summary>How well the pattern fits: longer is better, a whole name best; below 0 when it does not cover the topic.</summary>
     internal int FitOf(Topic topic) =>
         Pattern.EndsWith('*') ? (topic.Name.StartsWith(Pattern.AsSpan(0, Pattern.Length - 1), StringComparison.Ordinal) ? Pattern.Length - 1 : -1)

@@ -9,6 +9,9 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
 {
     private static readonly string[] Keys = ["publish", "read", "retainBytes", "retainAge", "retainHistoryAge"];
 
+    /// <summary>Tells whether a name that is not under <c>clients</c> may stand for clients of the directory.</summary>
+    public Predicate<string> IsOfDirectory { get; init; } = _ => false;
+
     /// <summary>All warnings, in file order.</summary>
     public List<string> Warnings { get; } = [];
 
@@ -21,7 +24,12 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
     {
         string pattern = Pattern(key);
         YamlFields fields = yaml.Fields(value, Keys, $"topic '{pattern}'");
-        return WithRetention(new TopicPolicy(pattern, Parties(fields, "publish"), Parties(fields, "read")), fields);
+        TopicPolicy policy = new(pattern, Parties(fields, "publish"), Parties(fields, "read"))
+        {
+            PublisherNames = fields.Texts("publish"),
+            ReaderNames = fields.Texts("read"),
+        };
+        return WithRetention(policy, fields);
     }
 
     private string Pattern(YamlNode node)
@@ -100,7 +108,9 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
             string name = yaml.Text(item);
             ClientEntry[] named = name == EntryReader.AllClients
                 ? clients
-                : [Named(name, StringComparison.Ordinal) ?? throw yaml.Fault(item, $"unknown client '{name}'. {Advice(name)}")];
+                : Named(name, StringComparison.Ordinal) is { } listed ? [listed]
+                : IsOfDirectory(name) ? []
+                : throw yaml.Fault(item, $"unknown client '{name}'. {Advice(name)}");
             keys.UnionWith(named.Select(client => client.Key));
         }
 

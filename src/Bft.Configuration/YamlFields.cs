@@ -12,6 +12,10 @@ internal sealed class YamlFields(StrictYaml yaml, YamlNode mapping, Dictionary<s
 
     public YamlNode Required(string key) => this[key] ?? throw yaml.Fault(mapping, $"the required key '{key}' is missing.");
 
+    public IList<YamlNode> Items(string key) => this[key] is { } node ? yaml.Sequence(node, key) : [];
+
+    public string[] Texts(string key) => [.. Items(key).Select(yaml.Text)];
+
     public long? Count(string key, long min = 1, long max = long.MaxValue)
     {
         if (this[key] is not { } node)

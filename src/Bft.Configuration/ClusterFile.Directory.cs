@@ -1,0 +1,129 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration;
+
+// How the entries of cluster.yaml and those of the directory are combined. Rule D5.
+public sealed partial class ClusterFile
+{
+    /// <summary>The directory as far as it is known. A file that has just been loaded knows only its organisations.</summary>
+    public ClusterDirectory Directory { get; private set; } = new(Ownership.None);
+
+    /// <summary>The clients of cluster.yaml, the admins, and the clients of the directory.</summary>
+    public IEnumerable<ClientEntry> AllClients => Clients.Concat(Directory.Ownership.Admins.Values).Select(client => client.Key)
+        .Concat(Directory.Clients.Select(client => client.Key)).Distinct().Select(ClientOf).OfType<ClientEntry>();
+
+    /// <summary>The <c>organisations</c> of the file itself. Those of <see cref="Directory"/> may be older or newer.</summary>
+    internal Ownership Ownership { get; private set; } = Ownership.None;
+
+    /// <summary>The names under <c>blocked</c>.</summary>
+    internal IReadOnlyList<string> Blocked { get; init; } = [];
+
+    /// <summary>Returns the name of the client that has or had this key, or null if there is none.</summary>
+    public string? NameOf(PublicKey key) => ClientOf(key)?.Name
+        ?? (Directory.ClaimOf(key)?.Name is { } former && !_names.ContainsKey(former) ? former : null);
+
+    /// <summary>Returns the client with a name, or null if there is none.</summary>
+    /// <param name="name">A name from cluster.yaml, a full name, or a short name within the asker's organisation.</param>
+    /// <param name="asker">The key of the client that asks.</param>
+    public ClientEntry? ClientNamed(string name, PublicKey asker) =>
+        ClientWithName(name) ?? (HomeOf(asker) is { } home ? ClientWithName(DirectoryNames.FullOf(name, home)) : null);
+
+    /// <summary>Returns the full name of a group in the asker's organisation. Any other name is returned as it is.</summary>
+    public string GroupNamed(string name, PublicKey asker) =>
+        HomeOf(asker) is { } home && Directory.GroupOf($"{name}@{home}") is { } group ? group.Name : name;
+
+    internal ClusterFile With(ClusterDirectory directory)
+    {
+        ClusterFile later = (ClusterFile)MemberwiseClone();
+        later.Directory = directory;
+        return later;
+    }
+
+    internal ClusterFile WithOrganisations(IReadOnlyList<Organisation> organisations)
+    {
+        ClusterFile later = With(new ClusterDirectory(new Ownership(organisations)));
+        later.Ownership = later.Directory.Ownership;
+        return later;
+    }
+
+    internal ClientEntry? ClientWithName(string name) =>
+        _names.GetValueOrDefault(name) ?? (Directory.KeyOf(name) is { } key && ClientOf(key) is { } client && client.Name == name ? client : null);
+
+    /// <summary>An admin sees the figures of its organisation's topics, even where it may not read the messages.</summary>
+    internal bool MayList(Topic topic, PublicKey key) =>
+        MayRead(topic, key) || (Directory.ManagedBy(key) is { } managed && Directory.OwnerOf(topic) == managed);
+
+    /// <summary>Returns the entry that applies to a topic, with its lists of names, or null if none does.</summary>
+    internal DirectoryTopic? EntryFor(Topic topic, out PolicySource source)
+    {
+        source = PolicySource.BuiltIn;
+        if (Directory.IsUsed && topic == ClusterDirectory.Topic)
+        {
+            return new DirectoryTopic(topic.Name, [.. NamesOf(Directory.Ownership.Admins.Keys)], [EntryReader.AllClients]);
+        }
+
+        DirectoryTopic? listed = ListedFor(topic) is { } policy ? EntryOf(policy) : null;
+        if (!Directory.IsUsed || listed is { Name: not "*" })
+        {
+            source = PolicySource.File;
+            return listed;
+        }
+
+        Organisation? owner = Directory.OwnerOf(topic);
+        DirectoryTopic? published = Directory.EntriesOf(owner?.Name)?.TopicFor(topic.Name);
+        DirectoryTopic? wider = published ?? listed;
+        DirectoryTopic? entry = published?.Name == topic.Name ? published : BuiltInFor(topic.Name, owner, wider);
+        source = !ReferenceEquals(entry, wider) ? PolicySource.BuiltIn : published is null ? PolicySource.File : PolicySource.Directory;
+        return entry;
+    }
+
+    internal DirectoryTopic EntryOf(TopicPolicy listed) =>
+        new(listed.Pattern, listed.PublisherNames ?? [.. NamesOf(listed.Publishers)], listed.ReaderNames ?? [.. NamesOf(listed.Readers)])
+        {
+            RetainBytes = listed.RetainBytes,
+            RetainAge = listed.RetainAge,
+            RetainHistoryAge = listed.RetainHistoryAge,
+        };
+
+    internal TopicPolicy PolicyOf(DirectoryTopic entry) =>
+        new(entry.Name, new ClientSet(this, entry.Publishers), new ClientSet(this, entry.Readers))
+        {
+            RetainBytes = entry.RetainBytes,
+            RetainAge = entry.RetainAge,
+            RetainHistoryAge = entry.RetainHistoryAge,
+        };
+
+    private DirectoryTopic? BuiltInFor(string topic, Organisation? owner, DirectoryTopic? wider) => BuiltInTopics.Split(topic) switch
+    {
+        null => topic == BuiltInTopics.Keys.Name ? BuiltInTopics.Keys : wider,
+        (var prefix and (BuiltInTopics.Inbox or BuiltInTopics.Reply), var name) when ClientWithName(name) is not null =>
+            BuiltInTopics.Mailbox(prefix, name),
+        (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when Directory.GroupOf(name) is { } group =>
+            BuiltInTopics.Group(prefix, group, owner!, NamesOf(owner!.Admins)),
+
+        // What a former client or group has left must not become readable under a wider entry.
+        var (_, name) when Directory.Ownership.Named(DirectoryNames.OrganisationOf(name)) is not null => null,
+        (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when wider is { Name: "*" } =>
+            BuiltInTopics.Make(prefix, name, wider.Publishers, wider.Readers),
+        _ => wider,
+    };
+
+    private IEnumerable<string> NamesOf(IEnumerable<PublicKey> keys) => keys.Select(key => ClientOf(key)?.Name).OfType<string>();
+
+    private string? HomeOf(PublicKey key) =>
+        ClientOf(key)?.Organisation ?? Directory.ManagedBy(key)?.Name ?? (Directory.Organisations is [var only] ? only.Name : null);
+
+    private ClientEntry? UnlistedClientOf(PublicKey key) =>
+        Directory.ClientOf(key) is { } client && !_names.ContainsKey(client.Name) && !Blocked.Any(name => DirectoryNames.Means(name, client))
+            ? client
+            : null;
+}
+
+/// <summary>Where the entry comes from that applies to a topic.</summary>
+internal enum PolicySource
+{
+    File,
+    Directory,
+    BuiltIn,
+}

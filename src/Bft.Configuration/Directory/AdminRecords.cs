@@ -1,0 +1,99 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Configuration;
+
+/// <summary>The highest record that one admin has published for each entry, and how far its streams have been read.</summary>
+internal sealed class AdminRecords(string organisation)
+{
+    /// <summary>D7: how much one admin key may publish. Twice as much is allowed for taking rights away.</summary>
+    public const long BytesMax = 64L * 1024 * 1024;
+
+    /// <summary>A batch's statement and certificate take about this much.</summary>
+    private const int BatchOverhead = 1024;
+
+    private readonly Dictionary<EntryId, Judged> _records = [];
+    private readonly Dictionary<StreamId, Sequence> _tips = [];
+
+    public string Organisation => organisation;
+
+    public int Count => _records.Count;
+
+    public long Bytes { get; private set; }
+
+    public long Ignored { get; private set; }
+
+    public IEnumerable<Slot> Tips => _tips.Select(tip => new Slot(tip.Key, tip.Value));
+
+    public static long CostOf(BatchStatement statement) => statement.Body.Length + BatchOverhead;
+
+    public Sequence NextOf(StreamId stream) => _tips.TryGetValue(stream, out Sequence tip) ? tip.Following : default;
+
+    public void Add(AdminPart part)
+    {
+        (Bytes, Ignored) = (part.Bytes, part.Ignored);
+        foreach (Slot tip in part.Tips)
+        {
+            _tips[tip.Stream] = tip.Sequence;
+        }
+
+        foreach (DirectoryRecord record in part.Records.Where(record => record.Beats(_records.GetValueOrDefault(record.Entry.Id)?.Record)))
+        {
+            _records[record.Entry.Id] = new Judged(record);
+        }
+    }
+
+    public IEnumerable<DirectoryRecord> Allowed(Ownership ownership, Organisation own) =>
+        _records.Values.Where(one => one.IsAllowed ??= ownership.WhyNot(own, one.Record.Entry) is null).Select(one => one.Record);
+
+    public void ForgetJudgements()
+    {
+        foreach (Judged one in _records.Values)
+        {
+            one.IsAllowed = null;
+        }
+    }
+
+    public IEnumerable<AdminPart> Parts(PublicKey admin)
+    {
+        AdminPart empty = new(admin, organisation, Bytes, Ignored, [], []);
+        return _records.Values.Select(one => one.Record).Chunk(16).Select(records => empty with { Records = records })
+            .Concat(Tips.Chunk(1024).Select(tips => empty with { Tips = tips }));
+    }
+
+    private sealed class Judged(DirectoryRecord record)
+    {
+        public DirectoryRecord Record => record;
+
+        public bool? IsAllowed { get; set; }
+    }
+}
+
+/// <summary>Verified records of one admin, as a witness's journal and a client's copy hold them.</summary>
+internal sealed record AdminPart(
+    PublicKey Admin, string Organisation, long Bytes, long Ignored, IReadOnlyList<Slot> Tips, IReadOnlyList<DirectoryRecord> Records)
+{
+    public static AdminPart? Parse(ReadOnlySpan<byte> bytes)
+    {
+        StatementReader reader = new(bytes);
+        AdminPart part = new(
+            reader.PublicKey(),
+            DirectoryCodec.ReadName(ref reader),
+            (long)reader.Sequence().Value,
+            (long)reader.Sequence().Value,
+            DirectoryCodec.ReadList(ref reader, ushort.MaxValue, DirectoryCodec.ReadSlot),
+            DirectoryCodec.ReadList(ref reader, ushort.MaxValue, DirectoryCodec.ReadRecord));
+        return reader.IsComplete ? part : null;
+    }
+
+    public byte[] Encode() => DirectoryCodec.Build(writer =>
+    {
+        writer.Key(Admin);
+        writer.Name(Organisation);
+        writer.Write(Bytes);
+        writer.Write(Ignored);
+        writer.List(Tips, writer.Slot);
+        writer.List(Records, writer.Record);
+    });
+}

@@ -1,0 +1,63 @@
+namespace Bft.Configuration;
+
+/// <summary>The topics that Bft makes for itself, and their policies in a cluster with organisations.</summary>
+internal static class BuiltInTopics
+{
+    public const string Inbox = "inbox/";
+    public const string Reply = "reply/";
+    public const string Progress = "group/";
+    public const string Dead = "dead/";
+
+    private static readonly string[] Prefixes = [Inbox, Reply, Progress, Dead];
+    private static readonly string[] Everybody = [EntryReader.AllClients];
+
+    /// <summary>It has no age limit, because nobody publishes an unchanged encryption key again.</summary>
+    public static DirectoryTopic Keys { get; } =
+        new("keys", Everybody, Everybody) { RetainBytes = 64_000_000, RetainHistoryAge = TimeSpan.FromDays(30) };
+
+    /// <summary>Returns the prefix and the client or group of a built-in topic, or null for any other.</summary>
+    public static (string Prefix, string Name)? Split(string topic)
+    {
+        foreach (string prefix in Prefixes)
+        {
+            if (topic.StartsWith(prefix, StringComparison.Ordinal))
+            {
+                return (prefix, topic[prefix.Length..]);
+            }
+        }
+
+        return null;
+    }
+
+    public static bool Includes(string topic) => Split(topic) is not null || topic == Keys.Name;
+
+    /// <summary>Tells whether clients of every organisation can fill a topic without its owner's consent.</summary>
+    public static bool IsOpenToAll(string topic) => Split(topic) is (Inbox or Reply, _) || topic == Keys.Name;
+
+    public static string[] OfClient(string name) => [Inbox + name, Reply + name];
+
+    public static string[] OfGroup(string name) => [Progress + name, Dead + name];
+
+    public static DirectoryTopic Mailbox(string prefix, string owner) => Make(prefix, owner, Everybody, [owner]);
+
+    public static DirectoryTopic Group(string prefix, DirectoryGroup group, Organisation owner, IEnumerable<string> admins)
+    {
+        string[] members = [.. group.Members, .. admins];
+        return Make(prefix, group.Name, members, prefix == Dead ? members : [.. members, .. group.Readers, $"*@{owner.Name}"]);
+    }
+
+    /// <summary>
+    /// Mail is limited by age, so that no sender pushes out another's. Progress is limited by size, so that an idle
+    /// group keeps it.
+    /// </summary>
+    public static DirectoryTopic Make(string prefix, string name, IReadOnlyList<string> publishers, IReadOnlyList<string> readers)
+    {
+        TimeSpan age = prefix switch { Inbox => TimeSpan.FromDays(30), Dead => TimeSpan.FromDays(90), _ => TimeSpan.FromHours(1) };
+        return new DirectoryTopic(prefix + name, publishers, readers)
+        {
+            RetainBytes = prefix == Progress ? 4_000_000 : null,
+            RetainAge = prefix == Progress ? null : age,
+            RetainHistoryAge = age,
+        };
+    }
+}

@@ -1,0 +1,85 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration;
+
+/// <summary>The clients, topics and groups that the organisations' admins have published, at one moment.</summary>
+/// <remarks><see cref="ClusterFile"/> combines them with the entries of cluster.yaml.</remarks>
+public sealed class ClusterDirectory
+{
+    private readonly Dictionary<string, OrganisationEntries> _entries;
+
+    internal ClusterDirectory(Ownership ownership, Dictionary<string, OrganisationEntries>? entries = null, Digest digest = default) =>
+        (Ownership, _entries, Digest) = (ownership, entries ?? [], digest);
+
+    /// <summary>The topic that holds the records. Only admins may publish there, and every client may read it.</summary>
+    public static Topic Topic { get; } = new("$bft/directory");
+
+    /// <summary>The organisations. A cluster without any has no directory.</summary>
+    public IReadOnlyList<Organisation> Organisations => Ownership.Organisations;
+
+    /// <summary>The clients whose keys count, by name.</summary>
+    public IEnumerable<DirectoryClient> Clients => All<DirectoryClient>().Where(client => ClaimOf(client.Key)?.Client is not null);
+
+    /// <summary>The entries for topics, by name.</summary>
+    public IEnumerable<DirectoryTopic> Topics => All<DirectoryTopic>();
+
+    /// <summary>The groups, by name.</summary>
+    public IEnumerable<DirectoryGroup> Groups => All<DirectoryGroup>();
+
+    internal Ownership Ownership { get; }
+
+    internal bool IsUsed => Organisations.Count > 0;
+
+    /// <summary>Two parties with the same digest have read the same batches under the same organisations.</summary>
+    internal Digest Digest { get; }
+
+    /// <summary>Returns the organisation that owns a topic, or null if none does.</summary>
+    public Organisation? OwnerOf(Topic topic) => Ownership.OwnerOf(topic.Name);
+
+    /// <summary>Returns the organisation of which a key is an admin, or null if it is none.</summary>
+    public Organisation? ManagedBy(PublicKey key) => Ownership.ManagedBy(key);
+
+    internal OrganisationEntries? EntriesOf(string? organisation) => organisation is null ? null : _entries.GetValueOrDefault(organisation);
+
+    internal KeyClaim? ClaimOf(PublicKey key)
+    {
+        KeyClaim? claim = null;
+        foreach (OrganisationEntries entries in _entries.Values)
+        {
+            claim = entries.ClaimOf(key)?.Beside(claim) ?? claim;
+        }
+
+        return claim;
+    }
+
+    internal ClientEntry? ClientOf(PublicKey key) => Ownership.Admins.GetValueOrDefault(key) ?? (ClaimOf(key)?.Client is not { } client ? null
+        : new ClientEntry(client.Name, key)
+        {
+            Organisation = DirectoryNames.OrganisationOf(client.Name),
+            Weight = client.Weight,
+            MessagesPerSecond = client.MessagesPerSecond,
+            BytesPerSecond = client.BytesPerSecond,
+        });
+
+    internal PublicKey? KeyOf(string name) => DirectoryNames.IsAdmin(name)
+        ? Ownership.Admins.Values.FirstOrDefault(admin => admin.Name == name)?.Key
+        : (EntriesOf(DirectoryNames.OrganisationOf(name))?.Find(EntryKind.Client, name) as DirectoryClient)?.Key;
+
+    internal DirectoryGroup? GroupOf(string name) =>
+        EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;
+
+    internal SignedRecord? PurgeOf(Topic topic) =>
+        EntriesOf(OwnerOf(topic)?.Name)?.Records.TryGetValue(new(EntryKind.Purge, topic.Name), out SignedRecord found) == true ? found : null;
+
+    /// <summary>Adds the problems to an event that only the other records show.</summary>
+    internal DirectoryEvent Judge(DirectoryEvent read) =>
+        read is not { Problem: null, Entry: { } entry and not Removal } ? read
+        : EntriesOf(ManagedBy(read.Signer)?.Name)?.Excess.Contains(entry.Id) == true ? read with { Problem = "The organisation has too many entries." }
+        : entry is DirectoryClient client && ClaimOf(client.Key) is { Name: null } ? read with { Problem = "The key has signed for several names." }
+        : read;
+
+    private IEnumerable<T> All<T>()
+        where T : DirectoryEntry =>
+        _entries.Values.SelectMany(entries => entries.Entries).OfType<T>().OrderBy(entry => entry.Name, StringComparer.Ordinal);
+}

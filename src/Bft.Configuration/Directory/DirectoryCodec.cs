@@ -1,0 +1,196 @@
+using System.Text;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Configuration;
+
+/// <summary>The bytes of records and organisations, as docs/wire.md describes them.</summary>
+internal static class DirectoryCodec
+{
+    public const int NamesMax = 256;
+
+    private const int RemovalBit = 0x80;
+    private const long SecondsMax = 36_500L * 24 * 60 * 60;
+
+    public delegate T ReadItem<T>(ref StatementReader reader);
+
+    public static byte[] Build(Action<BinaryWriter> write)
+    {
+        using MemoryStream bytes = new();
+        using BinaryWriter writer = new(bytes);
+        write(writer);
+        return bytes.ToArray();
+    }
+
+    public static byte[] Encode(DirectoryRecord record) => Build(writer => writer.Record(record));
+
+    public static bool AreEqual(DirectoryEntry one, DirectoryEntry? other) =>
+        other is not null && Encode(new DirectoryRecord(one, 0)).AsSpan().SequenceEqual(Encode(new DirectoryRecord(other, 0)));
+
+    public static byte[] Encode(IReadOnlyList<Organisation> organisations) => organisations.Count == 0 ? [] : Build(writer =>
+        writer.List([.. organisations.OrderBy(one => one.Name, StringComparer.Ordinal)], one =>
+        {
+            writer.Name(one.Name);
+            writer.List(one.Admins, writer.Key);
+            writer.List(one.Topics, writer.Name);
+            writer.Numbers(one.ClientsMax, one.TopicsMax, one.Weight, one.MessagesPerSecond, one.BytesPerSecond, one.RetainBytes);
+        }));
+
+    /// <summary>Returns null if the bytes are malformed.</summary>
+    public static IReadOnlyList<Organisation>? ReadOrganisations(ReadOnlySpan<byte> bytes)
+    {
+        StatementReader reader = new(bytes);
+        List<Organisation> read = bytes.IsEmpty ? [] : ReadList(ref reader, Organisation.CountMax, ReadOrganisation);
+        return reader.IsComplete && read.DistinctBy(one => one.Name, StringComparer.Ordinal).Count() == read.Count ? read : null;
+    }
+
+    public static void Record(this BinaryWriter writer, DirectoryRecord record)
+    {
+        writer.Write((byte)((int)record.Entry.Id.Kind | (record.Entry is Removal ? RemovalBit : 0)));
+        writer.Write(record.Version);
+        writer.Name(record.Entry.Name);
+        if (NameProof.Of(record.Entry) is var (key, proof))
+        {
+            writer.Key(key);
+            writer.Signature(proof);
+        }
+
+        switch (record.Entry)
+        {
+            case DirectoryClient client:
+                writer.Numbers(client.Weight, client.MessagesPerSecond, client.BytesPerSecond);
+                break;
+            case DirectoryTopic topic:
+                writer.List(topic.Publishers, writer.Name);
+                writer.List(topic.Readers, writer.Name);
+                writer.Numbers(topic.RetainBytes, SecondsOf(topic.RetainAge), SecondsOf(topic.RetainHistoryAge));
+                break;
+            case DirectoryGroup group:
+                writer.List(group.Members, writer.Name);
+                writer.List(group.Readers, writer.Name);
+                break;
+            default:
+                break;
+        }
+    }
+
+    public static DirectoryRecord ReadRecord(ref StatementReader reader)
+    {
+        (byte first, ulong version, string name) = (reader.U8(), reader.U64(), ReadName(ref reader));
+        DirectoryEntry entry = (EntryKind)first switch
+        {
+            EntryKind.Client => new DirectoryClient(name, reader.PublicKey(), reader.Signature())
+            {
+                Weight = (int)(ReadNumber(ref reader, ClientEntry.WeightMax) ?? 0),
+                MessagesPerSecond = ReadNumber(ref reader),
+                BytesPerSecond = ReadNumber(ref reader),
+            },
+            EntryKind.Topic => new DirectoryTopic(name, ReadNames(ref reader), ReadNames(ref reader))
+            {
+                RetainBytes = ReadNumber(ref reader),
+                RetainAge = ReadAge(ref reader),
+                RetainHistoryAge = ReadAge(ref reader),
+            },
+            EntryKind.Group => new DirectoryGroup(name, ReadNames(ref reader)) { Readers = ReadNames(ref reader) },
+            EntryKind.RetiredKey => new RetiredKey(name, reader.PublicKey(), reader.Signature()),
+            EntryKind.Purge => new TopicPurge(name),
+            _ => new Removal((EntryKind)(first ^ RemovalBit), name),
+        };
+        reader.Require(entry is not Removal { Kind: < EntryKind.Client or > EntryKind.Group } && version <= Sequence.MaxValue);
+        return new DirectoryRecord(entry, version);
+    }
+
+    public static void List<T>(this BinaryWriter writer, IReadOnlyList<T> items, Action<T> write)
+    {
+        writer.Write(checked((ushort)items.Count));
+        foreach (T item in items)
+        {
+            write(item);
+        }
+    }
+
+    public static List<T> ReadList<T>(ref StatementReader reader, int countMax, ReadItem<T> read)
+    {
+        List<T> items = [];
+        for (int left = reader.Count16(countMax); left > 0 && !reader.IsFailed; left--)
+        {
+            items.Add(read(ref reader));
+        }
+
+        return items;
+    }
+
+    public static void Name(this BinaryWriter writer, string name)
+    {
+        byte[] bytes = Encoding.UTF8.GetBytes(name);
+        writer.Write(checked((ushort)bytes.Length));
+        writer.Write(bytes);
+    }
+
+    public static string ReadName(ref StatementReader reader) => reader.Topic().ToString();
+
+    public static void Key(this BinaryWriter writer, PublicKey key)
+    {
+        Span<byte> bytes = stackalloc byte[PublicKey.Length];
+        key.CopyTo(bytes);
+        writer.Write(bytes);
+    }
+
+    public static void Digest(this BinaryWriter writer, Digest digest)
+    {
+        Span<byte> bytes = stackalloc byte[Crypto.Digest.Length];
+        digest.CopyTo(bytes);
+        writer.Write(bytes);
+    }
+
+    public static void Signature(this BinaryWriter writer, Signature signature)
+    {
+        Span<byte> bytes = stackalloc byte[Crypto.Signature.Length];
+        signature.CopyTo(bytes);
+        writer.Write(bytes);
+    }
+
+    public static void Slot(this BinaryWriter writer, Slot slot)
+    {
+        writer.Digest(slot.Stream.Digest);
+        writer.Write(slot.Sequence.Value);
+    }
+
+    public static Slot ReadSlot(ref StatementReader reader) => new(new StreamId(reader.Digest()), reader.Sequence());
+
+    private static void Numbers(this BinaryWriter writer, params ReadOnlySpan<long?> numbers)
+    {
+        foreach (long? number in numbers)
+        {
+            writer.Write(number ?? 0);
+        }
+    }
+
+    private static long? SecondsOf(TimeSpan? age) => age is { } time ? (long)Math.Ceiling(time.TotalSeconds) : null;
+
+    private static List<string> ReadNames(ref StatementReader reader) => ReadList(ref reader, NamesMax, ReadName);
+
+    private static TimeSpan? ReadAge(ref StatementReader reader) =>
+        ReadNumber(ref reader, SecondsMax) is { } seconds ? TimeSpan.FromSeconds(seconds) : null;
+
+    private static long? ReadNumber(ref StatementReader reader, long max = long.MaxValue)
+    {
+        ulong number = reader.U64();
+        reader.Require(number <= (ulong)max);
+        return number == 0 || reader.IsFailed ? null : (long)number;
+    }
+
+    private static Organisation ReadOrganisation(ref StatementReader reader) => new(
+        ReadName(ref reader),
+        ReadList(ref reader, Organisation.AdminsMax, static (ref StatementReader from) => from.PublicKey()),
+        ReadList(ref reader, Organisation.PatternsMax, ReadName))
+    {
+        ClientsMax = (int)(ReadNumber(ref reader, Organisation.EntriesMax) ?? 0),
+        TopicsMax = (int)(ReadNumber(ref reader, Organisation.EntriesMax) ?? 0),
+        Weight = (int?)ReadNumber(ref reader, ClientEntry.WeightMax),
+        MessagesPerSecond = ReadNumber(ref reader),
+        BytesPerSecond = ReadNumber(ref reader),
+        RetainBytes = ReadNumber(ref reader),
+    };
+}

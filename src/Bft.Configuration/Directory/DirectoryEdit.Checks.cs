@@ -1,0 +1,205 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration;
+
+// The checks that keep an admin from publishing a record that would not count.
+public sealed partial class DirectoryEdit
+{
+    /// <summary>The tag, names and signature of a change, and the framing of its message, take less than this.</summary>
+    private const int ChangeOverhead = 256;
+
+    /// <summary>
+    /// Returns the records to publish. Those that take something away come first, and make room for the others.
+    /// </summary>
+    /// <exception cref="DirectoryException">The result would exceed a limit of the organisation.</exception>
+    internal DirectoryRecord[] ToRecords()
+    {
+        RequireRoom(Organisation.ClientsMax, "clients", "clientsMax", entry => entry is DirectoryClient);
+        RequireRoom(Organisation.TopicsMax, "topics and groups", "topicsMax", entry => entry is DirectoryTopic or DirectoryGroup);
+        Refuse(_before.Version < Sequence.MaxValue ? null
+            : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
+        return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal)).Select(entry => new DirectoryRecord(entry, _before.Version + 1))];
+    }
+
+    /// <summary>Divides records into the changes that carry them.</summary>
+    internal List<List<DirectoryRecord>> Pack(IEnumerable<DirectoryRecord> records)
+    {
+        List<List<DirectoryRecord>> changes = [];
+        int room = 0;
+        foreach (DirectoryRecord record in records)
+        {
+            int bytes = DirectoryCodec.Encode(record).Length;
+            if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax)
+            {
+                changes.Add([]);
+                room = RecordBytesMax;
+            }
+
+            changes[^1].Add(record);
+            room -= bytes;
+        }
+
+        return changes;
+    }
+
+    /// <summary>
+    /// Returns a sentence about a change that does not count in a later state of the directory, or null if all do.
+    /// </summary>
+    internal string? WhyLost(ClusterDirectory after)
+    {
+        OrganisationEntries? entries = after.EntriesOf(Organisation.Name);
+        DirectoryEntry? lost = Changes.FirstOrDefault(entry =>
+            !DirectoryCodec.AreEqual(entry, entries?.Records.GetValueOrDefault(entry.Id).Record?.Entry) || entries!.Excess.Contains(entry.Id)
+            || (entry is DirectoryClient client && _newKeys.ContainsKey(client.Key) && after.ClaimOf(client.Key)?.Client is null));
+        return lost is null ? null
+            : $"Another change was made at the same time, and this one does not count: {lost.Describe()}. Check the entry, and try again.";
+    }
+
+    /// <summary>
+    /// Returns the name under which a list of the directory means the client or clients that the admin has named.
+    /// </summary>
+    internal string ListName(string name) => name == EntryReader.AllClients || Cluster.Clients.Any(client => client.Name == name) ? name : Full(name);
+
+    private int RecordBytesMax => Math.Min(DirectoryChange.RecordBytesMax, Cluster.Limits.MessageBytesMax - ChangeOverhead);
+
+    private static void Refuse(string? problem)
+    {
+        if (problem is not null)
+        {
+            throw new DirectoryException(problem);
+        }
+    }
+
+    private static IEnumerable<string> ListsOf(DirectoryEntry? entry) => entry switch
+    {
+        DirectoryTopic topic => topic.Publishers.Concat(topic.Readers),
+        DirectoryGroup group => group.Members.Concat(group.Readers),
+        _ => [],
+    };
+
+    private static DirectoryEntry WithLists(DirectoryEntry entry, Func<IReadOnlyList<string>, string[]> change) => entry switch
+    {
+        DirectoryTopic topic => topic with { Publishers = change(topic.Publishers), Readers = change(topic.Readers) },
+        DirectoryGroup group => group with { Members = change(group.Members), Readers = change(group.Readers) },
+        _ => entry,
+    };
+
+    private string Full(string name) => DirectoryNames.FullOf(name, Organisation.Name);
+
+    /// <summary>
+    /// An organisation that owns the plain topics of a group needs no suffix, so a group from before the directory
+    /// keeps its progress.
+    /// </summary>
+    private string GroupName(string name) =>
+        Find(new(EntryKind.Group, Full(name))) is not DirectoryGroup && WhyNot(new Removal(EntryKind.Group, name)) is null ? name : Full(name);
+
+    private string? WhyNot(DirectoryEntry entry) => Cluster.Directory.Ownership.WhyNot(Organisation, entry);
+
+    private DirectoryEntry? Before(EntryId id) => _before.Records.GetValueOrDefault(id).Record?.Entry;
+
+    private DirectoryEntry? Find(EntryId id) => _changes.TryGetValue(id, out DirectoryEntry? changed) ? changed : Before(id);
+
+    private void Put(DirectoryEntry entry)
+    {
+        Refuse(WhyNot(entry));
+        Refuse(DirectoryCodec.Encode(new DirectoryRecord(entry, 0)).Length <= RecordBytesMax ? null
+            : $"The entry '{entry.Name}' takes more than {RecordBytesMax} bytes. Name fewer clients, or use *@ORGANISATION.");
+        if (DirectoryCodec.AreEqual(entry, Before(entry.Id)))
+        {
+            _changes.Remove(entry.Id);
+        }
+        else
+        {
+            _changes[entry.Id] = entry;
+        }
+    }
+
+    private void SetClient(DirectoryClient client)
+    {
+        Refuse(WhyNot(client) ?? WhyNotItsKey(client, client.Key));
+        Refuse(Find(new(EntryKind.RetiredKey, client.Name, client.Key)) is null ? null
+            : $"This key of {client.Name} was removed or replaced, and never counts again. Make a new one with `bft identity`.");
+        DirectoryClient? old = FindClient(client.Name);
+        Refuse(old is not null || Cluster.ClientWithName(client.Name) is null && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
+            ? null
+            : $"cluster.yaml already lists a client named {DirectoryNames.ShortOf(client.Name)}. Choose another name.");
+        Retire(old?.Key == client.Key ? null : old);
+        Put(client);
+        _newKeys[client.Key] = client.Name;
+    }
+
+    private void SetRetired(RetiredKey retired)
+    {
+        Refuse(WhyNot(retired) ?? (Find(retired.Id) is null ? WhyNotItsKey(retired, retired.Key) : null));
+        Put(retired);
+        _newKeys[retired.Key] = retired.Name;
+    }
+
+    private string? WhyNotItsKey(DirectoryEntry entry, PublicKey key) =>
+        (_newKeys.GetValueOrDefault(key) ?? Cluster.NameOf(key)) is { } other && other != entry.Name
+            ? $"The key of {entry.Name} belongs to {other}. Each client needs a key of its own."
+        : Cluster.Directory.ClaimOf(key) is { Name: null } ? $"The key of {entry.Name} has signed for several names, so it counts for none."
+        : DirectoryCodec.AreEqual(entry, Before(entry.Id)) || NameProof.Holds(entry, Cluster.Committee.Cluster, _scheme) ? null
+        : $"The key has not signed for the name {entry.Name} in this cluster. Its owner makes the entry with "
+            + $"`bft identity {entry.Name} --cluster FILE --out DIR --show`.";
+
+    private void Retire(DirectoryClient? client)
+    {
+        if (client is not null)
+        {
+            Put(new RetiredKey(client.Name, client.Key, client.Proof));
+        }
+    }
+
+    private void RemoveWithTopics(DirectoryEntry known, string[] topics)
+    {
+        Put(new Removal(known.Id.Kind, known.Name));
+        foreach (string name in topics)
+        {
+            if (FindTopic(name) is not null)
+            {
+                Put(new Removal(EntryKind.Topic, name));
+            }
+
+            _purges.Add(new PurgeRequest(name, topic => known is not Removal || !Cluster.HasPolicyFor(topic)));
+        }
+    }
+
+    private DirectoryException NoClient(string name) => new(
+        Cluster.ClientNamed(name, Admin) is not { } client ? $"{Organisation.Name} has no client '{name}'."
+        : Organisation.Admins is [var last] && last == client.Key
+            ? $"{client.Name} is the last admin of {Organisation.Name}, so that would lock the organisation out. To replace its "
+                + "key, see 'Replace an admin key' in docs/directory.md."
+        : client.Organisation is null || Cluster.Directory.ManagedBy(client.Key) is not null
+            ? $"{client.Name} is listed in cluster.yaml, so only the witnesses' operators can change it."
+        : $"The client {client.Name} does not belong to {Organisation.Name}.");
+
+    private DirectoryEntry Resolved(DirectoryEntry entry)
+    {
+        Refuse(WhyNot(entry));
+        HashSet<string> earlier = [.. ListsOf(Find(entry.Id))];
+        return WithLists(entry, names => names.Count > DirectoryCodec.NamesMax
+            ? throw new DirectoryException($"A list can name at most {DirectoryCodec.NamesMax} clients. Use *@ORGANISATION for more.")
+            : [.. names.Select(name => earlier.Contains(name) ? name : Known(ListName(name)))
+                .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)]);
+    }
+
+    /// <summary>A mistyped name must not wait for whoever takes it later.</summary>
+    private string Known(string name) =>
+        name == EntryReader.AllClients
+        || (name.StartsWith("*@", StringComparison.Ordinal) ? Cluster.Directory.Ownership.Named(name[2..]) is not null
+            : Find(new(EntryKind.Client, name)) is { } own ? own is DirectoryClient
+            : Cluster.ClientWithName(name) is not null)
+            ? name
+            : throw new DirectoryException($"There is no client '{name}'. `bft client list` shows the names.");
+
+    private void NoteOverruled(string pattern) => _notes.AddRange(Cluster.Topics
+        .Where(listed => listed.Pattern != "*" && TopicPatterns.Overlap(listed.Pattern, pattern)).Take(1)
+        .Select(listed => $"cluster.yaml has the entry '{listed.Pattern}', which wins over '{pattern}' at each witness that has it."));
+
+    private void RequireRoom(int max, string what, string setting, Func<DirectoryEntry?, bool> isCounted) =>
+        Refuse(Changes.Any(entry => isCounted(entry) && !isCounted(Before(entry.Id))) && Entries.Count(isCounted) is var count && count > max
+            ? $"{Organisation.Name} would have {count} {what}, and may have {max}. Remove some, or ask the operators to raise {setting}."
+            : null);
+}

@@ -1,0 +1,190 @@
+using Bft.Client;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration;
+
+/// <summary>A change of the directory was refused, or did not take effect. The message says why.</summary>
+public sealed class DirectoryException(string message) : BftException(PlainText.Escape(message));
+
+/// <summary>
+/// Collects an admin's changes, and checks each against the directory. Nothing happens until the edit is applied.
+/// </summary>
+/// <remarks>
+/// Short names mean the admin's own organisation. A method that refuses a change throws <see cref="DirectoryException"/>.
+/// Asking for what is already the case changes nothing, so an edit whose outcome is unknown can be repeated.
+/// </remarks>
+public sealed partial class DirectoryEdit
+{
+    private readonly ISignatureScheme _scheme;
+    private readonly OrganisationEntries _before;
+    private readonly OrderedDictionary<EntryId, DirectoryEntry> _changes = [];
+    private readonly Dictionary<PublicKey, string> _newKeys = [];
+    private readonly List<PurgeRequest> _purges = [];
+    private readonly List<string> _notes = [];
+
+    internal DirectoryEdit(ClusterFile cluster, PublicKey admin, ISignatureScheme scheme)
+    {
+        (Cluster, Admin, _scheme) = (cluster, admin, scheme);
+        Organisation = cluster.Directory.ManagedBy(admin) ?? throw new DirectoryException(cluster.Directory.IsUsed
+            ? $"The key of {cluster.NameOf(admin) ?? admin.ToString()} is not listed under the admins of any organisation."
+            : "This cluster has no directory, because the witnesses' cluster.yaml has no organisations. See docs/directory.md.");
+        _before = cluster.Directory.EntriesOf(Organisation.Name) ?? new OrganisationEntries(Organisation, []);
+    }
+
+    /// <summary>The admin's organisation.</summary>
+    public Organisation Organisation { get; }
+
+    /// <summary>The entries that will be published, apart from purges.</summary>
+    public IReadOnlyList<DirectoryEntry> Changes => _changes.Values;
+
+    /// <summary>Sentences about changes that are valid, but may not do what was meant.</summary>
+    public IReadOnlyList<string> Notes => _notes;
+
+    internal ClusterFile Cluster { get; }
+
+    internal PublicKey Admin { get; }
+
+    internal IReadOnlyList<PurgeRequest> Purges => _purges;
+
+    /// <summary>These are purged even if no listing shows them, because their first batch may be on its way.</summary>
+    internal List<Topic> NamedPurges { get; } = [];
+
+    private IEnumerable<DirectoryEntry> Entries =>
+        _before.Records.Where(pair => !_changes.ContainsKey(pair.Key)).Select(pair => pair.Value.Record.Entry).Concat(_changes.Values);
+
+    /// <summary>Returns the organisation's client with this name, or null.</summary>
+    public DirectoryClient? FindClient(string name) => Find(new(EntryKind.Client, Full(name))) as DirectoryClient;
+
+    /// <summary>Returns the organisation's entry with exactly this name or pattern, or null.</summary>
+    public DirectoryTopic? FindTopic(string pattern) => Find(new(EntryKind.Topic, pattern)) as DirectoryTopic;
+
+    /// <summary>Returns the organisation's group with this name, or null.</summary>
+    public DirectoryGroup? FindGroup(string name) => Find(new(EntryKind.Group, GroupName(name))) as DirectoryGroup;
+
+    /// <summary>Adds a client, or changes the weight and rates of one that has this key already.</summary>
+    public void AddClient(DirectoryClient client)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        Refuse(FindClient(client.Name) is { } other && other.Key != client.Key
+            ? $"The client {other.Name} exists already, with another key. Rotate its key, or choose another name."
+            : null);
+        SetClient(client);
+    }
+
+    /// <summary>
+    /// Gives a client another key. It keeps its rights, rates, mailbox and groups, and the old key never counts again.
+    /// </summary>
+    public void RotateClient(DirectoryClient client)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        SetClient((FindClient(client.Name) ?? throw NoClient(client.Name)) with { Key = client.Key, Proof = client.Proof });
+    }
+
+    /// <summary>
+    /// Removes a client, also from the organisation's lists, and purges its mailbox. Its key never counts again.
+    /// </summary>
+    public void RemoveClient(string name)
+    {
+        DirectoryEntry known = Find(new(EntryKind.Client, Full(name))) ?? throw NoClient(name);
+        Retire(known as DirectoryClient);
+        RemoveWithTopics(known, BuiltInTopics.OfClient(known.Name));
+        foreach (DirectoryEntry entry in Entries.Where(entry => ListsOf(entry).Contains(known.Name, StringComparer.Ordinal)).ToArray())
+        {
+            Put(WithLists(entry, names => [.. names.Where(other => other != known.Name)]));
+        }
+    }
+
+    /// <summary>Adds or replaces the entry for a topic or prefix.</summary>
+    public void SetTopic(DirectoryTopic topic)
+    {
+        ArgumentNullException.ThrowIfNull(topic);
+        Refuse(TopicPatternCheck.WhySuspect(topic.Name) is { } doubt ? $"'{topic.Name}' would probably miss the topics that you mean. {doubt}" : null);
+        Put(Resolved(topic));
+        NoteOverruled(topic.Name);
+    }
+
+    /// <summary>Removes an entry, and purges the topics to which it applied.</summary>
+    /// <param name="pattern">The entry's name or pattern.</param>
+    /// <param name="keepMessages">Purges nothing. The topics then fall under a wider entry, if there is one.</param>
+    public void RemoveTopic(string pattern, bool keepMessages = false)
+    {
+        Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
+        DirectoryEntry known = Find(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
+            $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
+        Put(new Removal(EntryKind.Topic, pattern));
+
+        // After an earlier removal, the topics may have a new use under a wider entry.
+        _purges.AddRange(keepMessages ? [] : [new PurgeRequest(pattern, topic => Cluster.EntryFor(topic, out PolicySource source) is not { } entry
+            || (known is DirectoryTopic && source == PolicySource.Directory && entry.Name == pattern))]);
+    }
+
+    /// <summary>Deletes all messages of a topic, or of the organisation's topics with a prefix. Their rights stay.</summary>
+    public void PurgeTopic(string pattern)
+    {
+        Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
+        // A wide prefix must not take the mailboxes, the groups and the encryption keys along.
+        bool isOfBuiltIn = BuiltInTopics.Includes(pattern);
+        _purges.Add(new PurgeRequest(pattern, topic => isOfBuiltIn || !BuiltInTopics.Includes(topic.Name)));
+        NamedPurges.AddRange(pattern.EndsWith('*') ? [] : [new Topic(pattern)]);
+    }
+
+    /// <summary>Adds or replaces a group.</summary>
+    public void SetGroup(DirectoryGroup group)
+    {
+        ArgumentNullException.ThrowIfNull(group);
+        Put(Resolved(group with { Name = GroupName(group.Name) }));
+        Array.ForEach(BuiltInTopics.OfGroup(GroupName(group.Name)), NoteOverruled);
+    }
+
+    /// <summary>Removes a group, and purges its progress and its dead letters.</summary>
+    public void RemoveGroup(string name)
+    {
+        DirectoryEntry known = Find(new(EntryKind.Group, GroupName(name)))
+            ?? throw new DirectoryException($"{Organisation.Name} has no group '{name}' in the directory.");
+        RemoveWithTopics(known, BuiltInTopics.OfGroup(known.Name));
+    }
+
+    /// <summary>Adds and replaces entries as a file says. A client with another key is rotated.</summary>
+    /// <param name="file">The entries.</param>
+    /// <param name="prune">Also removes the clients, topics and groups that the file lacks.</param>
+    public void Apply(DirectoryFile file, bool prune = false)
+    {
+        ArgumentNullException.ThrowIfNull(file);
+        Refuse((file.Organisation ?? Organisation.Name) == Organisation.Name ? null
+            : $"The file describes {file.Organisation}, but this key is an admin of {Organisation.Name}.");
+        HashSet<EntryId> listed = [.. file.Entries.Select(entry => entry is DirectoryGroup ? entry.Id with { Name = GroupName(entry.Name) } : entry.Id)];
+        DirectoryEntry[] unlisted = prune ? [.. Entries.Where(entry => !listed.Contains(entry.Id))] : [];
+        Each<DirectoryClient>(unlisted, client => RemoveClient(client.Name));
+        Each<DirectoryGroup>(unlisted, group => RemoveGroup(group.Name));
+        Each<DirectoryTopic>(unlisted, topic => RemoveTopic(topic.Name));
+        Each<RetiredKey>(file.Entries, SetRetired);
+        Each<DirectoryClient>(file.Entries, SetClient);
+        Each<DirectoryTopic>(file.Entries, SetTopic);
+        Each<DirectoryGroup>(file.Entries, SetGroup);
+
+        // A topic to which a new entry applies has been moved under it, and keeps its messages.
+        string[] added = [.. Changes.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic).Select(topic => topic.Name)];
+        for (int i = 0; prune && i < _purges.Count; i++)
+        {
+            Predicate<Topic> before = _purges[i].Includes;
+            _purges[i] = _purges[i] with { Includes = topic => before(topic) && !added.Any(name => TopicPatterns.Covers(name, topic.Name)) };
+        }
+
+        static void Each<T>(IEnumerable<DirectoryEntry> entries, Action<T> change) => entries.OfType<T>().ToList().ForEach(change);
+    }
+
+    /// <summary>
+    /// Signs everything again that another admin has signed, so that it stays when that admin's key is removed.
+    /// </summary>
+    public void Adopt()
+    {
+        foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(pair => pair.Value.Admin != Admin && pair.Key.Kind != EntryKind.Purge))
+        {
+            _changes.TryAdd(id, signed.Record.Entry);
+        }
+    }
+}
+
+/// <summary>Asks to purge some of the stored topics that match a pattern.</summary>
+internal sealed record PurgeRequest(string Pattern, Predicate<Topic> Includes);

@@ -1,0 +1,115 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration;
+
+/// <summary>Something that an organisation's admin has put into the directory.</summary>
+public abstract record DirectoryEntry
+{
+    private protected DirectoryEntry(string name) => Name = name;
+
+    /// <summary>The full name of the client or group, or the topic's name or pattern.</summary>
+    public string Name { get; init; }
+
+    internal abstract EntryId Id { get; }
+
+    /// <summary>Says in a few words what the entry does.</summary>
+    public abstract string Describe();
+
+    private protected static string List(IReadOnlyList<string> names) => names.Count == 0 ? "nobody" : string.Join(", ", names);
+}
+
+/// <summary>A client of an organisation.</summary>
+/// <param name="Name">The full name, such as <c>alice@acme</c>.</param>
+/// <param name="Key">The client's present key.</param>
+/// <param name="Proof">That key's signature over the name, so that nobody else can claim the key.</param>
+public sealed record DirectoryClient(string Name, PublicKey Key, Signature Proof) : DirectoryEntry(Name)
+{
+    /// <summary>The client's part of its organisation's share, from 1 (the default) to 1,000.</summary>
+    public int Weight { get; init; } = 1;
+
+    /// <inheritdoc cref="ClientEntry.MessagesPerSecond"/>
+    public long? MessagesPerSecond { get; init; }
+
+    /// <inheritdoc cref="ClientEntry.BytesPerSecond"/>
+    public long? BytesPerSecond { get; init; }
+
+    internal override EntryId Id => new(EntryKind.Client, Name);
+
+    /// <summary>Makes the entry that a client hands to its admin. A key may sign for only one name in a cluster.</summary>
+    /// <param name="name">The full name, such as <c>alice@acme</c>.</param>
+    /// <param name="key">The client's key.</param>
+    /// <param name="cluster">The cluster in which the entry is valid, or null for any.</param>
+    /// <exception cref="ArgumentException">The name is invalid.</exception>
+    public static DirectoryClient Sign(string name, ISigner key, ClusterId? cluster)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        ArgumentNullException.ThrowIfNull(key);
+        return DirectoryNames.WhyNoClient(name) is { } problem
+            ? throw new ArgumentException(problem, nameof(name))
+            : new DirectoryClient(name, key.PublicKey, key.Sign(NameProof.Statement(cluster ?? default, name)));
+    }
+
+    /// <inheritdoc/>
+    public override string Describe() => $"Set the client {Name}: key {Key.ToString()[..8]}{DirectoryFileWriter.RatesOf(this)}";
+}
+
+/// <summary>The rights and retention of an organisation's topic, or of all its topics with a prefix.</summary>
+/// <param name="Name">A topic name, or a prefix followed by <c>*</c>.</param>
+/// <param name="Publishers">The clients that may publish. <c>*@acme</c> means all of one organisation, and <c>*</c> all.</param>
+/// <param name="Readers">The clients that may read.</param>
+public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publishers, IReadOnlyList<string> Readers) : DirectoryEntry(Name)
+{
+    /// <inheritdoc cref="TopicPolicy.RetainBytes"/>
+    public long? RetainBytes { get; init; }
+
+    /// <inheritdoc cref="TopicPolicy.RetainAge"/>
+    public TimeSpan? RetainAge { get; init; }
+
+    /// <inheritdoc cref="TopicPolicy.RetainHistoryAge"/>
+    public TimeSpan? RetainHistoryAge { get; init; }
+
+    internal override EntryId Id => new(EntryKind.Topic, Name);
+
+    /// <inheritdoc/>
+    public override string Describe() =>
+        $"Set the topic {Name}: publish {List(Publishers)}; read {List(Readers)}{DirectoryFileWriter.RetentionOf(this)}";
+}
+
+/// <summary>A consumer group, which gets a topic for its progress and one for its dead letters.</summary>
+/// <param name="Name">The group's name.</param>
+/// <param name="Members">The clients that may work in it.</param>
+public sealed record DirectoryGroup(string Name, IReadOnlyList<string> Members) : DirectoryEntry(Name)
+{
+    /// <summary>Who may read the group's progress, besides its members and the organisation's own clients.</summary>
+    public IReadOnlyList<string> Readers { get; init; } = [];
+
+    internal override EntryId Id => new(EntryKind.Group, Name);
+
+    /// <inheritdoc/>
+    public override string Describe() =>
+        $"Set the group {Name}: members {List(Members)}{(Readers.Count == 0 ? "" : $"; read {List(Readers)}")}";
+}
+
+/// <summary>D4: a key that a client has had. It never counts again, and its messages keep the name.</summary>
+internal sealed record RetiredKey(string Name, PublicKey Key, Signature Proof) : DirectoryEntry(Name)
+{
+    internal override EntryId Id => new(EntryKind.RetiredKey, Name, Key);
+
+    public override string Describe() => $"Retire the key {Key.ToString()[..8]} of {Name}";
+}
+
+/// <summary>X1: deletes a topic's streams. The record's version is the highest incarnation counter that is deleted.</summary>
+internal sealed record TopicPurge(string Name) : DirectoryEntry(Name)
+{
+    internal override EntryId Id => new(EntryKind.Purge, Name);
+
+    public override string Describe() => $"Purge the topic {Name}";
+}
+
+internal sealed record Removal(EntryKind Kind, string Name) : DirectoryEntry(Name)
+{
+    internal override EntryId Id => new(Kind, Name);
+
+    public override string Describe() => $"Remove the {Kind.ToString().ToLowerInvariant()} {Name}";
+}

@@ -1,0 +1,62 @@
+using YamlDotNet.RepresentationModel;
+
+namespace Bft.Configuration;
+
+/// <summary>
+/// The entries of one organisation as a YAML file, which <c>bft directory show</c> prints and <c>apply</c> reads.
+/// </summary>
+public sealed class DirectoryFile
+{
+    private const int LengthMax = 64 * 1024 * 1024;
+
+    private DirectoryFile(string? organisation, IReadOnlyList<DirectoryEntry> entries) => (Organisation, Entries) = (organisation, entries);
+
+    /// <summary>The organisation that the file names, if it names one.</summary>
+    public string? Organisation { get; }
+
+    /// <summary>The entries, with the clients before the topics and groups.</summary>
+    public IReadOnlyList<DirectoryEntry> Entries { get; }
+
+    /// <summary>Reads a file.</summary>
+    /// <exception cref="ClusterFileException">The file is missing, unreadable or invalid.</exception>
+    public static DirectoryFile Load(string path) =>
+        Parse(SettingsFile.Read(path, "Check the path. `bft directory show` prints such a file.", LengthMax), path);
+
+    /// <summary>Reads the text of a file. The name appears in error messages.</summary>
+    /// <exception cref="ClusterFileException">The text is invalid.</exception>
+    public static DirectoryFile Parse(string text, string name)
+    {
+        if (SettingsFile.HasPrivateKey(text))
+        {
+            throw new ClusterFileException(name, 0, "the file contains a private key, but only public entries belong here.");
+        }
+
+        StrictYaml yaml = new(name);
+        YamlNode root = yaml.Root(text) as YamlMappingNode
+            ?? throw new ClusterFileException(name, 0, "the file is empty or is not a YAML mapping. `bft directory show` prints a valid one.");
+        YamlFields fields = yaml.Fields(root, ["organisation", "clients", "topics", "groups", "retiredKeys"], "a directory file");
+        EntryReader clients = new(yaml);
+        TopicPolicy[] topics = fields["topics"] is { } node ? new TopicsReader(yaml, []) { IsOfDirectory = _ => true }.Read(node) : [];
+        DirectoryEntry[] entries =
+        [
+            .. fields.Items("clients").Select(clients.SignedClient),
+            .. fields.Items("retiredKeys").Select(clients.SignedClient).Select(old => new RetiredKey(old.Name, old.Key, old.Proof)),
+            .. topics.Select(topic => new DirectoryTopic(topic.Pattern, topic.PublisherNames!, topic.ReaderNames!)
+            {
+                RetainBytes = topic.RetainBytes,
+                RetainAge = topic.RetainAge,
+                RetainHistoryAge = topic.RetainHistoryAge,
+            }),
+            .. (fields["groups"] is { } groups ? yaml.Pairs(groups, "groups") : []).Select(pair => Group(yaml, pair.Key, pair.Value)),
+        ];
+        return entries.CountBy(entry => entry.Id).FirstOrDefault(count => count.Value > 1).Key.Name is { } repeated
+            ? throw yaml.Fault(root, $"the name '{repeated}' appears twice.")
+            : new DirectoryFile(fields["organisation"] is { } own ? yaml.Text(own) : null, entries);
+    }
+
+    private static DirectoryGroup Group(StrictYaml yaml, YamlNode name, YamlNode value)
+    {
+        YamlFields fields = yaml.Fields(value, ["members", "read"], $"group '{yaml.Text(name)}'");
+        return new DirectoryGroup(yaml.Text(name), fields.Texts("members")) { Readers = fields.Texts("read") };
+    }
+}

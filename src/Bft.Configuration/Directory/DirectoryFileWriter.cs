@@ -1,0 +1,51 @@
+using static Bft.Configuration.ClusterFileWriter;
+
+namespace Bft.Configuration;
+
+/// <summary>Writes organisations and their entries as YAML, one to a line.</summary>
+internal static class DirectoryFileWriter
+{
+    /// <summary>The key "topics" is quoted, because scripts find the section of that name by searching for its text.</summary>
+    public static string TextOf(Organisation one) =>
+        $"{{name: {Quoted(one.Name)}, \"topics\": {List(one.Topics)}, admins: {List(one.Admins.Select(key => key.ToString()))}"
+        + Field("clientsMax", one.ClientsMax == Organisation.EntriesByDefault ? null : Number(one.ClientsMax))
+        + Field("topicsMax", one.TopicsMax == Organisation.EntriesByDefault ? null : Number(one.TopicsMax))
+        + Field("weight", Number(one.Weight)) + Field("messagesPerSecond", Number(one.MessagesPerSecond))
+        + Field("bytesPerSecond", Number(one.BytesPerSecond)) + Field("retainBytes", Number(one.RetainBytes)) + "}";
+
+    /// <summary>Returns a file that <see cref="DirectoryFile"/> reads.</summary>
+    public static string Write(ClusterDirectory directory, Organisation organisation)
+    {
+        DirectoryEntry[] all = [.. (directory.EntriesOf(organisation.Name)?.Entries ?? []).OrderBy(entry => entry.Name, StringComparer.Ordinal)];
+        return $"organisation: {Quoted(organisation.Name)}\n"
+            + Section("clients", all.OfType<DirectoryClient>().Where(client => directory.ClaimOf(client.Key)?.Client is not null)
+                .Select(client => $"- {{{KeyFields(client)}{RatesOf(client)}}}"))
+            + Section("topics", all.OfType<DirectoryTopic>().Select(topic =>
+                $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}}}"))
+            + Section("groups", all.OfType<DirectoryGroup>().Select(group =>
+                $"{Quoted(group.Name)}: {{members: {List(group.Members)}{Field("read", group.Readers.Count == 0 ? null : List(group.Readers))}}}"))
+            + Section("retiredKeys", all.OfType<RetiredKey>().Select(retired => $"- {{{KeyFields(retired)}}}").Order(StringComparer.Ordinal));
+    }
+
+    public static string ProofOf(DirectoryEntry entry) =>
+        $"{DirectoryNames.OrganisationOf(entry.Name)}:"
+        + Convert.ToBase64String(DirectoryCodec.Build(writer => writer.Signature(NameProof.Of(entry)!.Value.Proof)));
+
+    public static string RatesOf(DirectoryClient client) =>
+        Field("weight", client.Weight == 1 ? null : Number(client.Weight))
+        + Field("messagesPerSecond", Number(client.MessagesPerSecond)) + Field("bytesPerSecond", Number(client.BytesPerSecond));
+
+    public static string RetentionOf(DirectoryTopic topic) =>
+        Field("retainBytes", Number(topic.RetainBytes)) + Field("retainAge", Duration(topic.RetainAge))
+        + Field("retainHistoryAge", Duration(topic.RetainHistoryAge));
+
+    public static string List(IEnumerable<string> names) => $"[{string.Join(", ", names.Select(Quoted))}]";
+
+    private static string KeyFields(DirectoryEntry entry) =>
+        $"name: {Quoted(entry.Name)}, key: \"{NameProof.Of(entry)!.Value.Key}\", proof: \"{ProofOf(entry)}\"";
+
+    private static string Field(string key, string? value) => value is null ? "" : $", {key}: {value}";
+
+    private static string Section(string key, IEnumerable<string> lines) =>
+        string.Concat(lines.Select(line => $"  {line}\n")) is { Length: > 0 } text ? $"{key}:\n{text}" : "";
+}

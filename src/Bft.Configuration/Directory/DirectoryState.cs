@@ -1,0 +1,142 @@
+using Bft.Crypto;
+using Bft.Protocol;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Configuration;
+
+/// <summary>One line of the directory's history.</summary>
+/// <param name="Signer">The key that published it.</param>
+/// <param name="Time">The time that the signer claims, or null if the message is malformed.</param>
+/// <param name="Entry">What it sets or removes, or null if the message is malformed.</param>
+/// <param name="Problem">A sentence that says why it is ignored, or null if it is valid.</param>
+public sealed record DirectoryEvent(PublicKey Signer, DateTimeOffset? Time, DirectoryEntry? Entry, string? Problem);
+
+/// <summary>
+/// D1 to D4: turns the batches of the directory's topic into a <see cref="ClusterDirectory"/>. It keeps each admin's
+/// records apart, so that removing an admin voids exactly those. One thread at a time may use it.
+/// </summary>
+internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, ISignatureScheme scheme)
+{
+    private readonly Dictionary<PublicKey, AdminRecords> _admins = []; // bound: the admins, and the bytes that D7 allows each
+    private readonly Dictionary<string, OrganisationEntries> _entries = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _changed = new(StringComparer.Ordinal);
+
+    public Ownership Ownership { get; private set; } = Ownership.None;
+
+    /// <summary>Whether <see cref="Evaluate"/> would return something new.</summary>
+    public bool HasChanged { get; private set; }
+
+    /// <summary>The number of records that the next evaluation has to look at.</summary>
+    public int ChangedRecords => _admins.Values.Where(admin => _changed.Contains(admin.Organisation)).Sum(admin => admin.Count);
+
+    /// <summary>The last batch that was read in each stream of an admin.</summary>
+    public IEnumerable<Slot> Tips => _admins.Values.SelectMany(admin => admin.Tips);
+
+    /// <summary>The records and malformed messages of present admins that were ignored when they were read.</summary>
+    public long Ignored => _admins.Values.Sum(admin => admin.Ignored);
+
+    public Sequence NextOf(StreamHeader stream) => _admins.GetValueOrDefault(stream.Publisher)?.NextOf(stream.Id) ?? default;
+
+    public long BytesOf(PublicKey admin) => _admins.GetValueOrDefault(admin)?.Bytes ?? 0;
+
+    /// <summary>
+    /// D2: drops the records of keys that are no longer admins. Those of new admins must be read from the beginning.
+    /// </summary>
+    public void Use(Ownership ownership)
+    {
+        (Ownership, HasChanged) = (ownership, true);
+        _entries.Clear();
+        _changed.UnionWith(ownership.Organisations.Select(one => one.Name));
+        foreach ((PublicKey key, AdminRecords admin) in _admins)
+        {
+            admin.ForgetJudgements();
+            if (ownership.ManagedBy(key)?.Name != admin.Organisation)
+            {
+                _admins.Remove(key);
+            }
+        }
+    }
+
+    /// <summary>Takes a certified batch, and returns what it says.</summary>
+    /// <param name="statement">The batch's statement.</param>
+    /// <param name="body">Its body.</param>
+    /// <param name="saved">What <see cref="TryRestore"/> needs in place of the batch, or null if the publisher is no admin.</param>
+    public List<DirectoryEvent> Read(BatchStatement statement, ReadOnlyMemory<byte> body, out byte[]? saved)
+    {
+        PublicKey signer = statement.Header.Publisher;
+        DirectoryChange? change = DirectoryChange.Read(statement, body, limits, out ReadOnlyMemory<byte> message);
+        Organisation? managed = Ownership.ManagedBy(signer);
+#if PLANTED
+        managed ??= Planted.Is("directory-trusts-its-topic") ? Ownership.Named(change?.Organisation) : null;
+#endif
+        string? flaw = change is null ? "The message is not a change of this cluster's directory."
+            : managed?.Name != change.Organisation ? $"The signer is not an admin of {change.Organisation}."
+            : !DirectoryChange.IsSigned(message.Span, signer, scheme) ? "The change's signature is invalid."
+            : null;
+        List<DirectoryEvent> events = change is null ? [new DirectoryEvent(signer, null, null, flaw)] : [];
+        List<DirectoryRecord> proven = [];
+        foreach (DirectoryRecord record in change?.Records ?? [])
+        {
+            string? problem = flaw ?? (NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.");
+            proven.AddRange(problem is null ? [record] : []);
+            events.Add(new DirectoryEvent(
+                signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry, problem ?? Ownership.WhyNot(managed!, record.Entry)));
+        }
+
+        saved = null;
+        if (managed is not null && statement.Sequence >= NextOf(statement.Header))
+        {
+            AdminRecords admin = RecordsOf(signer, managed.Name);
+            long ignored = admin.Ignored + events.Count(one => one.Problem is not null);
+            AdminPart part = new(signer, managed.Name, admin.Bytes + AdminRecords.CostOf(statement), ignored, [statement.Reference.Slot], proven);
+            admin.Add(part);
+            saved = part.Encode();
+        }
+
+        return events;
+    }
+
+    /// <summary>Returns the whole state in parts of a bounded size.</summary>
+    public IEnumerable<byte[]> Save() => _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
+
+    /// <summary>
+    /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
+    /// </summary>
+    public bool TryRestore(ReadOnlySpan<byte> saved)
+    {
+        if (AdminPart.Parse(saved) is not { } part)
+        {
+            return false;
+        }
+
+        RecordsOf(part.Admin, part.Organisation).Add(part);
+        return true;
+    }
+
+    public ClusterDirectory Evaluate()
+    {
+        foreach (Organisation one in _changed.Select(Ownership.Named).OfType<Organisation>())
+        {
+            _entries[one.Name] = new OrganisationEntries(one, _admins
+                .Where(pair => pair.Value.Organisation == one.Name).OrderBy(pair => pair.Key)
+                .SelectMany(pair => pair.Value.Allowed(Ownership, one).Select(record => new SignedRecord(record, pair.Key))));
+        }
+
+        _changed.Clear();
+        HasChanged = false;
+        Slot[] tips = [.. Tips.OrderBy(tip => tip.Stream)];
+        Digest digest = tips.Length == 0 ? default
+            : Sha256.Hash([.. Ownership.Bytes, .. DirectoryCodec.Build(writer => Array.ForEach(tips, writer.Slot))]);
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), digest);
+    }
+
+    private AdminRecords RecordsOf(PublicKey admin, string organisation)
+    {
+        _changed.Add(organisation);
+        HasChanged = true;
+        return _admins.TryGetValue(admin, out AdminRecords? known) && known.Organisation == organisation
+            ? known
+            : _admins[admin] = new AdminRecords(organisation);
+    }
+}

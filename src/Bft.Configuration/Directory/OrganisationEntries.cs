@@ -1,0 +1,112 @@
+using System.Runtime.InteropServices;
+using Bft.Crypto;
+
+namespace Bft.Configuration;
+
+/// <summary>
+/// D1, D3: what counts of one organisation's records. It depends only on the set of records, and never changes.
+/// </summary>
+internal sealed class OrganisationEntries
+{
+    private readonly Dictionary<EntryId, SignedRecord> _records = [];
+    private readonly Dictionary<PublicKey, KeyClaim> _keys = [];
+    private readonly Dictionary<string, DirectoryTopic> _prefixes = new(StringComparer.Ordinal);
+    private readonly HashSet<EntryId> _excess;
+    private readonly int[] _prefixLengths;
+
+    /// <param name="organisation">The organisation.</param>
+    /// <param name="records">Its admins' records that are within its names.</param>
+    public OrganisationEntries(Organisation organisation, IEnumerable<SignedRecord> records)
+    {
+        foreach (SignedRecord signed in records)
+        {
+            ref SignedRecord best = ref CollectionsMarshal.GetValueRefOrAddDefault(_records, signed.Record.Entry.Id, out _);
+            best = signed.Record.Beats(best.Record) ? signed : best;
+            Version = signed.Record.Entry is TopicPurge ? Version : Math.Max(Version, signed.Record.Version);
+        }
+
+        _excess =
+        [
+            .. Beyond(organisation.ClientsMax, entry => entry is DirectoryClient),
+            .. Beyond(organisation.TopicsMax, entry => entry is DirectoryTopic or DirectoryGroup),
+        ];
+        foreach (DirectoryEntry entry in Entries)
+        {
+            if (NameProof.Of(entry) is var (key, _))
+            {
+                _keys[key] = new KeyClaim(entry.Name, entry as DirectoryClient).Beside(_keys.GetValueOrDefault(key));
+            }
+            else if (entry is DirectoryTopic topic && topic.Name.EndsWith('*'))
+            {
+                _prefixes[topic.Name[..^1]] = topic;
+            }
+        }
+
+        _prefixLengths = [.. _prefixes.Keys.Select(prefix => prefix.Length).Distinct().OrderDescending()];
+    }
+
+    /// <summary>
+    /// The highest version of any entry. A change takes the next one, so a new entry never displaces an older one.
+    /// </summary>
+    public ulong Version { get; }
+
+    /// <summary>The winning record of each entry, including removals and entries beyond the limits.</summary>
+    public IReadOnlyDictionary<EntryId, SignedRecord> Records => _records;
+
+    public IReadOnlySet<EntryId> Excess => _excess;
+
+    public IEnumerable<DirectoryEntry> Entries =>
+        _records.Where(pair => _excess.Count == 0 || !_excess.Contains(pair.Key)).Select(pair => pair.Value.Record.Entry);
+
+    public DirectoryEntry? Find(EntryKind kind, string name) =>
+        new EntryId(kind, name) is var id && _records.TryGetValue(id, out SignedRecord found) && !_excess.Contains(id)
+            ? found.Record.Entry
+            : null;
+
+    public KeyClaim? ClaimOf(PublicKey key) => _keys.GetValueOrDefault(key);
+
+    /// <summary>Returns the entry with the topic's name, or else the one with its longest prefix.</summary>
+    public DirectoryTopic? TopicFor(string topic)
+    {
+        // A topic whose own name ends in * must not be taken for a prefix.
+        if (!topic.EndsWith('*') && Find(EntryKind.Topic, topic) is DirectoryTopic exact)
+        {
+            return exact;
+        }
+
+        foreach (int length in _prefixLengths)
+        {
+            if (length <= topic.Length && _prefixes.TryGetValue(topic[..length], out DirectoryTopic? wider))
+            {
+                return wider;
+            }
+        }
+
+        return null;
+    }
+
+    private IEnumerable<EntryId> Beyond(int max, Func<DirectoryEntry, bool> isCounted)
+    {
+#if PLANTED
+        max = Planted.Is("directory-ignores-limits") ? int.MaxValue : max;
+#endif
+        IEnumerable<DirectoryRecord> counted = _records.Values.Select(signed => signed.Record).Where(record => isCounted(record.Entry));
+        return _records.Count <= max || counted.Count() <= max ? [] : counted
+            .OrderBy(record => (record.Version, record.Entry.Id.Kind)).ThenBy(record => record.Entry.Name, StringComparer.Ordinal)
+            .Skip(max).Select(record => record.Entry.Id);
+    }
+}
+
+internal readonly record struct SignedRecord(DirectoryRecord Record, PublicKey Admin);
+
+/// <summary>D4: what the entries say about one key.</summary>
+/// <param name="Name">Its name, or null if it has signed for several.</param>
+/// <param name="Client">Its entry, or null if it is retired or has several names.</param>
+internal sealed record KeyClaim(string? Name, DirectoryClient? Client)
+{
+    public KeyClaim Beside(KeyClaim? other) => other is null ? this :
+#if PLANTED
+        Planted.Is("directory-retired-key-returns") ? (Client is null ? other : this) :
+#endif
+        new KeyClaim(other.Name == Name ? Name : null, null);
+}

@@ -1,0 +1,85 @@
+using Bft.Crypto;
+
+namespace Bft.Configuration;
+
+/// <summary>D2, D3: what the <c>organisations</c> of a cluster.yaml allow each of them.</summary>
+internal sealed class Ownership
+{
+    /// <summary>An admin's rate limit, which bounds how often the directory changes.</summary>
+    private const int ChangesPerSecond = 50;
+
+    private readonly Dictionary<string, Organisation> _named;
+    private readonly Dictionary<PublicKey, ClientEntry> _admins = [];
+
+    public Ownership(IReadOnlyList<Organisation> organisations)
+    {
+        (Organisations, Bytes) = (organisations, DirectoryCodec.Encode(organisations));
+        _named = organisations.ToDictionary(one => one.Name, StringComparer.Ordinal);
+        foreach (Organisation one in organisations)
+        {
+            foreach ((PublicKey key, string name) in one.Admins.Zip(one.AdminNames))
+            {
+                _admins[key] = new ClientEntry(name, key) { Organisation = one.Name, MessagesPerSecond = ChangesPerSecond };
+            }
+        }
+    }
+
+    public static Ownership None { get; } = new([]);
+
+    public IReadOnlyList<Organisation> Organisations { get; }
+
+    public byte[] Bytes { get; }
+
+    public IReadOnlyDictionary<PublicKey, ClientEntry> Admins => _admins;
+
+    public bool IsSame(Ownership other) => this == other || Bytes.AsSpan().SequenceEqual(other.Bytes);
+
+    public Organisation? Named(string? name) => name is null ? null : _named.GetValueOrDefault(name);
+
+    public Organisation? ManagedBy(PublicKey admin) => Named(_admins.GetValueOrDefault(admin)?.Organisation);
+
+    /// <summary>The topics of a mailbox or group belong to the organisation in their name, whatever the patterns say.</summary>
+    public Organisation? OwnerOf(string topic) =>
+        topic == ClusterDirectory.Topic.Name ? null
+        : (BuiltInTopics.Split(topic) is var (_, name) ? Named(DirectoryNames.OrganisationOf(name)) : null)
+            ?? Organisations.FirstOrDefault(one => one.Covers(topic));
+
+    /// <summary>Returns a sentence that says why an entry does not count for an organisation, or null if it does.</summary>
+    public string? WhyNot(Organisation organisation, DirectoryEntry entry) => WhyMalformed(entry) ?? entry.Id.Kind switch
+    {
+#if PLANTED
+        _ when Planted.Is("directory-ignores-ownership") => null,
+#endif
+        EntryKind.Client or EntryKind.RetiredKey =>
+            DirectoryNames.OrganisationOf(entry.Name) == organisation.Name ? null
+            : $"The name '{entry.Name}' does not belong to {organisation.Name}.",
+        EntryKind.Group => BuiltInTopics.OfGroup(entry.Name).All(topic => OwnerOf(topic) == organisation) ? null
+            : $"The group '{entry.Name}' does not belong to {organisation.Name}.",
+        EntryKind.Topic when entry.Name.EndsWith('*') => organisation.Covers(entry.Name) ? null : NotOwned(organisation, entry),
+        EntryKind.Topic or EntryKind.Purge or _ => OwnerOf(entry.Name) == organisation ? null : NotOwned(organisation, entry),
+    };
+
+    private static string NotOwned(Organisation organisation, DirectoryEntry entry) =>
+        entry.Name == ClusterDirectory.Topic.Name ? $"The topic '{entry.Name}' holds the directory, and belongs to no organisation."
+        : $"The topic '{entry.Name}' does not belong to {organisation.Name}, which owns "
+            + $"{string.Join(", ", organisation.Topics.DefaultIfEmpty("no topics"))}.";
+
+    private static string? WhyMalformed(DirectoryEntry entry) => entry switch
+    {
+        { Id.Kind: EntryKind.Client or EntryKind.RetiredKey } when DirectoryNames.WhyNoClient(entry.Name) is { } problem => problem,
+        { Id.Kind: EntryKind.Topic } when !TopicPatterns.IsValid(entry.Name) =>
+            $"'{entry.Name}' is neither a topic name nor a prefix followed by *.",
+        { Id.Kind: EntryKind.Group } when entry.Name.Split('@', 2).Any(part => !DirectoryNames.IsPart(part)) =>
+            $"'{entry.Name}' cannot be the name of a group. {DirectoryNames.PartAdvice}",
+        DirectoryClient { Weight: < 1 or > ClientEntry.WeightMax } => $"A client's weight must be from 1 to {ClientEntry.WeightMax}.",
+        DirectoryClient { MessagesPerSecond: < 1 } or DirectoryClient { BytesPerSecond: < 1 } => "A client's rates must be at least 1.",
+        DirectoryTopic { RetainBytes: < 1 } or DirectoryTopic { RetainAge.TotalDays: <= 0 or > 36_500 }
+            or DirectoryTopic { RetainHistoryAge.TotalDays: <= 0 or > 36_500 } =>
+            $"The retention of '{entry.Name}' must be above 0, and at most 100 years.",
+        DirectoryTopic topic when topic.RetainHistoryAge < topic.RetainAge =>
+            $"The topic '{entry.Name}' must keep its history at least as long as its messages.",
+        DirectoryTopic { RetainHistoryAge: not null, RetainAge: null, RetainBytes: null } =>
+            $"The topic '{entry.Name}' keeps all its messages, so it cannot limit their history.",
+        _ => null,
+    };
+}
