@@ -56,7 +56,7 @@ public static class FrameCodec
         FieldReader reader = new(message);
         while (reader.Next())
         {
-            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Grant)
+            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Directory)
             {
                 continue;
             }
@@ -101,6 +101,8 @@ public static class FrameCodec
         FrameKind.Committee => CommitteeFrame.Read(content),
         FrameKind.Claim => ClaimFrame.Read(content),
         FrameKind.Grant => GrantFrame.Read(content),
+        FrameKind.Purge => PurgeFrame.Read(content),
+        FrameKind.Directory => DirectoryFrame.Read(content),
         FrameKind.None or _ => EmptyFrame.Instance,
     };
 

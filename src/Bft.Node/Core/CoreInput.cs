@@ -95,7 +95,7 @@ internal sealed class CertificateInput(VerifiedCertificate certificate, IReadOnl
 
     public override void Apply(WitnessRole role, WitnessEffects effects)
     {
-        role.OnCertificate(certificate, statements, effects);
+        role.OnCertificate(certificate, statements, TipOf, effects);
         if (TipOf is { } peer)
         {
             role.OnPeerTip(peer, Slot);
@@ -179,6 +179,9 @@ internal sealed class InquiryInput(Topic topic, PublicKey publisher, Action<IPub
     /// <summary>W12: the call, if it wants an offer.</summary>
     public StreamUsers.Call? OfferTo { get; init; }
 
+    /// <summary>Others learn nothing about the topic, not even that it was purged.</summary>
+    public bool MayPublish { get; init; }
+
     public override void Apply(WitnessRole role, WitnessEffects effects) =>
         _offer = OfferTo is null ? null : ClaimInput.OfferOf(role, OfferTo, topic);
 
@@ -187,7 +190,16 @@ internal sealed class InquiryInput(Topic topic, PublicKey publisher, Action<IPub
         StandingFrame standing = Standing.Of(store, topic, publisher, OfferTo?.UsedByOthers(topic)) with { Offer = _offer };
         int bytes = FrameBytes.Of(standing);
         Charge(bytes);
-        return () => reply(standing, bytes);
+        PurgeFrame? purge = MayPublish ? StoredFrames.Purge(store, topic) : null;
+        return () =>
+        {
+            if (purge is not null)
+            {
+                reply(purge, purge.Bytes);
+            }
+
+            reply(standing, bytes);
+        };
     }
 }
 

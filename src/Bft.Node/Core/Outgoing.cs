@@ -38,6 +38,11 @@ internal static class Outgoing
 
         foreach (PublisherRefusal refusal in effects.Refusals)
         {
+            if (StoredFrames.Purge(store, refusal.Stream.Topic) is { } purge && refusal.Stream.Incarnation.Counter <= purge.Counter)
+            {
+                outputs.ToPublisher(refusal.Stream.Publisher, refusal.Refusal.Slot, purge, purge.Bytes);
+            }
+
             Refusal whole = refusal.Refusal with { Text = RefusalSentence.Of(refusal.Refusal.Reason), Live = [.. Originals(refusal.LiveTips, store), .. refusal.Refusal.Live] };
             outputs.ToPublisher(refusal.Stream.Publisher, whole.Slot, RefusalFrame.From(whole), FrameBytes.Of(whole));
         }
@@ -63,6 +68,12 @@ internal static class Outgoing
         {
             CommitteeFrame frame = CommitteeFrame.From(message);
             outputs.ToPeer(peer, frame, FrameBytes.Of(frame));
+        }
+
+        foreach ((WitnessIndex? peer, PurgeMark mark) in effects.PeerPurges)
+        {
+            PurgeFrame frame = new(mark.Topic, mark.Counter);
+            outputs.ToPeer(peer, frame, frame.Bytes);
         }
 
         foreach (StoredSlotOffer offer in effects.Offers)

@@ -42,7 +42,7 @@ internal sealed class WitnessDriver
     {
         _repairs = new Repairs(journal, store, outputs, () => role.Sources);
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
-        Growth = new GrowthWatch(role.UsedLimits, outputs.Log);
+        Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
         _heldAcks = new HeldAcks(store);
         _replicatedEnd = role.ReplicatedEnd;
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
@@ -77,6 +77,13 @@ internal sealed class WitnessDriver
     /// <summary>Evidence kept, offenders counted once. Any thread reads it.</summary>
     public long EvidenceCount => _journal.EvidenceCount;
 
+    /// <summary>The host has started it. Without one, the witness only follows its peers' purges.</summary>
+    public DirectoryKeeper? Directory
+    {
+        get;
+        init => _role.Directory = field = value;
+    }
+
     public GrowthWatch Growth { get; }
 
     public RecordCounts Recorded { get; } = new();
@@ -107,6 +114,16 @@ internal sealed class WitnessDriver
         }
 
         Perform();
+        Purge();
+    }
+
+    private void Purge()
+    {
+        if (Directory?.TakePurges() is [_, ..] due)
+        {
+            _role.Purge(due, _effects);
+            Perform();
+        }
     }
 
     public bool IsStored(Slot slot) => _store.IsStored(slot);
@@ -182,6 +199,8 @@ internal sealed class WitnessDriver
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     public void Tick(long nowMs)
     {
+        Directory?.OnTick(nowMs);
+        Purge();
         _role.OnTick(nowMs, _effects);
         if (_heldAcks.OnTick())
         {
@@ -345,6 +364,14 @@ internal sealed class WitnessDriver
                 _open.Add(batch);
                 Recorded.OnRecorded(batch);
             }
+            else if (record is PurgeRecord purge)
+            {
+                foreach (PurgeMark mark in purge.Marks)
+                {
+                    _outputs.Log.TopicPurged(mark.Topic.Name, mark.Counter);
+                    _outputs.TopicRose(mark.Topic);
+                }
+            }
             else
             {
                 _gaps.OnRecord(record, _outputs);
@@ -355,6 +382,7 @@ internal sealed class WitnessDriver
         {
             _store.OnStoredTip(tip);
             Recorded.OnStored(tip);
+            Directory?.OnStored(tip.Header);
         }
 
         Show(!_role.IsMember ? (_role.HasLeft ? WitnessState.Left : WitnessState.Following)

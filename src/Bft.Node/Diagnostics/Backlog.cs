@@ -10,6 +10,8 @@ internal sealed class Backlog
 {
     private readonly ConcurrentDictionary<StreamId, Sequence> _certified = new(); // bound: the certified streams
 
+    public void Forget(StreamId stream) => _certified.TryRemove(stream, out _);
+
     public void OnCertificate(Slot certified)
     {
         if (!_certified.TryGetValue(certified.Stream, out Sequence known) || known < certified.Sequence)

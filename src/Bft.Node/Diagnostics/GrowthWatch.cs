@@ -39,6 +39,8 @@ internal sealed class GrowthWatch(Func<LimitUse[]> measure, ILogger log)
         GrowingLimit.KeyStreams =>
             $"{key} has {use.Used} of the {use.Max} streams that one key may begin. Let its publishers end cleanly or keep their journals",
         GrowingLimit.Streams => $"The witness has {use.Used} streams. From {use.Max} on, only keys with few streams may begin another",
+        GrowingLimit.DirectoryBytes =>
+            $"{key} has published {use.Used >> 20} of the {use.Max >> 20} MiB that an admin key may add to the directory. Replace that key",
         GrowingLimit.WitnessIndexes or _ => $"Former witnesses have used {use.Used} of the {use.Max} spare indexes, and each newcomer needs one",
     };
 }

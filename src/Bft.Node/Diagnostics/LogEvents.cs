@@ -243,4 +243,17 @@ internal static partial class LogEvents
         "Stream {Stream} cannot be copied up to batch {Slot}, because too many witnesses have damaged records in it. This witness "
         + "takes over without that stream, and acknowledges nothing in it until it has been repaired or deleted by retention.")]
     public static partial void StreamSetAside(this ILogger log, string stream, ulong slot);
+
+    [LoggerMessage(800, LogLevel.Information, "{Admin} has changed the directory. The last of {Count} records: {Change}.")]
+    public static partial void DirectoryChanged(this ILogger log, string admin, int count, string change);
+
+    [LoggerMessage(801, LogLevel.Warning, "{Count} records that {Admin} has published to the directory are ignored. {Reason}")]
+    public static partial void DirectoryRecordsIgnored(this ILogger log, int count, string admin, string reason);
+
+    [LoggerMessage(802, LogLevel.Warning,
+        "The directory's topic has {Count} streams of keys that are no admins. They count for nothing, and `bft directory log` shows them.")]
+    public static partial void DirectoryStrangers(this ILogger log, int count);
+
+    [LoggerMessage(803, LogLevel.Information, "The topic {Topic} is purged up to the incarnation counter {Counter}.")]
+    public static partial void TopicPurged(this ILogger log, string topic, ulong counter);
 }

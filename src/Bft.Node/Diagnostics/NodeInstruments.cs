@@ -81,6 +81,11 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>The core's thread calls this with what each input made the role decide.</summary>
     public void OnDecided(WitnessEffects effects)
     {
+        foreach (StreamId stream in effects.Dropped)
+        {
+            Backlog.Forget(stream);
+        }
+
         foreach (WitnessRecord record in effects.Records)
         {
             if (record is BatchRecord { Batch: { } batch })

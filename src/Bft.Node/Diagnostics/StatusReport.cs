@@ -33,6 +33,8 @@ internal sealed class StatusReport(
 
     public GrowthWatch Growth => driver.Growth;
 
+    public long IgnoredRecords => driver.Directory?.Ignored ?? 0;
+
     public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
 
     public Probe Probe() => new(

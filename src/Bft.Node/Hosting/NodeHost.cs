@@ -75,6 +75,7 @@ public static class NodeHost
             log.TelemetryFailed);
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
+        StorageShares shares = new(store);
 
         // The journal says which epochs this witness has closed. The files may know later ones, which it adopts after its start.
         Committee newest = identity.Committee;
@@ -95,7 +96,7 @@ public static class NodeHost
             OpenSegmentsMax = options.OpenSegmentsMax,
         };
         using WitnessJournal journal = WitnessJournal.Open(
-            disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, RetentionPolicies.In(identity));
+            disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, topic => shares.PolicyOf(identity.Cluster, topic));
         long loadMs = (long)Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
         if (journal.Journal.WasScanned)
         {
@@ -104,6 +105,8 @@ public static class NodeHost
 
         tiering?.MakeRoom();
         identity.MoveTo(role.Committee);
+        DirectoryKeeper keeper = new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log) { Shares = shares };
+        keeper.Start(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         CoreMailbox mailbox = new();
         identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));
         ByteBudget input = new(options.Edge.InputBytesMax);
@@ -125,6 +128,7 @@ public static class NodeHost
         WitnessDriver driver = new(role, journal, store, new NodeOutputs(publishers, peers, topics, catchUp, repairs, offers, log) { CommitteeChanged = move.To })
         {
             Decided = instruments.OnDecided,
+            Directory = keeper,
         };
         peers.NeedsLeavers = () => !driver.IsServingReaders;
         move.SaveCopy();
@@ -132,7 +136,7 @@ public static class NodeHost
         WitnessCore core = new(driver, mailbox) { Instruments = instruments };
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
-        ConnectionLimiter limiter = new(options.Edge, log);
+        ConnectionLimiter limiter = new(options.Edge, log) { OrganisationOf = keeper.OrganisationOf };
         StallDetector stalls = new(() => core.Progress, log);
         ConfigurationReload reload = new(options, identity, lifetime, limiter, log)
         {
@@ -155,6 +159,7 @@ public static class NodeHost
             new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime)
             {
                 IsServingReaders = () => driver.IsServingReaders,
+                Keeper = keeper,
                 StoreBytes = () => tiering?.BytesRead ?? 0,
             },
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));

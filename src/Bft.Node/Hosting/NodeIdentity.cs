@@ -41,6 +41,9 @@ internal sealed class NodeIdentity : IDisposable
     /// <summary>Is told of a verified later committee. The core adopts it, and then calls <see cref="MoveTo"/>.</summary>
     public Action<Committee> OnLearned { get; set; } = _ => { };
 
+    /// <summary>Is set after each change of the directory.</summary>
+    public Signal DirectoryChanged { get; } = new();
+
     /// <summary>Where the witness keeps a copy of the chain, which tells it its index and address before the journal is open.</summary>
     public static string ChainCopyOf(NodeOptions options) => Path.Combine(options.DataDirectory, ClusterFile.ChainFileName);
 
@@ -101,7 +104,7 @@ internal sealed class NodeIdentity : IDisposable
         {
             // The core looks for its key when an epoch begins, so it misses one that comes afterwards.
             _gotKeyLate |= keys.Skip(_current.Keys.Length).Any(key => Committee.IndexOf(key.PublicKey) is not null);
-            _current = _current with { Cluster = read.With(Committee), Certificate = certificate, Keys = keys };
+            _current = _current with { Cluster = read.With(Committee).With(Cluster.Directory), Certificate = certificate, Keys = keys };
         }
 
         if (read.Committee.Epoch.Value > Committee.Epoch.Value)
@@ -151,6 +154,17 @@ internal sealed class NodeIdentity : IDisposable
         {
             _current = _current with { Cluster = Cluster.With(committee) };
         }
+    }
+
+    /// <summary>The core has evaluated the directory.</summary>
+    public void Use(ClusterDirectory directory)
+    {
+        lock (_gate)
+        {
+            _current = _current with { Cluster = Cluster.With(directory) };
+        }
+
+        DirectoryChanged.Set();
     }
 
     public void Dispose()

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Storage;
@@ -68,7 +69,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
     private static Sequence Min(Sequence left, Sequence right) => left < right ? left : right;
 
     private IEnumerable<StreamLog> StreamsOf(Topic topic) =>
-        Enumerable.Range(0, store.StreamCountOf(topic)).Select(index => store.StreamOf(topic, index));
+        store.StoredIn(topic);
 
     private IEnumerable<ListingFrame> Page(QueryFrame query, Predicate<Topic> mayRead, long deadline)
     {
@@ -77,6 +78,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
             .. store.TopicNames
                 .Where(topic => topic.Name.StartsWith(query.Prefix, StringComparison.Ordinal)
                     && string.CompareOrdinal(topic.Name, query.After) > 0)
+                .Where(topic => topic != ClusterDirectory.Topic || query.Prefix.Length > 0)
                 .Order()
                 .Where(topic => mayRead(topic))
                 .Take(query.Limit + 1),

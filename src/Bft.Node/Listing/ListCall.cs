@@ -18,7 +18,7 @@ internal sealed class ListCall(Catalog catalog, TimeSpan queryTimeout)
         CancellationToken cancellationToken)
     {
         QueryFrame query = await QueryAsync(requests, cancellationToken);
-        bool MayRead(Topic topic) => session.Peer is not null || cluster.MayRead(topic, session.Client);
+        bool MayRead(Topic topic) => session.Peer is not null || cluster.MayList(topic, session.Client);
         if (query.Topic is { } asked && !MayRead(asked))
         {
             throw new RpcException(new Status(StatusCode.PermissionDenied, "The topic's policy does not allow this client to read."));

@@ -1,5 +1,5 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
@@ -12,7 +12,7 @@ internal sealed class MessageCounts
 {
     private const ulong SlotsPerSum = 256;
 
-    private readonly ConcurrentDictionary<StreamId, Tally> _tallies = new(); // bound: the stored streams
+    private readonly ConditionalWeakTable<StreamLog, Tally> _tallies = []; // bound: the stored streams
 
     /// <summary>Returns the messages in the slots from one up to below another.</summary>
     /// <param name="log">The stream.</param>
@@ -26,7 +26,7 @@ internal sealed class MessageCounts
             return (0, false);
         }
 
-        Tally tally = _tallies.GetOrAdd(log.Header.Id, static _ => new Tally());
+        Tally tally = _tallies.GetOrAdd(log, static _ => new Tally());
         lock (tally)
         {
             try

@@ -35,7 +35,8 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
 
     private readonly Lock _lock = new();
     private readonly FairOrder<Admission> _order = new() { BytesMax = 0, AheadMax = UnevenMax, BehindMax = UnevenMax };
-    private readonly ConcurrentDictionary<PublicKey, ClientQuota> _quotas = new(); // bound: keys that cluster.yaml names
+    private readonly ConcurrentDictionary<PublicKey, ClientQuota> _quotas = new(); // bound: the keys that have been clients in this run
+    private readonly ConcurrentDictionary<string, OrganisationQuota> _organisations = new(StringComparer.Ordinal); // bound: cluster.yaml
     private RateLimiter _messages;
     private RateLimiter _bytes;
     private bool _isPaused;
@@ -68,11 +69,21 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         ClientEntry? client = now.ClientOf(publisher);
         ClientQuota quota = _quotas.GetOrAdd(publisher, static _ => new ClientQuota());
         bool isSeldom = await quota.PayAsync(cost, client, cancellationToken);
-        Admission admission = new(this, quota, cost);
+        Organisation? organisation = now.Directory.ManagedBy(publisher) is null ? now.Directory.Ownership.Named(client?.Organisation) : null;
+        OrganisationQuota? shared = organisation is null ? null : _organisations.GetOrAdd(organisation.Name, static _ => new OrganisationQuota());
+        if (shared is not null)
+        {
+            isSeldom &= await shared.PayAsync(cost, organisation!, cancellationToken) || now.Directory.Organisations.Count == 1;
+        }
+
+        int? together = organisation?.Weight ?? (shared is not null && now.Directory.Organisations.Count > 1 ? 1 : null);
+        Admission admission = new(this, quota, cost) { Shared = together is null ? null : shared };
         lock (_lock)
         {
             bound.OnAsked(publisher, NowMicroseconds());
-            admission.Turn = _order.Ask(publisher, client?.Weight ?? 1, cost.By(now.Sharing.By, isSeldom), cost.Bytes, admission, after?.Turn);
+            int weight = client?.Weight ?? 1;
+            long charged = cost.By(now.Sharing.By, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
+            admission.Turn = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Turn);
             Admit();
         }
 
@@ -171,6 +182,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         lock (_lock)
         {
             _order.End(admission.Turn!);
+            admission.Shared?.Leave(admission.Turn!.Party);
             Admit();
         }
     }
@@ -194,6 +206,8 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         internal PublishCost Cost { get; } = cost;
 
         internal ClientQuota ClientQuota => quota;
+
+        internal OrganisationQuota? Shared { get; init; }
 
         internal void Give() => _given.TrySetResult();
 

@@ -45,6 +45,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
         CertifiedFrame certified => new PublishCost(FrameBytes.Of(certified) + (SignatureBytes * (certified.Statements.Count + 1L)), 1),
         InquiryFrame => new PublishCost(InquiryBytes, 1, Answer: InquiryBytes - FrameBytes.Overhead),
         ClaimFrame => new PublishCost(SignatureBytes + OfferBytes, 0, Answer: OfferBytes),
+        PurgeFrame purge => new PublishCost(FrameBytes.Overhead + (2 * purge.Bytes), 0),
         FetchFrame => new PublishCost(OwnBodiesBytes, 1, Answer: OwnBodiesBytes - FrameBytes.Overhead),
         CommitteeFrame question => new PublishCost(FrameBytes.Overhead + (ReadFactor * question.Message.Length) + question.Extension.Length, 0),
         _ => new PublishCost(FrameBytes.Overhead, 1),

@@ -29,20 +29,36 @@ internal sealed class PublishValidator(
     private readonly Dictionary<Slot, VerifiedStatement> _covered = []; // bound: the statements of one frame
     private readonly RangeVerifier _ranges = new(new AckVerifier(cluster.Committee, scheme, NodeLimits.Default.RememberedRootsPerCallMax), batches);
     private BatchUse _coveredUse;
+    private StreamHeader? _stream; // of the last batch
 
     public AckFilter AckFilter { get; } = new();
 
     /// <summary>The call's place among the witness's other calls.</summary>
     public StreamUsers.Call Call { get => field ??= new(new StreamUsers(), client); init; }
 
+    /// <summary>D6: returns the present settings, because the directory changes while the call is open.</summary>
+    public Func<ClusterFile>? Present { get; init; }
+
+    public DirectoryKeeper? Directory { get; init; }
+
+    private ClusterFile Rules =>
+#if PLANTED
+        Planted.Is("removed-client-acked") ? cluster :
+#endif
+        Present?.Invoke() ?? cluster;
+
     public ValidatedFrame Take(IPublishRequest frame) => frame switch
     {
         BatchFrame batch => OnBatch(batch.Batch),
         CertifiedFrame certified => OnCertified(certified),
-        InquiryFrame inquiry =>
-            ValidatedFrame.Of(new InquiryInput(inquiry.Topic, client, reply) { OfferTo = inquiry.WantsOffer ? Call : null }),
+        InquiryFrame inquiry => ValidatedFrame.Of(new InquiryInput(inquiry.Topic, client, reply)
+        {
+            OfferTo = inquiry.WantsOffer ? Call : null,
+            MayPublish = Rules.MayPublish(inquiry.Topic, client),
+        }),
+        PurgeFrame question when Rules.MayRead(question.Topic, client) => ValidatedFrame.Of(new UnknownStreamsInput(question, reply)),
         ClaimFrame claim => Release.Parse(claim.Release.Span) is { } release
-            ? ValidatedFrame.Of(new ClaimInput(claim, release, Call, cluster, reply))
+            ? ValidatedFrame.Of(new ClaimInput(claim, release, Call, Rules, reply))
             : ValidatedFrame.Faulty("The release is malformed."),
         FetchFrame fetch => ValidatedFrame.Of(new OwnBodiesInput(fetch, client, OwnBodiesBytes, reply)),
         CommitteeFrame message => OnQuestion(message),
@@ -79,7 +95,7 @@ internal sealed class PublishValidator(
             return Refuse(signed, refusal);
         }
 
-        Call.OnBatch(statement.Header);
+        Call.OnBatch(_stream = statement.Header);
         AckFilter.Add(statement.Reference.Slot);
         if (store.TryFind(statement.Header.Id, out StreamLog? log) && log.Tip is { } stored && !AckFilter.HearsTip(stored.Slot) && log.TryReadTip(out VerifiedCertificate? tip))
         {
@@ -89,13 +105,18 @@ internal sealed class PublishValidator(
         }
 
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)
-            ? ValidatedFrame.Of(new BatchInput(batch))
+            ? OnVerified(signed, batch)
             : Refuse(
                 signed,
                 new Refusal(statement.Reference.Slot, ReasonOf(reason),
                     Text: $"the batch fails verification: {RejectSentence.Of(reason)}"),
                 reason == RejectReason.BadSignature ? "sent batches with invalid signatures" : null);
     }
+
+    private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
+        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Rules.Directory.IsUsed && Directory?.WhyRefused(batch) is { } why
+            ? Refuse(signed, new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why))
+            : ValidatedFrame.Of(new BatchInput(batch));
 
     /// <summary>E9: a receiver asks which batches of earlier epochs this witness stores.</summary>
     private ValidatedFrame OnQuestion(CommitteeFrame frame)
@@ -105,7 +126,7 @@ internal sealed class PublishValidator(
             return ValidatedFrame.Faulty("The committee message is malformed, or does not belong on a publish call.");
         }
 
-        CommitteeFrame answer = CommitteeFrame.From(StoredBatches.Answer(store, question, new TopicVisibility(cluster, client).MaySee));
+        CommitteeFrame answer = CommitteeFrame.From(StoredBatches.Answer(store, question, new TopicVisibility(Rules, client).MaySee));
         return ValidatedFrame.Answer(answer, FrameBytes.Of(answer));
     }
 
@@ -113,16 +134,16 @@ internal sealed class PublishValidator(
     {
         StreamHeader header = statement.Header;
         Slot slot = statement.Reference.Slot;
-        return !cluster.HasPolicyFor(header.Topic) ? new Refusal(
+        return !Rules.HasPolicyFor(header.Topic) ? new Refusal(
                 slot, RefusalReason.UnknownTopic,
                     Text: $"no policy in cluster.yaml covers the topic '{header.Topic}'; add one under topics, or publish to "
                     + "another topic")
             : header.Publisher != client ? new Refusal(slot, RefusalReason.NotAllowed,
                 Text: "the batch's publisher is not the key that authenticated this call")
-            : !cluster.MayPublish(header.Topic, header.Publisher) ? new Refusal(
+            : !Rules.MayPublish(header.Topic, header.Publisher) ? new Refusal(
                 slot, RefusalReason.NotAllowed,
                     Text: $"the policy of the topic '{header.Topic}' does not allow "
-                    + $"{cluster.ClientOf(client)?.Name ?? "this key"} to publish")
+                    + $"{Rules.ClientOf(client)?.Name ?? "this key"} to publish")
             : null;
     }
 
@@ -132,6 +153,12 @@ internal sealed class PublishValidator(
         if (!QuorumCertificate.TryParse(frame.Certificate.Span, out QuorumCertificate? parsed))
         {
             return ValidatedFrame.Faulty("The certificate is malformed.");
+        }
+
+        // X5: a publisher whose last batches were purged would otherwise hand their certificates over for ever.
+        if (_stream?.Id == parsed.Batch.Stream && StoredFrames.Purge(store, _stream.Topic) is { } purge && _stream.Incarnation.Counter <= purge.Counter)
+        {
+            return ValidatedFrame.Answer(purge, purge.Bytes);
         }
 
         // R5, W5: at or below the tip it says nothing new, and signatures cost; unless it names another batch (C2).
@@ -150,7 +177,7 @@ internal sealed class PublishValidator(
                 : log is null || !log.TryReadTip(out VerifiedCertificate? tip) ? default
 
                 // A key that may not read the topic gets its own certificate back, and does not learn how far the stream is.
-                : TipAnswer(new TopicVisibility(cluster, client).MaySee(log.Header) ? tip.Certificate.Bytes : frame.Certificate.ToArray());
+                : TipAnswer(new TopicVisibility(Rules, client).MaySee(log.Header) ? tip.Certificate.Bytes : frame.Certificate.ToArray());
         }
 
         if (isOwn && store.IsCertified(parsed.Batch))

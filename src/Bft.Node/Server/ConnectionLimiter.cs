@@ -174,6 +174,9 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         }
     }
 
+    /// <summary>Returns the organisation to whose share a key counts, or null if it has none.</summary>
+    public Func<PublicKey, string?> OrganisationOf { get; init; } = _ => null;
+
     /// <summary>A session was opened on a call.</summary>
     /// <param name="state">On this connection.</param>
     /// <param name="client">The key that was proven.</param>
@@ -190,7 +193,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
             {
                 int owned = _owned.GetValueOrDefault(client);
                 isKeyFull = owned >= limits.ConnectionsPerIdentityMax;
-                if (isKeyFull || state.IsGone || !TryMakeRoom(state, owned, isPeer, out displaced))
+                if (isKeyFull || state.IsGone || !TryMakeRoom(state, client, owned, isPeer, out displaced))
                 {
                     return false;
                 }
@@ -384,7 +387,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     /// all. The new connection's key must end up with fewer, or two keys would keep displacing each other. A peer
     /// always gets a few connections.
     /// </summary>
-    private bool TryMakeRoom(ConnectionState state, int owned, bool isPeer, out ConnectionState? leaving)
+    private bool TryMakeRoom(ConnectionState state, PublicKey client, int owned, bool isPeer, out ConnectionState? leaving)
     {
         leaving = null;
         ConnectionState[] clients = [.. _connections.Where(other => other != state && other is { IsGone: false, IsKnown: true })];
@@ -393,7 +396,20 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
             return true;
         }
 
+        // D8: an organisation can make any number of keys, so its keys count as one against everybody else.
+        string? own = OrganisationOf(client);
+        ILookup<string?, ConnectionState> organisations = clients
+            .ToLookup(other => other.Owner is { } key ? OrganisationOf(key) : null, StringComparer.Ordinal);
+        int together = own is null ? owned : organisations[own].Count();
+        if (organisations.Where(one => one.Key is not null).MaxBy(one => one.Count()) is { } largest
+            && largest.Count() > Math.Max(together + 1, ClientConnections))
+        {
+            leaving = largest.GroupBy(other => other.Owner).MaxBy(others => others.Count())!.First();
+            return true;
+        }
+
         IGrouping<PublicKey?, ConnectionState>? most = clients.GroupBy(other => other.Owner)
+            .Where(others => own is null || organisations[own].Contains(others.First()) || others.Count() > together + 1)
             .Where(others => !others.First().IsPeer || others.Count() > PeerConnections)
             .MaxBy(others => others.Count());
         leaving = most?.Count() > Math.Max(owned + 1, ClientConnections) || (isPeer && owned < PeerConnections) ? most?.First() : null;

@@ -17,7 +17,7 @@ namespace Bft.Node;
 /// <summary>Opens sessions: challenge, hello, welcome.</summary>
 internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
 {
-    private readonly ConcurrentDictionary<PublicKey, int> _open = new(); // bound: keys that cluster.yaml names
+    private readonly ConcurrentDictionary<PublicKey, int> _open = new(); // bound: the open calls
 
     /// <param name="requests">Of a call that has just begun.</param>
     /// <param name="replies">Of the same call.</param>
@@ -49,15 +49,23 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             throw OtherEpoch(committee);
         }
 
+        // D6: a caller must not keep its rights by delaying its hello.
+        cluster = cluster.With(identity.Cluster.Directory);
+
         // A leaver may have been removed for a stolen key, so it may hand its data over but read nothing.
         (WitnessIndex Index, WitnessStanding Standing)? witness = cluster.WitnessOf(hello.Client);
         WitnessIndex? peer = witness?.Standing != WitnessStanding.Leaver || isForPeers || isForAnyEpoch ? witness?.Index : null;
         if (peer is null && (isForPeers || cluster.ClientOf(hello.Client) is null))
         {
-            limiter.Offend(call, Offence.UnknownKey, "tried to authenticate with unknown keys");
+            // A removed client that is still running must not get the other clients on its host banned.
+            if (isForPeers || cluster.NameOf(hello.Client) is null)
+            {
+                limiter.Offend(call, Offence.UnknownKey, "tried to authenticate with unknown keys");
+            }
+
             throw Refused(StatusCode.PermissionDenied, isForPeers
                 ? "Only witnesses of this cluster may use this method."
-                : $"The key {hello.Client} is not listed under clients in this witness's cluster.yaml.");
+                : CallRights.WhyUnknown(cluster, hello.Client));
         }
 
         call.IsAskingForPlace = true;
@@ -146,7 +154,11 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         }
     }
 
-    private void Close(PublicKey client) => _open.AddOrUpdate(client, 0, static (_, count) => count - 1);
+    private void Close(PublicKey client)
+    {
+        _open.AddOrUpdate(client, 0, static (_, count) => count - 1);
+        _open.TryRemove(KeyValuePair.Create(client, 0));
+    }
 
     private async Task<HelloFrame> HelloAsync<TRequest>(IAsyncStreamReader<TRequest> requests, BodyReader call, CancellationToken cancellationToken)
         where TRequest : class, IFrame

@@ -31,6 +31,8 @@ internal sealed class WitnessService(
     /// <inheritdoc cref="RangeWriter{T}.StoreBytes"/>
     public Func<long> StoreBytes { get; init; } = static () => 0;
 
+    public required DirectoryKeeper Keeper { get; init; }
+
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
 
     public override Task Publish(IAsyncStreamReader<IPublishRequest> requestStream, IServerStreamWriter<IPublishReply> responseStream, ServerCallContext context) =>
@@ -44,8 +46,9 @@ internal sealed class WitnessService(
             async over =>
             {
                 AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                FetchAnswers answers = new(identity.Cluster, store, session.Client, session.Peer);
-                await new FetchCall(answers, RangeWriterOf(responseStream, session, context)).RunAsync(requestStream, over);
+                FetchAnswers answers = new(identity.Cluster, store, session.Client, session.Peer) { Present = () => identity.Cluster };
+                FetchCall call = new(answers, RangeWriterOf(responseStream, session, context));
+                await CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over);
             },
             context.CancellationToken);
 
@@ -94,6 +97,19 @@ internal sealed class WitnessService(
             },
             context.CancellationToken);
 
+    public override Task Directory(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(over);
+                limit.CancelAfter(limits.MessagePatience);
+                IStatusRequest? request = await requestStream.MoveNext(limit.Token) ? requestStream.Current : null;
+                await AwaitTakeOverAsync(over);
+                await responseStream.WriteAsync(await new DirectoryCall(identity, Keeper, core).AnswerAsync(request, session.Client, over), over);
+            },
+            context.CancellationToken);
+
     /// <summary>E10: before the take-over is complete, this witness's list of tips could hide certified batches.</summary>
     private async Task AwaitTakeOverAsync(CancellationToken cancellationToken)
     {
@@ -125,6 +141,8 @@ internal sealed class WitnessService(
         PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post)
         {
             Call = new(_users, session.Client),
+            Present = () => identity.Cluster,
+            Directory = Keeper,
         };
         PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, _waiting);
         validator.AckFilter.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
@@ -153,7 +171,14 @@ internal sealed class WitnessService(
 
         async Task ReadAsync()
         {
-            await call.ReadAllAsync(requests, over.Token);
+            Digest told = default;
+            await CallRights.RunAsync(identity, session, allowed => call.ReadAllAsync(requests, allowed), over.Token, onChange: () =>
+            {
+                if (identity.Cluster.Directory.Digest is var now && now != told)
+                {
+                    outbox.Post(new DirectoryFrame(told = now), FrameBytes.Overhead);
+                }
+            });
 
             // The client closed its side; the answers to what it sent last come from the core, and some only after a flush.
             await Task.Delay(LastAnswersTime, over.Token);
@@ -195,7 +220,9 @@ internal sealed class WitnessService(
         instruments.CountSubscription(start.WithBodies, 1);
         try
         {
-            await new Subscription(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval, writer).RunAsync(cancellationToken);
+            Subscription subscription = new(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval, writer);
+            await CallRights.RunAsync(
+                identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken, start.Topic, watch.Signal.Set);
         }
         catch (StoreDamageException failure)
         {

@@ -16,6 +16,9 @@ namespace Bft.Node;
 /// <param name="peer">Who that is among the witnesses, which read everything; null for others.</param>
 internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, PublicKey client, WitnessIndex? peer)
 {
+    /// <inheritdoc cref="PublishValidator.Present"/>
+    public Func<ClusterFile>? Present { get; init; }
+
     /// <summary>The answer, made as it is enumerated. False when the client may not read the stream's topic.</summary>
     public bool TryAnswer(FetchFrame fetch, [NotNullWhen(true)] out IEnumerable<Served<IFetchReply>>? frames)
     {
@@ -28,9 +31,9 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
         {
             frames = [new Served<IFetchReply>(new FetchedFrame(fetch.Stream, null, IsUnknownStream: true))];
         }
-        else if (peer is not null || cluster.MayRead(log.Header.Topic, client))
+        else if (MayRead(log))
         {
-            frames = Answer(fetch, log);
+            frames = Answer(fetch, log).TakeWhile(_ => MayRead(log));
         }
 
         return frames is not null;
@@ -91,6 +94,8 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
 
         yield return new Served<IFetchReply>(new FetchedFrame(fetch.Stream, highest));
     }
+
+    private bool MayRead(StreamLog log) => peer is not null || (Present?.Invoke() ?? cluster).MayRead(log.Header.Topic, client);
 
     private static Sequence LowestOf(StreamLog log, FetchFrame fetch) => fetch.WithBodies ? log.Floor : log.FirstKept;
 }

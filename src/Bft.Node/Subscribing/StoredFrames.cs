@@ -22,6 +22,10 @@ internal static class StoredFrames
         return new CertifiedFrame(log.ReadCertificate(range), statements);
     }
 
+    /// <summary>X3: returns how far a topic is purged, or null if it never was.</summary>
+    public static PurgeFrame? Purge(BatchStore store, Topic topic) =>
+        store.PurgedUpTo(topic) is > 0 and var counter ? new PurgeFrame(topic, counter) : null;
+
     /// <summary>S2: the lower end of what is kept, with its proof.</summary>
     public static FloorFrame Floor(StreamLog log, Sequence floor) => new(new Slot(log.Header.Id, floor), log.ReadFloorCertificate(floor));
 

@@ -5,17 +5,24 @@ namespace Bft.Node;
 /// <summary>Serves one subscription: what its feed has, then waits for the topic's signal.</summary>
 internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpan heartbeat, RangeWriter<ISubscribeReply> writer)
 {
-    /// <summary>Serves until the token fires, then says so.</summary>
-    public async Task RunAsync(CancellationToken stopping)
+    /// <summary>Serves until the first token fires, then says so. The second fires with it, or when the reader loses its right.</summary>
+    public async Task RunAsync(CancellationToken stopping, CancellationToken barred = default)
     {
         // A heartbeat follows as soon as the first tips are complete, because a reader that starts at the latest message waits for it.
         bool isFirstAwaited = feed.IsTipsOnly;
         long heard = Environment.TickCount64;
         while (!stopping.IsCancellationRequested)
         {
+            barred.ThrowIfCancellationRequested();
+
             // Taken before the store is looked at, so that nothing falls between history and live.
             Task changed = signal.Next;
             bool served = await writer.WriteAsync(feed.NextRound(), CancellationToken.None);
+            if (feed.IsOver)
+            {
+                return;
+            }
+
             TimeSpan left = heartbeat - TimeSpan.FromMilliseconds(Environment.TickCount64 - heard);
             if (left <= TimeSpan.Zero || (isFirstAwaited && !changed.IsCompleted))
             {
@@ -25,7 +32,7 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
             }
             else if (!served)
             {
-                await changed.WaitAsync(left, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await changed.WaitAsync(left, barred.CanBeCanceled ? barred : stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
 

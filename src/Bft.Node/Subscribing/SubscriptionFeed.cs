@@ -32,6 +32,10 @@ internal sealed class SubscriptionFeed
     private readonly FairTime _time = new();
     private readonly TipList _told = new();                 // bound: the topic's streams
     private readonly int _present;
+    private readonly PurgeFrame? _purge;
+    private TopicStreams? _list;
+    private Digest _directory;
+    private bool _isPurgeTold;
     private long _seen = -1; // of what rose
 
     /// <param name="store">What is stored.</param>
@@ -44,7 +48,8 @@ internal sealed class SubscriptionFeed
         (_topic, _withBodies) = (start.Topic, start.WithBodies);
         _selector = start.Subjects is { } subjects ? new SubjectSelector(subjects, cluster().Limits) : null;
         _asked = start.Cursors.DistinctBy(cursor => cursor.Stream).ToDictionary(cursor => cursor.Stream, cursor => cursor.Sequence);
-        _present = start.From == StartPosition.Latest ? store.StreamCountOf(start.Topic) : 0;
+        (_purge, _list) = (StoredFrames.Purge(store, _topic), store.ListOf(_topic));
+        _present = start.From == StartPosition.Latest ? (int)(_list?.Count ?? 0) : 0;
         AddStreams();
         foreach (StreamId unknown in _asked.Keys.Skip(UnknownMax).ToArray())
         {
@@ -56,6 +61,9 @@ internal sealed class SubscriptionFeed
 
     /// <summary>Whether the call is sent tips and no bodies.</summary>
     public bool IsTipsOnly => !_withBodies;
+
+    /// <summary>X6: the topic was purged, and the feed has said so. The host ends the call.</summary>
+    public bool IsOver { get; private set; }
 
     /// <summary>Why a client may not subscribe; null when it may.</summary>
     /// <param name="cluster">Its policies.</param>
@@ -75,14 +83,32 @@ internal sealed class SubscriptionFeed
     /// <exception cref="StoreDamageException">While it is enumerated: the disk gave other bytes.</exception>
     public IEnumerable<Served<ISubscribeReply>> NextRound()
     {
+        if (IsOver)
+        {
+            return [];
+        }
+
+        if (_store.PurgedUpTo(_topic) != (_purge?.Counter ?? 0) || (_list is not null && _list != _store.ListOf(_topic)))
+        {
+            IsOver = true;
+            return [new(new EndFrame(EndReason.Purged, "the topic was purged; subscribe again"))];
+        }
+
         _behind.RemoveAll(cursor => !(cursor.IsBehind = cursor.HasNews));
         LookForRisen();
         AddStreams();
-        return _withBodies ? Bodies() : Tips();
+        IEnumerable<Served<ISubscribeReply>> round = _withBodies ? Bodies() : Tips();
+        round = _purge is null || _isPurgeTold ? round : round.Prepend(new Served<ISubscribeReply>(_purge));
+        _isPurgeTold = true;
+        return DirectoryNews() is [var news] ? round.Prepend(news) : round;
     }
 
     /// <summary>Between two rounds. R4: with the digest over the tips that were told, so that both sides know that none is missing.</summary>
     public HeartbeatFrame ToHeartbeat() => _withBodies ? new HeartbeatFrame() : new HeartbeatFrame(_told.ToDigest());
+
+    /// <summary>D9: a reader hears of a change before the batches of a client that it has added.</summary>
+    private Served<ISubscribeReply>[] DirectoryNews() =>
+        _cluster().Directory.Digest is var now && now != _directory ? [new(new DirectoryFrame(_directory = now))] : [];
 
     /// <summary>R4: only the last tip of a stream matters.</summary>
     private IEnumerable<Served<ISubscribeReply>> Tips()
@@ -211,10 +237,10 @@ internal sealed class SubscriptionFeed
 
     private void AddStreams()
     {
-        int count = _store.StreamCountOf(_topic);
+        long count = (_list ??= _store.ListOf(_topic))?.Count ?? 0;
         while (_cursors.Count < count)
         {
-            StreamLog log = _store.StreamOf(_topic, _cursors.Count);
+            StreamLog log = _list![_cursors.Count];
             Sequence next = !_withBodies ? Sequence.Zero
                 : _cursors.Count < _present ? log.End
                 : _asked.Remove(log.Header.Id, out Sequence asked) ? asked

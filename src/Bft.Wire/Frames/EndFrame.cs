@@ -30,6 +30,9 @@ public enum EndReason
 
     /// <summary>A stored record is damaged. Resume at another witness.</summary>
     Faulted = 7,
+
+    /// <summary>The topic was purged, so the list of its streams begins anew. Subscribe again.</summary>
+    Purged = 8,
 }
 
 /// <summary>The last frame of a subscription that the witness ends: none ends silently.</summary>

@@ -158,4 +158,6 @@ internal enum FrameKind
     Committee = 24,
     Claim = 25,
     Grant = 26,
+    Purge = 27,
+    Directory = 28,
 }

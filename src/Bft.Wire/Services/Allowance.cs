@@ -43,6 +43,8 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
         RecallFrame recall => CostOfAcks(recall.Bundle.Length),
         CommitteeFrame committee => CostOfAcks(committee.Message.Length + committee.Extension.Length),
         GrantFrame grant => CostOfAcks(grant.Certificate.Length + ((grant.Offer?.Releases.Count ?? 0) * ClaimFrame.ReleaseBytes)),
+        PurgeFrame purge => CostOfAcks(purge.Bytes),
+        DirectoryFrame directory => CostOfAcks(directory.Message.Length),
         _ => Frame,
     };
 

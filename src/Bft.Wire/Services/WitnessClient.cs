@@ -56,5 +56,8 @@ public sealed class WitnessClient : ClientBase<WitnessClient>
     public AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> Committee(CallOptions options) =>
         CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Committee, null, options);
 
+    internal AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> Directory(CallOptions options) =>
+        CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Directory, null, options);
+
     protected override WitnessClient NewInstance(ClientBaseConfiguration configuration) => new(configuration);
 }

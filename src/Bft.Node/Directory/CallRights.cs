@@ -1,0 +1,56 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Grpc.Core;
+
+namespace Bft.Node;
+
+/// <summary>D6: ends one call when a change of the directory takes its right away. All other calls go on.</summary>
+internal static class CallRights
+{
+    /// <param name="identity">Has the present settings.</param>
+    /// <param name="caller">Who opened the call.</param>
+    /// <param name="call">Serves the call until its token fires.</param>
+    /// <param name="cancellationToken">The call is over.</param>
+    /// <param name="topic">A topic that the caller must be allowed to read.</param>
+    /// <param name="onChange">Is called at the start, and after each change that the call survives.</param>
+    /// <exception cref="RpcException">The caller has lost its right.</exception>
+    public static async Task RunAsync(
+        NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call, CancellationToken cancellationToken,
+        Topic? topic = null, Action? onChange = null)
+    {
+        if (identity.Cluster.Ownership.Organisations.Count == 0 && !identity.Cluster.Directory.IsUsed)
+        {
+            await call(cancellationToken);
+            return;
+        }
+
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task serving = call(over.Token);
+        while (!serving.IsCompleted)
+        {
+            Task changed = identity.DirectoryChanged.Next;
+            if (caller.Peer is null && WhyNot(identity.Cluster, caller.Client, topic) is { } reason)
+            {
+                await over.CancelAsync();
+                await serving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                throw new RpcException(new Status(StatusCode.PermissionDenied, reason));
+            }
+
+            onChange?.Invoke();
+            await Task.WhenAny(serving, changed);
+        }
+
+        await serving;
+    }
+
+    public static string WhyUnknown(ClusterFile cluster, PublicKey key) =>
+        cluster.NameOf(key) is not null ? $"The key {key} was removed or replaced in the directory, or is blocked at this witness."
+        : cluster.Directory.IsUsed ? $"The key {key} is not listed under clients in this witness's cluster.yaml, or in the directory."
+        : $"The key {key} is not listed under clients in this witness's cluster.yaml.";
+
+    private static string? WhyNot(ClusterFile cluster, PublicKey key, Topic? topic) =>
+        cluster.ClientOf(key) is null ? WhyUnknown(cluster, key)
+        : topic is { } read && !cluster.MayRead(read, key) ? "The topic's policy no longer allows this client to read."
+        : null;
+}

@@ -1,0 +1,279 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
+using Bft.Storage;
+using Bft.Wire.Frames;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>
+/// D6: reads the stored batches of the directory, records what they say, and puts it into force. It runs on the core's
+/// thread, and has no clock or thread of its own.
+/// </summary>
+internal sealed class DirectoryKeeper : IDirectoryView
+{
+    /// <summary>
+    /// X1: how far a purge's counter may be ahead of the clock. That is C3's day, and an hour for clocks that differ.
+    /// </summary>
+    public const ulong PurgeAheadMaxMs = Incarnation.AheadMax + 3_600_000;
+
+    /// <summary>
+    /// Reading and evaluating take about a fifth of the core at most. The unit is the time of one verification.
+    /// </summary>
+    private const int WorkPerTick = 64;
+
+    private const int RecordsPerWork = 128;
+    private const int RetryTicks = 50;
+
+    private readonly DirectoryState _state;
+    private readonly BatchStore _store;
+    private readonly WitnessJournal _journal;
+    private readonly Func<ClusterFile> _cluster;
+    private readonly Action<ClusterDirectory> _apply;
+    private readonly ILogger _log;
+    private readonly Queue<DirectoryStream> _unread = new(); // bound: the topic's streams
+    private readonly Dictionary<StreamId, DirectoryStream> _streams = []; // the same
+    private readonly HashSet<StreamId> _strangers = []; // the same
+    private readonly Dictionary<Topic, ulong> _purges = []; // bound: the directory's records
+    private volatile Dictionary<PublicKey, long> _bytes = [];
+    private long _ignored;
+    private long _work;
+    private long _tick;
+    private long _nowMs;
+
+    /// <param name="journal">Has the records that were read in earlier runs.</param>
+    /// <param name="store">Has the batches.</param>
+    /// <param name="scheme">Verifies signatures.</param>
+    /// <param name="cluster">Returns the witness's present settings.</param>
+    /// <param name="apply">Makes a directory part of those settings.</param>
+    /// <param name="log">The witness's log.</param>
+    public DirectoryKeeper(
+        WitnessJournal journal, BatchStore store, ISignatureScheme scheme, Func<ClusterFile> cluster, Action<ClusterDirectory> apply, ILogger log)
+    {
+        (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
+        _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
+        if (!journal.Directory().All(part => _state.TryRestore(part)))
+        {
+            throw new ForeignJournalException("The journal has a record of the directory that this version cannot read.");
+        }
+
+        journal.Directory = _state.Save;
+    }
+
+    public StorageShares? Shares { get; init; }
+
+    public IEnumerable<Slot> Tips => _state.Tips;
+
+    public int Organisations => _state.Ownership.Organisations.Count;
+
+    /// <summary>The records of admins and the streams of other keys that count for nothing. Any thread may read it.</summary>
+    public long Ignored => Volatile.Read(ref _ignored);
+
+    public IEnumerable<LimitUse> UsedLimits => _bytes.OrderByDescending(admin => admin.Value).Take(1)
+        .Select(admin => new LimitUse(GrowingLimit.DirectoryBytes, int.CreateSaturating(admin.Value), (int)AdminRecords.BytesMax, admin.Key));
+
+    public bool HasApplied(Slot slot) =>
+        _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
+
+    public bool Refuses(StreamHeader header) =>
+#if PLANTED
+        !Planted.Is("removed-client-acked") &&
+#endif
+        Organisations > 0 && !_cluster().MayPublish(header.Topic, header.Publisher);
+
+    public string? OrganisationOf(PublicKey key) =>
+        _cluster().Directory.ClaimOf(key)?.Name is { } name ? DirectoryNames.OrganisationOf(name) : null;
+
+    /// <summary>D7: returns why an admin's batch is not acked, or null if it may be. Any thread may call it.</summary>
+    public string? WhyRefused(VerifiedBatch batch)
+    {
+        BatchStatement statement = batch.Statement.Statement;
+        DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
+        ulong counterMax = (ulong)Volatile.Read(ref _nowMs) + PurgeAheadMaxMs;
+        bool onlyTakesAway = change?.Records.All(record => record.Entry is Removal or RetiredKey or TopicPurge) == true;
+        return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
+            : change?.Records.Any(record => record.Entry is TopicPurge && record.Version > counterMax) == true
+                ? "the purge reaches more than a day into the future"
+            : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
+                ? "this admin key has published all that one key may add to the directory"
+            : null;
+    }
+
+    public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker)
+    {
+        ClusterFile cluster = _cluster();
+        ulong CounterOf(Topic topic) => cluster.Directory.ManagedBy(asker) is not { } own || cluster.Directory.OwnerOf(topic) != own ? 0
+            : _store.StoredIn(topic).Select(log => log.Header.Incarnation.Counter).Append((ulong)_nowMs).Append(_store.PurgedUpTo(topic) + 1).Max();
+        bool hasApplied = question.Tips.All(HasApplied);
+#if PLANTED
+        hasApplied |= Planted.Is("directory-confirmed-early");
+#endif
+        DirectoryAnswer answer = new(hasApplied, [.. question.Topics.Select(CounterOf)], cluster.Directory.Ownership);
+        return new DirectoryFrame(cluster.Directory.Digest, answer.Encode());
+    }
+
+    /// <summary>Puts everything into force that is stored, before the witness serves anybody.</summary>
+    public void Start(long nowMs)
+    {
+        Volatile.Write(ref _nowMs, nowMs);
+        Use(_cluster().Ownership);
+    }
+
+    public void OnStored(StreamHeader header)
+    {
+        if (Organisations == 0 || header.Topic != ClusterDirectory.Topic)
+        {
+            return;
+        }
+
+        bool isAdmin = _state.Ownership.ManagedBy(header.Publisher) is not null;
+#if PLANTED
+        isAdmin |= Planted.Is("directory-trusts-its-topic");
+#endif
+        if (!isAdmin)
+        {
+            _strangers.Add(header.Id);
+            Count();
+        }
+        else if (_store.TryFind(header.Id, out StreamLog? log))
+        {
+            DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id) ?? new DirectoryStream(log, _state.NextOf(header));
+            if (!stream.IsQueued && stream.HasNews)
+            {
+                stream.IsQueued = true;
+                _unread.Enqueue(stream);
+            }
+        }
+    }
+
+    public void OnTick(long nowMs)
+    {
+        Volatile.Write(ref _nowMs, nowMs);
+        _tick++;
+        Shares?.OnTick(_cluster().Directory);
+        if (!_cluster().Ownership.IsSame(_state.Ownership))
+        {
+            Use(_cluster().Ownership);
+            return;
+        }
+
+        _work = Math.Min(_work + WorkPerTick, WorkPerTick);
+        if (_unread.Count > 0 && _work > 0)
+        {
+            Read();
+            _work -= _state.ChangedRecords / RecordsPerWork;
+            Evaluate();
+        }
+    }
+
+    /// <summary>
+    /// X1: returns the purges to apply now. One that reaches too far waits, or it would close its topic until that day.
+    /// </summary>
+    public PurgeMark[] TakePurges()
+    {
+        PurgeMark[] due = _purges.Count == 0 ? []
+            : [.. _purges.Where(purge => purge.Value <= (ulong)_nowMs + (2 * PurgeAheadMaxMs)).Select(purge => new PurgeMark(purge.Key, purge.Value))];
+        Array.ForEach(due, purge => _purges.Remove(purge.Topic));
+        _work -= due.Length == 0 ? 0 : _store.StreamCount / RecordsPerWork;
+        return due;
+    }
+
+    /// <summary>
+    /// Reads without a pause, because half of an admin's history would bring back what the other half has removed.
+    /// </summary>
+    private void Use(Ownership ownership)
+    {
+        _state.Use(ownership);
+        _streams.Clear();
+        _unread.Clear();
+        _purges.Clear();
+        _strangers.Clear();
+        _work = long.MaxValue;
+        foreach (StreamLog log in _store.StoredIn(ClusterDirectory.Topic))
+        {
+            OnStored(log.Header);
+        }
+
+        Read();
+        Evaluate();
+        if (_strangers.Count > 0)
+        {
+            _log.DirectoryStrangers(_strangers.Count);
+        }
+
+        _work = 0;
+    }
+
+    private void Read()
+    {
+        for (int waiting = 0; _work > 0 && waiting < _unread.Count;)
+        {
+            DirectoryStream stream = _unread.Dequeue();
+            if (_tick >= stream.RetryAt && stream.TryRead() is var (statement, body))
+            {
+                Take(statement, body);
+                waiting = 0;
+            }
+            else
+            {
+                stream.RetryAt = _tick >= stream.RetryAt ? _tick + RetryTicks : stream.RetryAt;
+                waiting++;
+            }
+
+            stream.IsQueued = stream.HasNews;
+            if (stream.IsQueued)
+            {
+                _unread.Enqueue(stream);
+            }
+        }
+    }
+
+    private void Take(BatchStatement statement, byte[] body)
+    {
+        List<DirectoryEvent> events = _state.Read(statement, body, out byte[]? saved);
+        _work -= 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey);
+        if (saved is not null)
+        {
+            _journal.AppendDirectory(saved);
+        }
+
+        string admin = _state.Ownership.Admins.GetValueOrDefault(statement.Header.Publisher)?.Name ?? "";
+        if (events.FindAll(one => one.Problem is not null) is [var bad, ..] ignored)
+        {
+            _log.DirectoryRecordsIgnored(ignored.Count, admin, bad.Problem!);
+        }
+
+        if (events.FindAll(one => one.Problem is null) is [.., var last] valid && last.Entry!.Describe() is var text)
+        {
+            _log.DirectoryChanged(admin, valid.Count, text);
+        }
+    }
+
+    private void Evaluate()
+    {
+        if (_state.HasChanged)
+        {
+            (ClusterDirectory before, ClusterDirectory now) = (_cluster().Directory, _state.Evaluate());
+            _apply(now);
+            IEnumerable<DirectoryRecord> purges = now.Organisations.Where(one => now.EntriesOf(one.Name) != before.EntriesOf(one.Name))
+                .SelectMany(one => now.EntriesOf(one.Name)!.Records.Values).Select(signed => signed.Record).Where(record => record.Entry is TopicPurge);
+            foreach (DirectoryRecord purge in purges.Where(purge => purge.Version > _store.PurgedUpTo(new Topic(purge.Entry.Name))))
+            {
+                _purges[new Topic(purge.Entry.Name)] = purge.Version;
+            }
+
+            _bytes = now.Ownership.Admins.Keys.ToDictionary(admin => admin, _state.BytesOf);
+            Count();
+        }
+
+        foreach (DirectoryStream stream in _streams.Values)
+        {
+            stream.OnApplied();
+        }
+    }
+
+    private void Count() => Volatile.Write(ref _ignored, _state.Ignored + _strangers.Count);
+}
