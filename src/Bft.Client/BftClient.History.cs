@@ -39,7 +39,7 @@ public sealed partial class BftClient
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Topic topic, Cursor? from = null, CancellationToken cancellationToken = default)
     {
-        ThrowIfUnreadable(topic, from);
+        await RequireReadableAsync(topic, cancellationToken, from).ConfigureAwait(false);
         return await History.GetStreamsAsync(from ?? new Cursor(topic), cancellationToken).ConfigureAwait(false);
     }
 
@@ -58,7 +58,7 @@ public sealed partial class BftClient
     internal async Task<Cursor?> FindStartAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
     {
         ThrowIfIllegal(options.WhyIllegal(), nameof(options));
-        ThrowIfUnreadable(topic, options.StartAt);
+        await RequireReadableAsync(topic, cancellationToken, options.StartAt).ConfigureAwait(false);
         return options.From == StartFrom.Latest
             ? await GetHeadAsync(topic, cancellationToken).ConfigureAwait(false)
             : (await History.ResolveAsync(topic, options with { UntilEnd = false }, isResumed: false, cancellationToken).ConfigureAwait(false)).StartAt;

@@ -31,6 +31,7 @@ public sealed partial class BftClient : IBftClient
         _options = options;
         _ownKey = options.LoadKey();
         _committees = new CommitteeTracker(options, options.Identity ?? _ownKey!);
+        _committees.Directory = new DirectoryFollower(this, _disposed.Token);
         _watching = options.WatchedClusterFile is { } path
             ? ClusterFileWatch.RunAsync(this, Path.GetFullPath(path), _disposed.Token)
             : Task.CompletedTask;
@@ -68,6 +69,9 @@ public sealed partial class BftClient : IBftClient
 
     /// <summary>Lists, resets and deletes this client's durable cursors.</summary>
     public SavedCursors Cursors => new(this);
+
+    /// <summary>Reads the cluster's directory, and changes it if this client's key is an admin.</summary>
+    public ClientDirectory Directory => new(this);
 
     internal CommitteeTracker Committees => _committees;
 
@@ -110,13 +114,20 @@ public sealed partial class BftClient : IBftClient
     {
         PublisherOptions chosen = options ?? PublisherOptions.Default;
         ThrowIfIllegal(chosen.WhyIllegal(), nameof(options));
-        if (!Cluster.MayPublish(topic, Identity))
+        if (!Cluster.MayPublish(topic, Identity) && !_committees.Directory!.IsUsed)
         {
-            throw PublishRefusedException.Of(Cluster.HasPolicyFor(topic) ? RefusalReason.NotAllowed : RefusalReason.UnknownTopic, topic);
+            throw Refusal();
         }
 
         // The journal is read and checked on another thread.
-        return Task.Run(() => OpenAsync(topic, chosen), cancellationToken);
+        return Task.Run(
+            async () => await MayTryAsync(cluster => cluster.MayPublish(topic, Identity), cancellationToken).ConfigureAwait(false)
+                ? await OpenAsync(topic, chosen).ConfigureAwait(false)
+                : throw Refusal(),
+            cancellationToken);
+
+        PublishRefusedException Refusal() =>
+            PublishRefusedException.Of(Cluster.HasPolicyFor(topic) ? RefusalReason.NotAllowed : RefusalReason.UnknownTopic, topic);
     }
 
     /// <inheritdoc cref="IBftClient.SubscribeAsync"/>
@@ -124,7 +135,7 @@ public sealed partial class BftClient : IBftClient
     {
         SubscriptionOptions chosen = options ?? SubscriptionOptions.Default;
         ThrowIfIllegal(chosen.WhyIllegal(), nameof(options));
-        ThrowIfUnreadable(topic, chosen.StartAt, chosen.Until, chosen.KnownEnd);
+        await RequireReadableAsync(topic, cancellationToken, chosen.StartAt, chosen.Until, chosen.KnownEnd).ConfigureAwait(false);
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
         CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => Cursors.Open(topic, name, chosen.ToFilter()), cancellationToken).ConfigureAwait(false) : null;
@@ -132,7 +143,9 @@ public sealed partial class BftClient : IBftClient
         try
         {
             chosen = await History.ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
-            opened = await SubscriptionFactory.SubscribeAsync(_committees, topic, chosen, cursor, Notify, Forget, either.Token).ConfigureAwait(false);
+            // The application has not asked for the directory's calls, so it does not hear of them.
+            Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice => NotifyIf(notice is EvidenceSeen, notice);
+            opened = await SubscriptionFactory.SubscribeAsync(_committees, topic, chosen, cursor, notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
@@ -194,7 +207,7 @@ public sealed partial class BftClient : IBftClient
         }
 
         await _disposed.CancelAsync().ConfigureAwait(false);
-        await _watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_watching, _committees.Directory!.Following).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         await Task.WhenAll(open.Select(one => one.DisposeAsync().AsTask())).ConfigureAwait(false);
         _committees.Dispose();
@@ -212,12 +225,29 @@ public sealed partial class BftClient : IBftClient
     private Task<T[]> AskAllAsync<T>(Func<CommitteeView, WitnessConnection, Task<T>> ask) =>
         _committees.AskAsync(view => Task.WhenAll(view.Connections.Select(connection => ask(view, connection))));
 
-    internal void ThrowIfUnreadable(Topic topic, params Cursor?[] positions)
+    /// <summary>While the directory cannot be read, a call waits for the witnesses as usual, and they decide.</summary>
+    private async ValueTask<bool> MayTryAsync(Func<ClusterFile, bool> isAllowed, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Directory.CheckAsync(isAllowed, cancellationToken).ConfigureAwait(false);
+        }
+        catch (TooFewAnswersException)
+        {
+            return true;
+        }
+    }
+
+    private void NotifyIf(bool isWanted, ClientNotice notice) => (isWanted ? _options.OnNotice : null)?.Invoke(notice);
+
+    internal async ValueTask RequireReadableAsync(Topic topic, CancellationToken cancellationToken, params Cursor?[] positions)
     {
         ThrowIfIllegal(Array.Exists(positions, at => at is not null && at.Topic != topic) ? "The positions belong to another topic." : null, nameof(topic));
-        if (!Cluster.MayRead(topic, Identity))
+        if (topic != ClusterDirectory.Topic && !await MayTryAsync(cluster => cluster.MayRead(topic, Identity), cancellationToken).ConfigureAwait(false))
         {
-            throw new SubscriptionRefusedException(topic, Cluster.HasPolicyFor(topic)
+            throw new SubscriptionRefusedException(topic, Cluster.Directory.IsUsed
+                ? "neither cluster.yaml nor the directory lets this key read. An admin grants that with `bft topic`."
+                : Cluster.HasPolicyFor(topic)
                 ? "cluster.yaml does not let this key read. Add it under topics in every witness's cluster.yaml."
                 : "cluster.yaml has no policy for this topic. Add one under topics in every witness's cluster.yaml.");
         }
@@ -258,7 +288,12 @@ public sealed partial class BftClient : IBftClient
     {
         const int BytesMin = 16 * 1024; // a batch is charged 4 KiB beside its bytes
         ClientEntry? own = Cluster.ClientOf(Identity);
-        SharingPolicy all = Cluster.Sharing;
+        Organisation? home = Cluster.Directory.Ownership.Named(own?.Organisation);
+        SharingPolicy all = new()
+        {
+            MessagesPerSecond = new[] { Cluster.Sharing.MessagesPerSecond, home?.MessagesPerSecond }.Min(),
+            BytesPerSecond = new[] { Cluster.Sharing.BytesPerSecond, home?.BytesPerSecond }.Min(),
+        };
         long messages = Math.Min(own?.MessagesPerSecond ?? long.MaxValue, all.MessagesPerSecond ?? long.MaxValue) / 10;
         long bytes = Math.Min(own?.BytesPerSecond ?? long.MaxValue, all.BytesPerSecond ?? long.MaxValue) / 10;
         return (

@@ -92,3 +92,20 @@ public sealed record ClusterFileReloaded(string Path, ClusterFile Cluster) : Cli
 /// <param name="Path">The path of the file.</param>
 /// <param name="Reason">What is wrong with it.</param>
 public sealed record ClusterFileRejected(string Path, string Reason) : ClientNotice;
+
+/// <summary>An admin has deleted a topic's messages, including any that this reader had not read yet.</summary>
+/// <param name="Topic">The topic.</param>
+/// <param name="Counter">All streams whose incarnation counter is at most this one are gone.</param>
+/// <param name="Streams">Some of those, in which the reader had a position.</param>
+public sealed record TopicPurged(Topic Topic, ulong Counter, IReadOnlyList<StreamId> Streams) : ClientNotice
+{
+    /// <summary>The admin's name, or null if it is not known.</summary>
+    public string? Admin { get; init; }
+
+    /// <summary>Returns a sentence for a log.</summary>
+    public string Describe() => PlainText.Escape($"{Admin ?? "An admin"} has purged the topic '{Topic}'. Its earlier messages are gone.");
+}
+
+/// <summary>The client has verified a change of the directory.</summary>
+/// <param name="Cluster">The client's settings from now on.</param>
+public sealed record DirectoryChanged(ClusterFile Cluster) : ClientNotice;

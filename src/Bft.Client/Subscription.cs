@@ -52,7 +52,12 @@ public sealed class Subscription : ISubscription
     /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
     public bool IsNewCursor => _cursor is { Store.IsNew: true };
 
-    internal bool HasBatchWaiting => _loop.Deliveries.TryPeek(out _);
+    internal bool HasBatchWaiting => _loop.Deliveries.TryPeek(out DeliveryInOrder next) && next.Purge is null;
+
+    /// <summary>Knows the names of publishers and admins. The directory's own subscription has none.</summary>
+    internal DirectoryFollower? Directory { get; init; }
+
+    internal Action<TopicPurged, bool>? OnPurged { get; init; }
 
     /// <summary>Where the subscription began. Do not change it.</summary>
     public Cursor Start { get; }
@@ -221,6 +226,17 @@ public sealed class Subscription : ISubscription
 
             if (_loop.Deliveries.TryPeek(out DeliveryInOrder next))
             {
+                if (next.Purge is { } purge)
+                {
+                    await ForgetAsync(purge, cancellationToken).ConfigureAwait(false);
+                    continue;
+                }
+
+                if (Directory?.WhenNamed(next.Covered.Batch.Statement.Statement.Header.Publisher) is { IsCompleted: false } named)
+                {
+                    await named.WaitAsync(cancellationToken).ConfigureAwait(false);
+                }
+
                 (StreamId stream, Sequence sequence) = (next.Covered.Batch.Reference.Stream, next.Covered.Batch.Sequence);
                 if (!_reader.IsLeased(stream, sequence) && !await TryLeaseAsync(stream, sequence, cancellationToken).ConfigureAwait(false))
                 {
@@ -253,6 +269,21 @@ public sealed class Subscription : ISubscription
         }
 
         return false;
+    }
+
+    private async Task ForgetAsync(Purge purge, CancellationToken cancellationToken)
+    {
+        string? admin = purge.IsNews && Directory is { } directory
+            ? await directory.FindPurgerAsync(Topic, purge.Counter).WaitAsync(cancellationToken).ConfigureAwait(false)
+            : null;
+        lock (_gate)
+        {
+            _loop.Deliveries.TryRead(out _);
+            _reader.Forget(purge);
+        }
+
+        await (_cursor?.ForgetAsync(purge) ?? Task.CompletedTask).ConfigureAwait(false);
+        OnPurged?.Invoke(new TopicPurged(Topic, purge.Counter, purge.Streams) { Admin = admin }, purge.IsNews);
     }
 
     private Task<bool> TryLeaseAsync(StreamId stream, Sequence sequence, CancellationToken cancellationToken)

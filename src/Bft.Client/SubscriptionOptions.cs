@@ -75,6 +75,15 @@ public sealed record SubscriptionOptions
     public Action<SlotsSkipped>? OnSkipped { get; init; }
 
     /// <summary>
+    /// Is told of the streams that a purge has deleted, for an application that keeps positions or values of its own.
+    /// </summary>
+    /// <remarks>
+    /// The reading loop calls it between two batches, and delivers nothing of those streams afterwards. It is called at the start in
+    /// a topic that was ever purged, and may be called several times for one purge.
+    /// </remarks>
+    public Action<TopicPurged>? OnPurged { get; init; }
+
+    /// <summary>
     /// How many bytes are received ahead of the application. Beyond it, the subscription stops reading from the
     /// witness.
     /// </summary>

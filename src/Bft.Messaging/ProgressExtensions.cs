@@ -86,7 +86,7 @@ public static class ProgressExtensions
         MessageBus bus, string group, IEnumerable<Topic> topics, CancellationToken cancellationToken)
     {
         // Callers expect the client's refusal here, and not the PolicyException of a group.
-        bus.Client.ThrowIfUnreadable(GroupHistory.TopicOf(group));
+        await bus.Client.RequireReadableAsync(GroupHistory.TopicOf(group), cancellationToken).ConfigureAwait(false);
         GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
         return [.. topics.Where(topic => history.Log.Knows(GroupTopic.SubjectOf(topic)))];
     }

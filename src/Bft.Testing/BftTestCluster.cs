@@ -51,9 +51,9 @@ public sealed class BftTestCluster : IAsyncDisposable
 
     /// <summary>Returns the path of a client's key. Its journals and cursors are kept beside it.</summary>
     /// <exception cref="ArgumentException">The cluster has no such client.</exception>
-    public string KeyFileOf(string client) => _options.Clients.ToList().IndexOf(client) is >= 0 and int index
+    public string KeyFileOf(string client) => Names.IndexOf(client) is >= 0 and int index
         ? Path.Combine(_root, $"client-{index}", "identity.key")
-        : throw new ArgumentException($"The test cluster has no client '{client}'. It has {string.Join(", ", _options.Clients)}.", nameof(client));
+        : throw new ArgumentException($"The test cluster has no client '{client}'. It has {string.Join(", ", Names)}.", nameof(client));
 
     /// <summary>Returns the folder in which a witness stores messages. The index is from 0 to 3.</summary>
     public string DataDirectoryOf(int witness) => _witnesses[witness].Options.DataDirectory;
@@ -88,6 +88,8 @@ public sealed class BftTestCluster : IAsyncDisposable
         }
     }
 
+    private List<string> Names => [.. _options.Clients, .. _options.Organisations.Select(name => $"admin@{name}")];
+
     private T Keep<T>(T opened)
         where T : IAsyncDisposable
     {
@@ -109,6 +111,8 @@ public sealed class BftTestCluster : IAsyncDisposable
             .. _options.Clients.SelectMany(name => (string[])[Policy($"inbox/{name}", name), Policy($"reply/{name}", name)]),
             .. _options.Groups.Select(group => Policy($"group/{group}", "*")),
             .. _options.Topics];
+        cluster = cluster.WithOrganisations([.. _options.Organisations.Select(name => new Organisation(
+            name, [KeyGenerator.CreateSigningKey(KeyFileOf($"admin@{name}"))], [_options.Organisations.Count == 1 ? "*" : $"{name}/*"]))]);
         File.WriteAllText(ClusterFilePath, cluster.ToYaml() + string.Concat(topics.Select(line => $"  {line}\n")));
         _ = ClusterFile.Load(ClusterFilePath);
 

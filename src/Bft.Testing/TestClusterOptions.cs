@@ -14,6 +14,13 @@ public sealed record TestClusterOptions
     /// <summary>More entries for <c>topics</c> in cluster.yaml, one line each, such as <c>news: {publish: [alice], read: [bob]}</c>.</summary>
     public IReadOnlyList<string> Topics { get; init; } = [];
 
+    /// <summary>
+    /// Organisations for the directory, such as <c>acme</c>. Its admin is the client <c>admin@acme</c>, and it owns
+    /// <c>acme/*</c>. A single organisation owns all topics.
+    /// </summary>
+    /// <value>The default is none.</value>
+    public IReadOnlyList<string> Organisations { get; init; } = [];
+
     /// <summary>Receives the witnesses' log lines, on several threads.</summary>
     public Action<string>? Log { get; init; }
 }

@@ -40,6 +40,8 @@ internal sealed class CommitteeTracker : IDisposable
 
     public CommitteeView Current => _current;
 
+    public DirectoryFollower? Directory { get; set; }
+
     public long BytesTransferred
     {
         get
@@ -68,12 +70,12 @@ internal sealed class CommitteeTracker : IDisposable
             try
             {
                 T answer = await ask(view).ConfigureAwait(false);
-                if (Current == view)
+                if (Current.Session == view.Session)
                 {
                     return answer;
                 }
             }
-            catch (TooFewAnswersException) when (Current != view)
+            catch (TooFewAnswersException) when (Current.Session != view.Session)
             {
                 // The next committee is asked.
             }
@@ -114,7 +116,8 @@ internal sealed class CommitteeTracker : IDisposable
                 return $"{ClusterFile.ChainFileName} contradicts the changes of committee that this client has verified.";
             }
 
-            ClusterFile cluster = file.With(known);
+            // D9: once there are records, the witnesses say which organisations apply.
+            ClusterFile cluster = file.With(known).With(Current.Cluster.Directory.Digest == default ? file.Directory : Current.Cluster.Directory);
             if (_isDisposed || cluster.Witnesses.SequenceEqual(Current.Cluster.Witnesses))
             {
                 _current = Current with { Cluster = cluster };
@@ -128,6 +131,14 @@ internal sealed class CommitteeTracker : IDisposable
         _ = replaced?.CancelAsync();
         Learn(file.Committee);
         return null;
+    }
+
+    public void Use(ClusterDirectory directory)
+    {
+        lock (_gate)
+        {
+            _current = Current with { Cluster = Current.Cluster.With(directory) };
+        }
     }
 
     public void Dispose()
@@ -145,7 +156,12 @@ internal sealed class CommitteeTracker : IDisposable
     private CommitteeView ViewOf(ClusterFile file, Committee committee)
     {
         ClusterFile cluster = committee == file.Committee ? file : file.With(committee);
-        SessionOpener session = new(committee.Cluster, _identity) { Committee = committee, OnLearned = Learn };
+        SessionOpener session = new(committee.Cluster, _identity)
+        {
+            Committee = committee,
+            OnLearned = Learn,
+            OnDirectory = (witness, digest) => Directory?.OnShown(witness, digest),
+        };
         return new CommitteeView(cluster, session, [.. cluster.Witnesses.Select(ConnectionTo)], _replaced.Token);
     }
 

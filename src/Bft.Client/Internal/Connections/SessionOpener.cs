@@ -25,6 +25,9 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
     /// <summary>Is told of a verified later committee that a witness shows.</summary>
     public Action<Committee>? OnLearned { get; init; }
 
+    /// <summary>D9: is told which directory a witness says that it has.</summary>
+    public Action<WitnessIndex, Digest>? OnDirectory { get; init; }
+
     /// <summary>The witness lets this key open no more calls, until others end.</summary>
     public static bool IsFull(Exception error) => error is RpcException refused && refused.Trailers.Get(StatusTrailers.OpenMax) is not null;
 

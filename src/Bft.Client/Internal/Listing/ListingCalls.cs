@@ -13,42 +13,12 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public async Task<IReadOnlyList<ListingFrame>> AskAsync(QueryFrame query, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        List<ListingFrame> listings = [];
-        List<Answer> failures = [];
-        await foreach (Task<Answer> call in Task.WhenEach(connections.Select(one => AskAsync(one, query, enough.Token))).ConfigureAwait(false))
-        {
-            if (call.IsCanceled)
-            {
-                continue;
-            }
-
-            Answer answer = await call.ConfigureAwait(false);
-            if (answer.Listing is null)
-            {
-                failures.Add(answer);
-                continue;
-            }
-
-            listings.Add(answer.Listing);
-            if (listings.Count == size.Responsive)
-            {
-                enough.CancelAfter(Grace);
-            }
-        }
-
-        cancellationToken.ThrowIfCancellationRequested();
-        return listings.Count >= size.Responsive
-            ? listings
-            : throw new TooFewAnswersException(
-                $"Only {listings.Count} of {size.Count} witnesses answered, and {size.Responsive} are needed. "
-                + string.Join(' ', failures.OrderBy(failure => failure.Witness.Value)
-                    .Select(failure => $"Witness {failure.Witness}: {failure.Problem!.TrimEnd('.')}.")),
-                listings.Count,
-                failures.Count(failure => failure.IsRefusal) >= size.OneCorrect);
+        List<WitnessAnswer<ListingFrame>> answers = await QuorumCalls
+            .AskAsync(connections, size, (one, enough) => AskAsync(one, query, enough), Grace, cancellationToken).ConfigureAwait(false);
+        return [.. answers.Select(answer => answer.Value!)];
     }
 
-    private async Task<Answer> AskAsync(WitnessConnection connection, QueryFrame query, CancellationToken cancellationToken)
+    private async Task<WitnessAnswer<ListingFrame>> AskAsync(WitnessConnection connection, QueryFrame query, CancellationToken cancellationToken)
     {
         ListingFrame? listing = null;
         (string? problem, bool isRefusal) = await Question.AskAsync(
@@ -66,7 +36,7 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
                 }
             },
             cancellationToken).ConfigureAwait(false);
-        return new Answer(connection.Witness, listing, problem, isRefusal);
+        return new WitnessAnswer<ListingFrame>(connection.Witness, listing, problem, isRefusal);
     }
 
     private async Task<ListingFrame?> ReadAsync(Route route, QueryFrame query, CancellationToken cancellationToken)
@@ -88,6 +58,4 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
 
         return null;
     }
-
-    private sealed record Answer(WitnessIndex Witness, ListingFrame? Listing, string? Problem, bool IsRefusal);
 }

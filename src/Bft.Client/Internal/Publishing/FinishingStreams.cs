@@ -117,9 +117,11 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
     }
 
     /// <summary>Gives all bodies back.</summary>
-    public void End()
+    public void End() => GiveUp(_ => true);
+
+    public void GiveUp(Func<Incarnation, bool> isGone)
     {
-        foreach (FinishingStream stream in _streams.Values.ToArray())
+        foreach (FinishingStream stream in _streams.Values.Where(stream => isGone(stream.Role.Header.Incarnation)).ToArray())
         {
             Remove(stream);
         }

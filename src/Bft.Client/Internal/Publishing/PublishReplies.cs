@@ -14,6 +14,9 @@ internal abstract record VerifiedReply;
 
 internal sealed record AcksReply(VerifiedAck[] Acks) : VerifiedReply;
 
+/// <summary>X5: the witness says that it has purged the topic up to this counter.</summary>
+internal sealed record PurgeReply(ulong Counter) : VerifiedReply;
+
 internal sealed record CertificateReply(VerifiedCertificate Certificate) : VerifiedReply;
 
 internal sealed record RefusalReply(CheckedRefusal Refusal) : VerifiedReply;
@@ -84,6 +87,8 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
             case GrantFrame grant:
                 _ = QuorumCertificate.TryParse(grant.Certificate.Span, out QuorumCertificate? released);
                 return new GrantReply(grant.Nonce, grant.IsGranted, released, OfferOf(grant.Offer));
+            case PurgeFrame purge when purge.Topic == topic:
+                return new PurgeReply(purge.Counter);
             case BodyFrame body:
                 return new BodyReply(body);
             case AcksFrame or CertifiedFrame or TipFrame or RefusalFrame or StandingFrame or MalformedFrame:

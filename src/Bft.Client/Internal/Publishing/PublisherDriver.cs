@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Certifying;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Publishing;
@@ -111,6 +112,7 @@ internal sealed partial class PublisherDriver
         _role?.OnCommittee(next);
         _recovery.OnCommittee(next);
         _claims = NewClaims();
+        _purges = new PurgeClaims();
     }
 
     /// <summary>A session with the witness is open.</summary>
@@ -145,7 +147,7 @@ internal sealed partial class PublisherDriver
         if (_committee.CountIn(_notAdmitting) >= _committee.Size.OneCorrect)
         {
             EndWith(otherCluster is null
-                ? new PublishRefusedException(RefusalReason.NotAllowed, _topic, "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml.")
+                ? new PublishRefusedException(RefusalReason.NotAllowed, _topic, "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml, or to the directory.")
                 : new PublishRefusedException(RefusalReason.OtherCluster, _topic, $"the witnesses belong to another cluster. {otherCluster}"));
         }
     }
@@ -184,6 +186,9 @@ internal sealed partial class PublisherDriver
             case GrantReply grant:
                 _claims?.OnGrant(witness, grant);
                 TryOpen();
+                break;
+            case PurgeReply purge:
+                OnPurge(witness, purge.Counter);
                 break;
             case BodyReply body:
                 _recovery.OnBody(body.Body);
@@ -525,7 +530,7 @@ internal sealed partial class PublisherDriver
         }
 
         _recovery.Leave(old, _covered);
-        Begin($"The witnesses refused the previous session ({reason}).");
+        Begin(_recovery.IsPurged(old.Header.Incarnation) ? PublisherRecovery.Purged : $"The witnesses refused the previous session ({reason}).");
         foreach ((VerifiedBatch batch, object? ticket) in again)
         {
             // Each is in flight until it is signed anew: a key that fails meanwhile leaves nobody waiting.

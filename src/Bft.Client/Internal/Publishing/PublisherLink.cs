@@ -96,6 +96,11 @@ internal sealed class PublisherLink(WitnessConnection connection, SessionOpener 
         while (await replies.MoveNext(cancellationToken).ConfigureAwait(false))
         {
             IPublishReply frame = replies.Current;
+            if (frame is DirectoryFrame shown)
+            {
+                session.OnDirectory?.Invoke(Witness, shown.Digest);
+            }
+
             VerifiedReply? reply = verifier.Verify(frame);
             long cost = verifier.TakeCost(frame);
             if (reply is StandingReply && Volatile.Read(ref _inquiries) > 0)

@@ -19,6 +19,8 @@ internal sealed class PublisherRecovery
         "The witnesses have none of the batches that this publisher's journal shows as certified, so the cluster's data "
         + "was reset or lost. Publishing goes on in a new stream. The earlier messages are gone.";
 
+    public const string Purged = "The topic was purged, so publishing goes on in a new stream.";
+
     private readonly Topic _topic;
     private readonly ISigner _signer;
     private readonly PublisherPatience _patience;
@@ -32,6 +34,8 @@ internal sealed class PublisherRecovery
     private readonly int[] _questions; // to each witness, on this call, that it did not answer yet
     private WitnessSet _connected;
     private bool _isClusterReset;
+    private bool _isJournalPurged;
+    private ulong? _purgedUpTo;
     private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
 
     public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
@@ -79,6 +83,16 @@ internal sealed class PublisherRecovery
     public bool AwaitsStanding(WitnessIndex witness) => _questions[witness.Value] > 0;
 
     public StreamHeader HeaderOf(Incarnation incarnation) => new(_committee.Cluster, _signer.PublicKey, _topic, incarnation);
+
+    public bool IsPurged(Incarnation incarnation) => incarnation.Counter <= _purgedUpTo;
+
+    /// <summary>X5: no stream up to this counter is continued, finished or linked to.</summary>
+    public void OnPurged(ulong counter)
+    {
+        _purgedUpTo = Math.Max(counter, _purgedUpTo ?? 0);
+        _linkTarget = _linkTarget is { } target && IsPurged(target.Header.Incarnation) ? null : _linkTarget;
+        _finishing.GiveUp(IsPurged);
+    }
 
     public void OnConnected(WitnessIndex witness)
     {
@@ -163,6 +177,12 @@ internal sealed class PublisherRecovery
     public IReadOnlyList<VerifiedBatch> TakeHeldBack(long nowMs)
     {
         _inquiry.CounterMax = (ulong)nowMs + Incarnation.AheadMax;
+        if (_journal?.Incarnation is { } own && IsPurged(own))
+        {
+            _isJournalPurged = true;
+            return SetJournalAside();
+        }
+
         if (_journal?.Incarnation is not { } last || _inquiry.Highest >= last)
         {
             return [];
@@ -177,6 +197,11 @@ internal sealed class PublisherRecovery
         }
 
         _above = _isClusterReset ? last : default;
+        return SetJournalAside();
+    }
+
+    private IReadOnlyList<VerifiedBatch> SetJournalAside()
+    {
 
         IReadOnlyList<VerifiedBatch> heldBack = _restored?.Uncovered ?? [];
         (_journal, _restored) = (null, null);
@@ -189,6 +214,7 @@ internal sealed class PublisherRecovery
         Planted.Is("sequence-reused") && _restored is not null ? null :
 #endif
         _isClusterReset ? ClusterReset
+        : _isJournalPurged ? Purged
         : _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
         : _journal.Incarnation is not { } incarnation || _restored is not { } restored
             ? "The journal has no session to resume."
@@ -226,7 +252,7 @@ internal sealed class PublisherRecovery
         }
 
         Ancestor link = default;
-        if (followed is { Certificate: { } target } linked)
+        if (followed is { Certificate: { } target } linked && !IsPurged(linked.Header.Incarnation))
         {
             link = Ancestor.Link(linked.Header.Incarnation, target.Batch.Sequence, target.Batch.Digest);
             _linkTarget = linked;
@@ -237,6 +263,7 @@ internal sealed class PublisherRecovery
         }
 
         Incarnation known = _journal?.Incarnation ?? _above;
+        known = IsPurged(known) ? new Incarnation(_purgedUpTo!.Value, 0) : known;
         return (_inquiry.Highest > known ? _inquiry.Highest : known, link);
     }
 
@@ -247,7 +274,7 @@ internal sealed class PublisherRecovery
         _restored = null;
         foreach (ShownStream shown in _inquiry.Shown)
         {
-            if (shown.Header.Id == current || _finishing.Has(shown.Header.Incarnation))
+            if (shown.Header.Id == current || _finishing.Has(shown.Header.Incarnation) || IsPurged(shown.Header.Incarnation))
             {
                 continue;
             }

@@ -58,6 +58,9 @@ internal sealed class CursorFile : IDisposable
     public Task TryCommitAsync(IReadOnlyList<KeyValuePair<StreamId, CursorPosition>> positions) =>
         TryWriteAsync(() => Store.CommitAll(positions), isLast: false, CancellationToken.None);
 
+    /// <inheritdoc cref="CursorStore.Forget"/>
+    public Task ForgetAsync(Purge purge) => TryWriteAsync(() => Store.Forget(purge), isLast: false, CancellationToken.None);
+
     /// <inheritdoc cref="CursorStore.Close"/>
     public Task CloseAsync(IReadOnlyDictionary<StreamId, Sequence> delivered, (StreamId Stream, CursorPosition Seen)? unfinished = null) =>
         TryWriteAsync(() => Store.Close(delivered, unfinished), isLast: true, CancellationToken.None);

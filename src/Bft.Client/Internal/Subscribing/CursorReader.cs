@@ -16,6 +16,15 @@ internal sealed class CursorReader(CursorStore? store, Cursor start)
 
     public bool IsLeased(StreamId stream, Sequence sequence) => store?.IsLeased(stream, sequence) ?? true;
 
+    public void Forget(Purge purge)
+    {
+        foreach (StreamId stream in purge.Streams)
+        {
+            _delivered.Remove(stream);
+            _start.Forget(stream);
+        }
+    }
+
     /// <summary>This slot is about to be leased. If the subscription ends before it is taken, the lease is taken back.</summary>
     public void OnLeasing(StreamId stream, Sequence sequence) => _delivered.TryAdd(stream, sequence);
 

@@ -25,6 +25,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>No stream has this id: its lease says that the cursor was begun, though there was no stream yet.</summary>
     private static StreamId Begun => default;
 
+    /// <summary>No stream has this id either. Its lease is the counter up to which the topic is purged (X6).</summary>
+    private static StreamId Purged { get; } = new(Sha256.Hash("bft.purged"u8));
+
     private readonly SortedDictionary<StreamId, Sequence> _leases = []; // one entry per stream of the topic, as the cursor
     private readonly SortedDictionary<StreamId, Sequence> _found;
     private readonly Journal _journal;
@@ -45,6 +48,12 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
 
     /// <summary>No earlier run used it.</summary>
     public bool IsNew { get; }
+
+    /// <summary>The counter of the last purge that an earlier run has seen, or 0.</summary>
+    public ulong PurgedUpTo => _found.GetValueOrDefault(Purged).Value;
+
+    /// <summary>The streams in which an earlier run has a lease.</summary>
+    public IEnumerable<StreamId> FoundStreams => _found.Keys.Except([Begun, Purged]);
 
     /// <param name="disk">Its directory, used by nobody else.</param>
     /// <param name="newId">Random, for a journal that is new.</param>
@@ -88,6 +97,30 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
 
         Append(Begun, Sequence.Zero);
         Flush();
+    }
+
+    /// <summary>
+    /// X6: forgets purged streams. The counter is durable first, so that no later run takes them for new ones.
+    /// </summary>
+    public void Forget(Purge purge)
+    {
+        if (purge.Counter > _leases.GetValueOrDefault(Purged).Value)
+        {
+            Append(Purged, new Sequence(purge.Counter));
+            Flush();
+        }
+
+        int before = _leases.Count + Cursor.Positions.Count;
+        foreach (StreamId stream in purge.Streams)
+        {
+            _leases.Remove(stream);
+            Cursor.Forget(stream);
+        }
+
+        if (_leases.Count + Cursor.Positions.Count < before)
+        {
+            Compact();
+        }
     }
 
     /// <summary>Makes durable that slots up to some way beyond this one may be delivered.</summary>

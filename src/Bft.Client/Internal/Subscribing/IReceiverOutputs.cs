@@ -28,6 +28,11 @@ internal interface IReceiverOutputs
     /// <summary>R1, R4: nothing is delivered any more.</summary>
     void Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence);
 
+    /// <summary>X6: nothing more is delivered of some streams, and their positions can go.</summary>
+    void Purged(Purge purge)
+    {
+    }
+
     /// <summary>f + 1 witnesses do not let the client read: a correct one does not.</summary>
     void Refused(string why);
 

@@ -19,11 +19,14 @@ internal sealed class ReadingEnd
 
     public bool IsReached => _behind.Count == 0;
 
+    /// <summary>X6: a link to a stream up to this counter counts as delivered.</summary>
+    public ulong? PurgedUpTo { get; set; }
+
     /// <summary>Returns whether the batch is to be delivered.</summary>
     public bool Admit(BatchStatement batch)
     {
         StreamHeader stream = batch.Header;
-        if (batch.Ancestor is { Kind: AncestorKind.Link } link
+        if (batch.Ancestor is { Kind: AncestorKind.Link } link && !(link.Incarnation.Counter <= PurgedUpTo)
             && new StreamHeader(stream.Cluster, stream.Publisher, stream.Topic, link.Incarnation).Id is var target
             && _end.PositionOf(target).Next <= link.Sequence && _start.PositionOf(target).Next <= link.Sequence)
         {

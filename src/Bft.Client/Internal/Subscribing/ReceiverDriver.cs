@@ -51,6 +51,7 @@ internal sealed partial class ReceiverDriver
     private readonly WatchedWitnesses _watched;
     private readonly ReceiverEffects _effects = new();
     private readonly FullWitnesses _full;
+    private readonly PurgeWatch _purges;
     private readonly Func<StreamId, bool> _isWithheld;
     private ReceiverRole? _role;
     private LatestTips? _latest;
@@ -92,6 +93,13 @@ internal sealed partial class ReceiverDriver
         _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs, speeds);
         _turn = new ServingTurn(_serving, speeds, committee.Size.Count);
         _search = previous?._search ?? (options.IsEndSearch ? new EndSearch(2 * (long)options.SilenceMax.TotalMilliseconds) : null);
+        _purges = new PurgeWatch(committee, topic, outputs)
+        {
+            Counter = previous?._purges.Counter ?? cursor?.PurgedUpTo ?? 0,
+            Reported = previous?._purges.Reported ?? cursor?.PurgedUpTo ?? 0,
+            WasReading = previous?._purges.WasReading ?? cursor is { IsNew: false },
+            Awaited = [.. options.Until?.Positions.Keys ?? [], .. cursor?.FoundStreams ?? []],
+        };
         int places = _search is null ? committee.Size.Responsive : committee.Size.Count;
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);
         if (_search is not null || (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null))
@@ -206,6 +214,11 @@ internal sealed partial class ReceiverDriver
             case TipFrame tip when QuorumCertificate.TryParse(tip.Certificate.Span, out QuorumCertificate? shown) && _role?.Follows(shown.Batch.Stream) == true:
                 _tips.OnTip(from, shown, _role, _effects);
                 break;
+            case PurgeFrame answer when answer.Topic == _topic && _role is not null:
+                _purges.OnClaim(from, answer.Counter, beginsList: false);
+                _purges.Apply(_role, _nowMs, _effects);
+                _purges.OnAnswer(from, answer, _role, _effects);
+                break;
             case FetchFrame fetch:
                 _role?.OnHandOverFetch(from, fetch.Stream, fetch.From, fetch.To, _effects);
                 break;
@@ -253,6 +266,8 @@ internal sealed partial class ReceiverDriver
             return;
         }
 
+        _purges.Apply(_role, nowMs, _effects);
+        _purges.OnTick(_role, nowMs);
         OnConfirmationTick();
         _tips.OnTick(_role, _effects);
         bool isReading = IsReading();
@@ -320,6 +335,18 @@ internal sealed partial class ReceiverDriver
                 break;
             case { Frame: HeartbeatFrame { CountedStoreBytes: { } storeBytes } }:
                 _turn.OnStoreWait(storeBytes, _nowMs);
+                break;
+            case { Frame: PurgeFrame purge } when purge.Topic == _topic:
+                _purges.OnClaim(received.From, purge.Counter, beginsList: received.Channel == SubscriptionChannel.Tips);
+                if (_role is not null)
+                {
+                    _purges.Apply(_role, _nowMs, _effects);
+                }
+
+                break;
+            case { Frame: EndFrame { Reason: EndReason.Purged } }:
+                _purges.WasReading = true;
+                Close(link, reason: null);
                 break;
             case { Frame: EndFrame end }:
                 Close(link, $"The witness ended the subscription ({end.Reason}): {PlainText.Escape(end.Text)}");
@@ -396,7 +423,7 @@ internal sealed partial class ReceiverDriver
             _outputs.Refused(OtherClusterException.Describes(why)
                 ? $"the witnesses belong to another cluster. {why}"
                 : $"the witnesses do not allow this key to read: {why.TrimEnd('.')}. Add the key under "
-                    + "clients and topics in every witness's cluster.yaml.");
+                    + "clients and topics in every witness's cluster.yaml, or ask an admin of the directory.");
         }
     }
 

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Wire;
 using Bft.Wire.Dialing;
@@ -85,6 +86,11 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
         await loop.PostAsync(OnOpened, cancellationToken).ConfigureAwait(false);
         while (await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false))
         {
+            if (call.ResponseStream.Current is DirectoryFrame shown && start.Topic != ClusterDirectory.Topic)
+            {
+                session.OnDirectory?.Invoke(Witness, shown.Digest);
+            }
+
             ReceivedFrame received = _validator.Read(Witness, channel, call.ResponseStream.Current);
             try
             {

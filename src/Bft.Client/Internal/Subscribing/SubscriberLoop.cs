@@ -14,8 +14,8 @@ namespace Bft.Client;
 /// <summary>One thing that happened to a subscription, for its driver to decide about.</summary>
 internal delegate void ReceiverInput(ReceiverDriver driver);
 
-/// <summary>A batch on its way to the application.</summary>
-internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPossibleRepeat);
+/// <summary>A batch on its way to the application, or a purge in its place among the batches.</summary>
+internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null);
 
 /// <summary>Owns a subscription's driver: one task feeds it and does what it decides. Everything else talks to it through a bounded channel.</summary>
 internal sealed class SubscriberLoop : IReceiverOutputs
@@ -178,6 +178,17 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         }
 
         _deliveries.Writer.TryWrite(new DeliveryInOrder(covered, isPossibleRepeat));
+    }
+
+    void IReceiverOutputs.Purged(Purge purge)
+    {
+        _deliveries.Writer.TryWrite(new DeliveryInOrder(default!, false, purge));
+        foreach (StreamId stream in purge.Streams)
+        {
+            _until?.OnPassed(stream, new Sequence(Sequence.MaxValue));
+        }
+
+        _until?.PurgedUpTo = purge.Counter;
     }
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _end = new ForkException(_topic, fork, evidence);

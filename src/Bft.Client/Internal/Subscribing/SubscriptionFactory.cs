@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -36,6 +37,15 @@ internal static class SubscriptionFactory
             return new Subscription(topic, view.Committee.Limits, loop, cursor, start, ending, running, onDisposed)
             {
                 End = options.Until,
+                Directory = topic == ClusterDirectory.Topic ? null : committees.Directory,
+                OnPurged = (purge, isNews) =>
+                {
+                    options.OnPurged?.Invoke(purge);
+                    if (isNews && options is { IsTailSearch: false, ExpectsGaps: false })
+                    {
+                        notify(purge);
+                    }
+                },
                 UnconfirmedTips = options.UnconfirmedTips,
             };
         }

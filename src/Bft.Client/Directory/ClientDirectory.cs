@@ -1,0 +1,217 @@
+using System.Diagnostics;
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>What a change of the directory has done.</summary>
+/// <param name="Changes">The entries that were published. There are none if everything was as asked already.</param>
+/// <param name="Purged">The topics whose messages were deleted, with their figures from just before.</param>
+/// <param name="Pending">The witnesses, at most f, that have not confirmed the change. They apply it when they catch up.</param>
+public sealed record DirectoryResult(IReadOnlyList<DirectoryEntry> Changes, IReadOnlyList<TopicInfo> Purged, IReadOnlyList<WitnessIndex> Pending);
+
+/// <summary>Reads and changes the cluster's directory. <c>BftClient.Cluster</c> shows what the client knows of it.</summary>
+public sealed class ClientDirectory
+{
+    /// <summary>A witness that lags would refuse a new client, so a change waits this long for the last ones too.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
+
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ConfirmationMax = TimeSpan.FromSeconds(60);
+
+    private readonly BftClient _client;
+
+    internal ClientDirectory(BftClient client) => _client = client;
+
+    private DirectoryFollower Follower => _client.Committees.Directory!;
+
+    /// <summary>Reads all changes that were complete before this call, and returns the client's settings with them.</summary>
+    /// <remarks>A client follows the directory by itself while it publishes or reads, and whenever it seems to lack a right.</remarks>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public async Task<ClusterFile> RefreshAsync(CancellationToken cancellationToken = default)
+    {
+        await Follower.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        return _client.Cluster;
+    }
+
+    /// <summary>
+    /// Returns whether the client's settings meet a condition. Before it says no, it reads the directory, if there is
+    /// one.
+    /// </summary>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses could be reached, so the answer is unknown.</exception>
+    public async ValueTask<bool> CheckAsync(Func<ClusterFile, bool> condition, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(condition);
+        try
+        {
+            return condition(_client.Cluster) || (Follower.IsUsed && condition(await RefreshAsync(cancellationToken).ConfigureAwait(false)));
+        }
+        catch (TooFewAnswersException refused) when (refused.IsRefusal)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Returns everything that was ever published to the directory, in the order of the times that the signers claim.
+    /// </summary>
+    /// <inheritdoc cref="RefreshAsync" path="/exception"/>
+    public async Task<IReadOnlyList<DirectoryEvent>> ReadLogAsync(CancellationToken cancellationToken = default)
+    {
+        List<DirectoryEvent> events = [];
+        ClusterFile cluster = await RefreshAsync(cancellationToken).ConfigureAwait(false);
+        ClusterDirectory now = await ReadAsync(cluster.Directory.Ownership, events.AddRange, cancellationToken).ConfigureAwait(false);
+        return [.. events.Select(now.Judge).OrderBy(one => one.Time)];
+    }
+
+    /// <summary>
+    /// Returns the directory as it would be if a former admin were still listed, so that its entries can be published
+    /// again.
+    /// </summary>
+    /// <inheritdoc cref="RefreshAsync" path="/exception"/>
+    public async Task<ClusterDirectory> ReadTrustingAsync(PublicKey formerAdmin, string organisation, CancellationToken cancellationToken = default)
+    {
+        IEnumerable<Organisation> all = (await RefreshAsync(cancellationToken).ConfigureAwait(false)).Directory.Organisations;
+        Ownership trusting = new([.. all.Select(one => one.Name == organisation ? one with { Admins = [.. one.Admins.Union([formerAdmin])] } : one)]);
+        return await ReadAsync(trusting, null, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Begins a change of the present directory.</summary>
+    /// <exception cref="DirectoryException">The client's key is no admin.</exception>
+    /// <inheritdoc cref="RefreshAsync" path="/exception"/>
+    public async Task<DirectoryEdit> EditAsync(CancellationToken cancellationToken = default) =>
+        new(await RefreshAsync(cancellationToken).ConfigureAwait(false), _client.Identity, Ed25519.Instance);
+
+    /// <summary>
+    /// Checks an edit against the organisation's limits, and returns the topics whose messages it would delete.
+    /// </summary>
+    /// <exception cref="DirectoryException">The edit exceeds a limit.</exception>
+    /// <inheritdoc cref="RefreshAsync" path="/exception"/>
+    public async Task<IReadOnlyList<TopicInfo>> PreviewAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(edit);
+        _ = edit.ToRecords();
+        List<TopicInfo> topics = [];
+        foreach (PurgeRequest purge in edit.Purges)
+        {
+            bool isPrefix = purge.Pattern.EndsWith('*');
+            string? after = null;
+            do
+            {
+                TopicPage page = await _client
+                    .GetTopicsAsync(purge.Pattern.TrimEnd('*'), after, isPrefix ? BftClient.TopicsPerPageMax : 1, cancellationToken).ConfigureAwait(false);
+                topics.AddRange(page.Topics.Where(one => TopicPatterns.Covers(purge.Pattern, one.Topic.Name)
+                    && edit.Cluster.Directory.OwnerOf(one.Topic) == edit.Organisation && purge.Includes(one.Topic)));
+                after = isPrefix ? page.Next : null;
+            }
+            while (after is not null);
+        }
+
+        return [.. topics.DistinctBy(one => one.Topic)];
+    }
+
+    /// <summary>Makes one change. It is <see cref="EditAsync"/> followed by <see cref="ApplyAsync"/>.</summary>
+    /// <inheritdoc cref="ApplyAsync" path="/exception"/>
+    public async Task<DirectoryResult> ChangeAsync(Action<DirectoryEdit> change, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(change);
+        DirectoryEdit edit = await EditAsync(cancellationToken).ConfigureAwait(false);
+        change(edit);
+        return await ApplyAsync(edit, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Publishes an edit, and waits until n − f witnesses enforce it. After a failure or cancellation, part of it may
+    /// apply.
+    /// </summary>
+    /// <exception cref="DirectoryException">The edit is refused, or another admin's change has won over it.</exception>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses confirmed it within a minute.</exception>
+    public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(edit);
+        WitnessIndex[] pending = await PublishAsync(edit, edit.ToRecords(), cancellationToken).ConfigureAwait(false);
+        if (edit.WhyLost(_client.Cluster.Directory) is { } lost)
+        {
+            throw new DirectoryException(lost);
+        }
+
+        // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
+        IReadOnlyList<TopicInfo> purged = await PreviewAsync(edit, cancellationToken).ConfigureAwait(false);
+        List<DirectoryRecord> purges = [];
+        foreach (Topic[] topics in purged.Select(one => one.Topic).Union(edit.NamedPurges).Chunk(DirectoryQuestion.TopicsMax))
+        {
+            DirectoryAnswer[] answers = [.. (await AskAsync(edit, new([], topics), [], cancellationToken).ConfigureAwait(false)).Select(one => one.Value!.Answer)];
+            purges.AddRange(topics.Select((topic, place) =>
+                new DirectoryRecord(new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(place, answers, _client.Cluster.Committee.Size))));
+        }
+
+        pending = purges.Count == 0 ? pending : await PublishAsync(edit, [.. purges], cancellationToken).ConfigureAwait(false);
+        return new DirectoryResult([.. edit.Changes], purged, pending);
+    }
+
+    private async Task<ClusterDirectory> ReadAsync(Ownership ownership, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
+    {
+        DirectoryCopy copy = new(_client.Cluster.Committee, ownership);
+        _ = ownership.Organisations.Count == 0 || await Follower.ReadAsync(copy, onEvents, cancellationToken).ConfigureAwait(false);
+        return copy.State.Evaluate();
+    }
+
+    /// <summary>
+    /// D6: waits for all that the admin has read, because a change that seemed needless may rest on an unfinished one.
+    /// </summary>
+    private async Task<WitnessIndex[]> PublishAsync(DirectoryEdit edit, DirectoryRecord[] records, CancellationToken cancellationToken)
+    {
+        List<Slot> own = [];
+        if (records.Length > 0)
+        {
+            // A journal would publish an abandoned change at the next command, whenever that is.
+            Publisher publisher = await _client
+                .OpenPublisherAsync(ClusterDirectory.Topic, new PublisherOptions { KeepJournal = false }, cancellationToken).ConfigureAwait(false);
+            await using (((IAsyncDisposable)publisher).ConfigureAwait(false))
+            {
+                foreach (List<DirectoryRecord> part in edit.Pack(records))
+                {
+                    DirectoryChange change = new(edit.Organisation.Name, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), part);
+                    Message message = new(change.Sign(edit.Cluster.Committee.Cluster, _client.Committees.Current.Session.Signer));
+                    MessagePosition at = (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
+                    own.Add(new Slot(at.Stream, at.Sequence));
+                }
+            }
+        }
+
+        IEnumerable<WitnessIndex> pending = [];
+        foreach (Slot[] tips in own.Concat(Follower.Tips).Chunk(DirectoryQuestion.TipsMax))
+        {
+            List<WitnessAnswer<DirectoryReport>> confirmed = await AskAsync(edit, new(tips, []), records, cancellationToken).ConfigureAwait(false);
+            pending = pending.Union(_client.Cluster.Committee.Members.Except(confirmed.Select(one => one.Witness)));
+        }
+
+        await (own.Count == 0 ? Task.CompletedTask : Follower.RefreshAsync(cancellationToken, hasPublished: true)).ConfigureAwait(false);
+        return [.. pending];
+    }
+
+    private async Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
+        DirectoryEdit edit, DirectoryQuestion question, DirectoryRecord[] records, CancellationToken cancellationToken)
+    {
+        long begun = Stopwatch.GetTimestamp();
+        bool IsLate() => Stopwatch.GetElapsedTime(begun) > ConfirmationMax;
+        string? WhyNot(DirectoryAnswer answer) =>
+            !answer.Allows(edit.Admin, records) ? "The organisations in its cluster.yaml do not allow this change."
+            : !answer.HasApplied && IsLate() ? "It has not applied the change yet."
+            : null;
+        while (true)
+        {
+            try
+            {
+                return await DirectoryCalls.AskAsync(_client.Committees, question, Grace, cancellationToken, WhyNot).ConfigureAwait(false);
+            }
+            catch (TooFewAnswersException failure) when (!failure.IsRefusal && !IsLate())
+            {
+                await Task.Delay(RetryPause, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Wire.Frames;
+using Grpc.Core;
+
+namespace Bft.Client;
+
+internal sealed record DirectoryReport(Digest Digest, DirectoryAnswer Answer);
+
+/// <summary>D9: asks the witnesses about their directories.</summary>
+internal static class DirectoryCalls
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>
+    /// Returns the reports of at least n − f members. With <paramref name="whyNot"/>, each is asked until it has
+    /// applied the tips.
+    /// </summary>
+    /// <exception cref="TooFewAnswersException">Fewer witnesses answered.</exception>
+    public static Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
+        CommitteeTracker committees, DirectoryQuestion question, TimeSpan grace, CancellationToken cancellationToken,
+        Func<DirectoryAnswer, string?>? whyNot = null) =>
+        committees.AskAsync(view => QuorumCalls.AskAsync(
+            view.Connections,
+            view.Committee.Size,
+            async (connection, enough) =>
+            {
+                while (true)
+                {
+                    WitnessAnswer<DirectoryReport> answer = await AskAsync(connection, view.Session, question, enough).ConfigureAwait(false);
+                    string? problem = answer.Value is null ? null : whyNot?.Invoke(answer.Value.Answer);
+                    if (whyNot is null || problem is not null || answer.Value is not { Answer.HasApplied: false })
+                    {
+                        return problem is null ? answer : answer with { Value = null, Problem = problem };
+                    }
+
+                    await Task.Delay(Pause, enough).ConfigureAwait(false);
+                }
+            },
+            grace,
+            cancellationToken));
+
+    private static async Task<WitnessAnswer<DirectoryReport>> AskAsync(
+        WitnessConnection connection, SessionOpener session, DirectoryQuestion question, CancellationToken cancellationToken)
+    {
+        DirectoryReport? report = null;
+        (string? problem, bool isRefusal) = await Question.AskAsync(
+            connection,
+            async (route, limit) =>
+            {
+                try
+                {
+                    report = await ReadAsync(route, session, question, limit).ConfigureAwait(false);
+                }
+                catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
+                {
+                    report = new DirectoryReport(default, new DirectoryAnswer(false, [], Ownership.None));
+                }
+
+                return report is null ? "The witness's answer about the directory is malformed." : null;
+            },
+            cancellationToken).ConfigureAwait(false);
+        return new WitnessAnswer<DirectoryReport>(connection.Witness, report, problem, isRefusal);
+    }
+
+    private static async Task<DirectoryReport?> ReadAsync(Route route, SessionOpener session, DirectoryQuestion question, CancellationToken limit)
+    {
+        using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Directory(new CallOptions(cancellationToken: limit));
+        await session.OpenAsync(call, route, limit).ConfigureAwait(false);
+        await call.RequestStream.WriteAsync(new DirectoryFrame(default, question.Encode()), limit).ConfigureAwait(false);
+        await call.RequestStream.CompleteAsync().ConfigureAwait(false);
+        return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) && call.ResponseStream.Current is DirectoryFrame frame
+            && DirectoryAnswer.Parse(frame.Message.Span) is { } answer
+            ? new DirectoryReport(frame.Digest, answer)
+            : null;
+    }
+}

@@ -1,0 +1,237 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>
+/// D9: keeps a client's copy of the directory current. It has no call of its own open: the witnesses announce each
+/// change on the client's other calls. Thread-safe.
+/// </summary>
+#pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
+internal sealed class DirectoryFollower
+#pragma warning restore CA1001
+{
+    /// <summary>
+    /// A witness whose announcement brought nothing is not believed again for a time that doubles up to this.
+    /// </summary>
+    private const long PauseMaxMs = 30_000;
+
+    /// <summary>A reader waits at most this long for the name of a publisher.</summary>
+    private static readonly TimeSpan NameWaitMax = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan ReadingPause = TimeSpan.FromMilliseconds(100);
+
+    private readonly BftClient _client;
+    private readonly string? _path;
+    private readonly CancellationToken _disposed;
+    private readonly Lock _gate = new();
+    private readonly SemaphoreSlim _turn = new(1);
+    private readonly Dictionary<WitnessIndex, Announcer> _announcers = []; // bound: the witnesses
+    private DirectoryCopy _copy;
+    private Task _following = Task.CompletedTask;
+    private TaskCompletionSource? _next; // completes when what is announced by now has been read
+    private volatile Task _caughtUp = Task.CompletedTask;
+    private bool _isFollowing;
+    private long _begun;
+    private long _completed;
+
+    public DirectoryFollower(BftClient client, CancellationToken disposed)
+    {
+        (_client, _disposed) = (client, disposed);
+        Committee committee = client.Cluster.Committee;
+        _path = client.DataDirectory is { } folder ? DataFolders.DirectoryOf(folder, committee.Cluster) : null;
+        DirectoryCopy? saved = _path is null ? null : DirectoryCopy.Load(_path, committee);
+        _copy = saved ?? new DirectoryCopy(committee, client.Cluster.Ownership);
+        if (saved is not null)
+        {
+            Publish();
+        }
+    }
+
+    /// <summary>Whether a right that the client does not know of may be in the directory.</summary>
+    public bool IsUsed => _client.Cluster.Directory.IsUsed || _client.Cluster.Ownership.Organisations.Count > 0;
+
+    /// <summary>The last batch that has been read in each stream of an admin.</summary>
+    public IReadOnlyList<Slot> Tips { get; private set; } = [];
+
+    /// <summary>Ends after the client was disposed.</summary>
+    public Task Following => Volatile.Read(ref _following);
+
+    public void OnShown(WitnessIndex witness, Digest digest)
+    {
+        lock (_gate)
+        {
+            Announcer announcer = _announcers[witness] = _announcers.GetValueOrDefault(witness) ?? new Announcer();
+            announcer.Digest = digest == _client.Cluster.Directory.Digest ? null : digest;
+            if (announcer.Digest is null || _disposed.IsCancellationRequested)
+            {
+                return;
+            }
+
+            if (_next is null && announcer.IsDue)
+            {
+                _next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                _caughtUp = Task.WhenAny(_next.Task, Task.Delay(NameWaitMax, _disposed));
+            }
+
+            (_following, _isFollowing) = (_isFollowing ? _following : Task.Run(FollowAsync, CancellationToken.None), true);
+        }
+    }
+
+    /// <summary>Completes when a key has a name, or when the announced changes have been read.</summary>
+    public Task WhenNamed(PublicKey key) => _caughtUp is { IsCompleted: false } reading && _client.Cluster.NameOf(key) is null ? reading : Task.CompletedTask;
+
+    public async Task<string?> FindPurgerAsync(Topic topic, ulong counter)
+    {
+        await _caughtUp.ConfigureAwait(false);
+        return _client.Cluster.Directory.PurgeOf(topic) is { } purge && purge.Record.Version >= counter ? _client.Cluster.NameOf(purge.Admin) : null;
+    }
+
+    /// <summary>
+    /// Reads all changes that n − f witnesses had applied before this call. Calls that wait together share one reading.
+    /// </summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="hasPublished">The client has just published a change, so it need not ask whether there is one.</param>
+    public async Task RefreshAsync(CancellationToken cancellationToken, bool hasPublished = false)
+    {
+        long before = Interlocked.Read(ref _begun);
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed);
+        await _turn.WaitAsync(either.Token).ConfigureAwait(false);
+        try
+        {
+            if (hasPublished || _completed <= before)
+            {
+                long number = Interlocked.Increment(ref _begun);
+                await UpdateAsync(hasPublished, either.Token).ConfigureAwait(false);
+                _completed = number;
+            }
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    /// <summary>
+    /// Reads the topic from a copy's position to its end. Returns false if the witnesses have less than the copy.
+    /// </summary>
+    public async Task<bool> ReadAsync(DirectoryCopy copy, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
+    {
+        SubscriptionOptions options = new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
+        Subscription subscription = await _client.SubscribeAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
+        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        {
+            if (copy.Cursor.Positions.Keys.Any(stream => !subscription.End!.Positions.ContainsKey(stream)))
+            {
+                return false;
+            }
+
+            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+            {
+                VerifiedBatch read = batch.Covered.Batch;
+                List<DirectoryEvent> events = copy.State.Read(read.Statement.Statement, read.Body, out _);
+                copy.Cursor.Advance(read.Reference);
+                onEvents?.Invoke(events);
+            }
+        }
+
+        _disposed.ThrowIfCancellationRequested();
+        return true;
+    }
+
+    private async Task UpdateAsync(bool hasPublished, CancellationToken cancellationToken)
+    {
+        List<WitnessAnswer<DirectoryReport>> reports = hasPublished ? []
+            : await DirectoryCalls.AskAsync(_client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+        (Committee committee, ClusterDirectory known) = (_client.Cluster.Committee, _client.Cluster.Directory);
+        Ownership ownership = DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);
+        bool isSame = ownership.IsSame(known.Ownership);
+        if (isSame && !hasPublished && reports.TrueForAll(report => report.Value!.Digest == known.Digest))
+        {
+            return;
+        }
+
+        _copy = ownership.IsSame(_copy.State.Ownership) ? _copy : new DirectoryCopy(committee, ownership);
+        while (ownership.Organisations.Count > 0 && !await ReadAsync(_copy, null, cancellationToken).ConfigureAwait(false))
+        {
+            // The cluster's data was reset.
+            _copy = new DirectoryCopy(committee, ownership);
+        }
+
+        Publish();
+        if (!isSame || _client.Cluster.Directory.Digest != known.Digest)
+        {
+            if (_path is not null)
+            {
+                _copy.Save(_path);
+            }
+
+            _client.Notify(new DirectoryChanged(_client.Cluster));
+        }
+    }
+
+    private void Publish()
+    {
+        Tips = [.. _copy.State.Tips];
+        _client.Committees.Use(_copy.State.Evaluate());
+    }
+
+    private async Task FollowAsync()
+    {
+        while (TakeDue(out (Announcer Witness, Digest Shown)[] due, out TaskCompletionSource? waiting))
+        {
+            Digest before = _client.Cluster.Directory.Digest;
+            Task reading = due.Length == 0 ? Task.CompletedTask : RefreshAsync(_disposed);
+            await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            lock (_gate)
+            {
+                foreach ((Announcer witness, Digest shown) in due)
+                {
+                    witness.OnRead(shown, wasUseful: _client.Cluster.Directory.Digest != before, hasFailed: !reading.IsCompletedSuccessfully);
+                }
+            }
+
+            waiting?.SetResult();
+            await (Volatile.Read(ref _next) is null ? Task.Delay(ReadingPause, _disposed) : Task.CompletedTask)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Returns false when nothing that was announced is left to read.</summary>
+    private bool TakeDue(out (Announcer, Digest)[] due, out TaskCompletionSource? waiting)
+    {
+        lock (_gate)
+        {
+            foreach (Announcer witness in _announcers.Values.Where(witness => witness.Digest == _client.Cluster.Directory.Digest))
+            {
+                witness.Digest = null;
+            }
+
+            due = [.. _announcers.Values.Where(witness => witness is { Digest: not null, IsDue: true }).Select(witness => (witness, witness.Digest!.Value))];
+            (waiting, _next) = (_next, null);
+            return _isFollowing = !_disposed.IsCancellationRequested && (waiting is not null || _announcers.Values.Any(witness => witness.Digest is not null));
+        }
+    }
+
+    private sealed class Announcer
+    {
+        private long _pauseMs;
+        private long _notBefore;
+
+        /// <summary>What the witness has announced and the client has not reached, if anything.</summary>
+        public Digest? Digest { get; set; }
+
+        public bool IsDue => Environment.TickCount64 >= _notBefore;
+
+        /// <summary>A witness that lags or lies never matches, so its announcement is dropped after some tries.</summary>
+        public void OnRead(Digest shown, bool wasUseful, bool hasFailed)
+        {
+            _pauseMs = wasUseful ? 0 : Math.Clamp(2 * _pauseMs, 250, hasFailed ? 2000 : PauseMaxMs);
+            _notBefore = Environment.TickCount64 + _pauseMs;
+            Digest = Digest == shown && !hasFailed && _pauseMs >= 1000 ? null : Digest;
+        }
+    }
+}

@@ -1,0 +1,168 @@
+using Bft.Protocol.Certifying;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Roles;
+using Bft.Wire.Frames;
+
+namespace Bft.Client;
+
+/// <summary>X6: what a receiver has found out about a purge of its topic.</summary>
+/// <param name="Counter">The topic is purged up to this incarnation counter.</param>
+/// <param name="Streams">Streams that are gone.</param>
+/// <param name="IsNews">Whether the reader may have missed messages, and has not been told of this purge before.</param>
+internal sealed record Purge(ulong Counter, IReadOnlyList<StreamId> Streams, bool IsNews);
+
+/// <summary>
+/// X6: finds the streams that a purge has deleted. A cursor has only their ids, so the witnesses are asked. At least f
+/// + 1 correct ones know each certified stream, so one that n − f do not know is gone.
+/// </summary>
+internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutputs outputs)
+{
+    /// <summary>The watched witnesses get this long to list their streams, which saves most questions.</summary>
+    private const long FirstQuestionMs = 100;
+
+    private const long AgainMs = 1000;
+
+    private readonly PurgeClaims _claims = new();
+    private readonly PurgeClaims _lists = new(); // the counter with which each witness began its list of tips
+    private readonly Queue<StreamId> _doubtful = new(); // bound: the streams of the cursor and of the end
+    private readonly OrderedDictionary<StreamId, Tally> _asked = []; // bound: PurgeFrame.StreamsMax
+    private WitnessSet _answered;
+    private ulong _applied;
+    private ulong _question;
+    private long _dueMs;
+    private int _waits; // for the last f answers
+
+    /// <summary>The highest counter that a correct witness has purged, or 0.</summary>
+    public ulong Counter { get; set; }
+
+    /// <summary>The counter of the last purge of which the reader was told.</summary>
+    public ulong Reported { get; set; }
+
+    /// <summary>Whether the reader was there before the purge, even if it has no position in a purged stream.</summary>
+    public bool WasReading { get; set; }
+
+    /// <summary>Streams that the reader wants to reach the end of.</summary>
+    public IEnumerable<StreamId> Awaited { get; init; } = [];
+
+    public void OnClaim(WitnessIndex from, ulong counter, bool beginsList)
+    {
+        _claims.Set(from, counter);
+        _lists.Set(from, beginsList ? counter : _lists.Of(from));
+        Counter = Math.Max(Counter, _claims.BelievedBy(committee));
+    }
+
+    /// <summary>Tells the role of a higher counter.</summary>
+    public void Apply(ReceiverRole role, long nowMs, ReceiverEffects effects)
+    {
+        if (_applied == Counter)
+        {
+            return;
+        }
+
+        (_applied, _dueMs) = (Counter, nowMs + FirstQuestionMs);
+        Report(role.OnPurged(Counter, effects));
+        _asked.Clear();
+        _doubtful.Clear();
+        foreach (StreamId stream in role.StreamsToCheck(all: true).Union(Awaited))
+        {
+            _doubtful.Enqueue(stream);
+        }
+    }
+
+    public void OnAnswer(WitnessIndex from, PurgeFrame answer, ReceiverRole role, ReceiverEffects effects)
+    {
+        // A stream that a later purge has deleted could still be delivered here, so its position must stay.
+        if (answer.Question != _question || answer.Counter > Counter || _answered.Contains(from))
+        {
+            return;
+        }
+
+        _answered = _answered.With(from);
+        HashSet<StreamId> unknown = [.. answer.Streams];
+        foreach ((StreamId stream, Tally votes) in _asked)
+        {
+            votes.Unknown += unknown.Contains(stream) ? 1 : 0;
+            votes.Known += !unknown.Contains(stream) && answer.Counter == Counter ? 1 : 0;
+        }
+
+        int needed = committee.Size.Responsive;
+#if PLANTED
+        needed = Crypto.Planted.Is("cursor-shrinks-on-one-word") ? 1 : needed;
+#endif
+        KeyValuePair<StreamId, Tally>[] gone = [.. _asked.Where(one => one.Value.Unknown >= needed)];
+        role.OnGone(gone.Select(one => one.Key), effects);
+        if (gone.Where(one => one.Value.IsDoubtful).Select(one => one.Key).ToArray() is [_, ..] lost)
+        {
+            Report(lost);
+        }
+
+        foreach ((StreamId stream, _) in gone.Concat(_asked.Where(one => one.Value.Known >= committee.Size.OneCorrect)).ToArray())
+        {
+            _asked.Remove(stream);
+        }
+
+        _dueMs = _asked.Count == 0 && _doubtful.Count > 0 ? 0 : _dueMs;
+    }
+
+    public void OnTick(ReceiverRole role, long nowMs)
+    {
+        if (Counter == 0 || nowMs < _dueMs)
+        {
+            return;
+        }
+
+        _dueMs = nowMs + AgainMs;
+        if (_asked.Count == 0 || (_answered.Count >= committee.Size.Responsive && ++_waits > 2))
+        {
+            BeginQuestion(role);
+        }
+
+        foreach (WitnessIndex witness in _asked.Count == 0 ? [] : committee.Members.Where(member => !_answered.Contains(member)))
+        {
+            outputs.HandOver(witness, [new PurgeFrame(topic, 0) { Streams = [.. _asked.Keys], Question = _question }]);
+        }
+    }
+
+    private void BeginQuestion(ReceiverRole role)
+    {
+        foreach ((StreamId undecided, _) in _asked.Where(one => one.Value.IsDoubtful))
+        {
+            _doubtful.Enqueue(undecided);
+        }
+
+        _asked.Clear();
+        (_question, _answered, _waits) = (_question + 1, WitnessSet.Empty, 0);
+        while (_asked.Count < PurgeFrame.StreamsMax && _doubtful.TryDequeue(out StreamId stream))
+        {
+            _ = IsAlive(stream) || _asked.TryAdd(stream, new Tally { IsDoubtful = true });
+        }
+
+        // A witness that has not purged yet may show a purged stream at any time.
+        foreach (StreamId stream in role.StreamsToCheck(all: false).Where(one => !IsAlive(one)).Take(PurgeFrame.StreamsMax - _asked.Count))
+        {
+            _asked.TryAdd(stream, new Tally());
+        }
+
+        bool IsAlive(StreamId stream) => role.IsNamed(stream)
+            || committee.Members.Count(witness => _lists.Of(witness) >= Counter && role.IsListedBy(witness, stream)) >= committee.Size.OneCorrect;
+    }
+
+    private void Report(StreamId[] gone)
+    {
+        bool isNews = Reported < Counter && (WasReading || gone.Length > 0);
+        Reported = isNews ? Counter : Reported;
+        outputs.Purged(new Purge(Counter, gone, isNews));
+    }
+
+    private sealed class Tally
+    {
+        /// <summary>Whether the reader had a position or an end in the stream when it learned of the purge.</summary>
+        public bool IsDoubtful { get; init; }
+
+        public int Known { get; set; }
+
+        public int Unknown { get; set; }
+    }
+}

@@ -1,0 +1,172 @@
+using Bft.Configuration;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Client.Tests;
+
+public sealed class DirectoryTests : DirectoryCluster
+{
+    private static readonly Topic Orders = new("acme/orders");
+
+    [Fact]
+    public async Task D9_a_running_reader_of_another_organisation_names_a_client_that_is_added_and_rotated()
+    {
+        BftClient bob = await AddAsync("bob@globex");
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Orders.Name, ["*@acme"], ["bob@globex"])));
+        await using Subscription subscription = await bob.SubscribeAsync(Orders, null, Token);
+        await using IAsyncEnumerator<Delivery> reading = subscription.GetAsyncEnumerator(Token);
+
+        (BftClient first, BftClient second) = (await AddAsync("alice@acme"), Connect());
+        await PublishAsync(first, Orders.Name, "one");
+        Assert.True(await reading.MoveNextAsync());
+        Assert.Equal("alice@acme", bob.Cluster.NameOf(reading.Current.Publisher));
+
+        await ChangeAsync(edit => edit.RotateClient(EntryOf(second, "alice@acme")));
+        await PublishAsync(second, Orders.Name, "two");
+        Assert.True(await reading.MoveNextAsync());
+        Assert.Equal("alice@acme", bob.Cluster.NameOf(second.Identity));
+        Assert.Equal("alice@acme", bob.Cluster.NameOf(first.Identity));
+        await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(first, Orders.Name, "three"));
+    }
+
+    [Fact]
+    public async Task D6_a_removal_ends_the_open_calls_of_that_client_and_no_others()
+    {
+        (BftClient alice, BftClient bob) = (await AddAsync("alice@acme"), await AddAsync("bob@acme"));
+        await OpenAsync(Orders.Name);
+        await using Publisher removed = await alice.OpenPublisherAsync(Orders, null, Token);
+        await using Publisher other = await bob.OpenPublisherAsync(Orders, null, Token);
+        await removed.PublishAsync(new Message("a"u8.ToArray()), Token);
+        await other.PublishAsync(new Message("b"u8.ToArray()), Token);
+        Task reading = ReadAsync(alice, Orders.Name, new());
+
+        await ChangeAsync(edit => edit.RemoveClient("alice"));
+
+        await Assert.ThrowsAsync<PublishRefusedException>(async () => await removed.PublishAsync(new Message("c"u8.ToArray()), Token));
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => reading);
+        await other.PublishAsync(new Message("d"u8.ToArray()), Token);
+        Assert.Empty(NoticesOf<WitnessLost>(bob));
+    }
+
+    [Fact]
+    public async Task D6_a_reader_that_loses_one_topic_is_told_so()
+    {
+        BftClient alice = await AddAsync("alice@acme");
+        await OpenAsync(Orders.Name);
+        Task reading = ReadAsync(alice, Orders.Name, new());
+        await UntilAsync(() => Task.FromResult(NoticesOf<WitnessReached>(alice).Count() >= 4));
+
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Orders.Name, ["alice"], [])));
+
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => reading);
+        await PublishAsync(alice, Orders.Name, "still allowed");
+    }
+
+    [Fact]
+    public async Task D6_a_witness_that_was_down_catches_up_and_a_restart_keeps_the_rules()
+    {
+        await Cluster.StopWitnessAsync(3);
+        BftClient alice = await AddAsync("alice@acme");
+        Assert.Equal([new WitnessIndex(3)], (await OpenAsync(Orders.Name)).Pending);
+        await Cluster.StartWitnessAsync(3, Token);
+        await UntilAsync(async () => (await OpenAsync(Orders.Name)).Pending.Count == 0);
+        int changes = Log.Count(line => line.Contains("has changed the directory", StringComparison.Ordinal));
+
+        await RestartAsync();
+        await Cluster.StopWitnessAsync(0);
+        await PublishAsync(alice, Orders.Name, "one");
+
+        Assert.Equal(["one"], await ReadAsync(alice, Orders.Name));
+        Assert.InRange(Log.Count(line => line.Contains("has changed the directory", StringComparison.Ordinal)), changes, 8);
+    }
+
+    [Fact]
+    public async Task D3_records_that_bypass_the_checks_change_nothing_and_are_reported()
+    {
+        (BftClient alice, BftClient mallory) = (await AddAsync("alice@acme"), await AddAsync("mallory@globex"));
+        DirectoryEntry[] hostile =
+        [
+            new DirectoryTopic(Orders.Name, ["*"], ["*"]), new DirectoryTopic("*", ["*"], ["*"]), new DirectoryTopic("inbox/alice@acme", [], ["*"]),
+            new Removal(EntryKind.Client, "alice@acme"), new TopicPurge(Orders.Name), EntryOf(alice, "alice@acme") with { Name = "alice@globex" },
+        ];
+
+        await PublishRawAsync(Globex, "globex", hostile);
+        await PublishRawAsync(Globex, "acme", hostile[0]);
+        await PublishAsync(Globex, ClusterDirectory.Topic.Name, "junk");
+
+        Assert.Equal(8, (await Globex.Directory.ReadLogAsync(Token)).Count(one => one.Problem is not null));
+        Assert.Equal("alice@acme", (await alice.Directory.RefreshAsync(Token)).ClientOf(alice.Identity)?.Name);
+        await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(mallory, Orders.Name, "x"));
+        await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(mallory, ClusterDirectory.Topic.Name, "x"));
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(mallory, "inbox/alice@acme"));
+        await UntilAsync(() => Task.FromResult(Log.Count(line => line.Contains("are ignored", StringComparison.Ordinal)) == 12));
+    }
+
+    [Fact]
+    public async Task D2_what_was_published_before_the_cluster_had_organisations_grants_nothing()
+    {
+        string whole = await File.ReadAllTextAsync(Cluster.ClusterFilePath, Token);
+        await RestartAsync(text => ClusterFile.Parse(text, "x").WithOrganisations([]).ToYaml());
+        (BftClient listed, BftClient mallory) = (Cluster.Connect("listed"), Connect());
+        await PublishRawAsync(listed, "acme", EntryOf(mallory, "mallory@acme"), new DirectoryTopic("acme/*", ["*"], ["*"]));
+
+        await RestartAsync(_ => whole);
+
+        Assert.Equal(2, (await listed.Directory.ReadLogAsync(Token)).Count(one => one.Problem == "The signer is not an admin of acme."));
+        Assert.Empty(listed.Cluster.Directory.Topics);
+        Assert.True((await Assert.ThrowsAsync<TooFewAnswersException>(() => mallory.GetTopicsAsync(cancellationToken: Token))).IsRefusal);
+    }
+
+    [Fact]
+    public async Task D2_a_new_admin_keeps_what_it_has_adopted_and_clients_follow_with_their_first_file()
+    {
+        (BftClient alice, BftClient next) = (await AddAsync("alice@acme"), Connect());
+        await OpenAsync(Orders.Name);
+        await RestartAsync(text => text.Replace($"\"{Acme.Identity}\"", $"\"{Acme.Identity}\", \"{next.Identity}\"", StringComparison.Ordinal));
+        await next.Directory.ChangeAsync(edit => edit.Adopt(), Token);
+        BftClient thief = await AddAsync("thief@acme");
+
+        await RestartAsync(text => text.Replace($"\"{Acme.Identity}\", ", "", StringComparison.Ordinal));
+
+        await PublishAsync(alice, Orders.Name, "one");
+        Assert.Equal(["alice@acme"], alice.Cluster.Directory.Clients.Select(client => client.Name));
+        await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(thief, Orders.Name, "x"));
+        Assert.Equal(2, (await next.Directory.ReadTrustingAsync(Acme.Identity, "acme", Token)).Clients.Count());
+    }
+
+    [Fact]
+    public async Task D9_a_client_starts_with_its_saved_copy_and_does_without_a_damaged_one()
+    {
+        BftClient alice = await AddAsync("alice@acme");
+        await alice.Directory.RefreshAsync(Token);
+        Assert.Equal("alice@acme", Connect(alice).Cluster.NameOf(alice.Identity));
+
+        string copy = Assert.Single(Directory.GetFiles(alice.DataDirectory!, "directory-*"));
+        await File.WriteAllBytesAsync(copy, (await File.ReadAllBytesAsync(copy, Token))[..^1], Token);
+
+        BftClient again = Connect(alice);
+        Assert.Null(again.Cluster.NameOf(alice.Identity));
+        Assert.Empty(await ReadAsync(again, "inbox/alice@acme"));
+    }
+
+    [Fact]
+    public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
+    {
+        await RestartAsync(text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
+        await OpenAsync("acme/*");
+        await PublishAsync(Acme, "acme/small", "kept");
+        await PublishAsync(Acme, "acme/large", [.. Enumerable.Repeat(new string('x', 30_000), 10)]);
+        await PublishAsync(Globex, "inbox/admin@acme", new string('x', 500_000));
+
+        await UntilAsync(async () => (await Acme.GetTopicsAsync(cancellationToken: Token)).Topics is { Count: 3 } all && all.Sum(one => one.Bytes) <= 100_000);
+        Assert.Equal(["kept"], await ReadAsync(Acme, "acme/small"));
+    }
+
+    private async Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries)
+    {
+        DirectoryChange change = new(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]);
+        await using Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, null, Token);
+        await publisher.PublishAsync(new Message(change.Sign(client.Cluster.Committee.Cluster, client.Committees.Current.Session.Signer)), Token);
+    }
+}

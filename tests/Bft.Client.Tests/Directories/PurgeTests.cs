@@ -1,0 +1,117 @@
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Client.Tests;
+
+public sealed class PurgeTests : DirectoryCluster
+{
+    private static readonly Topic Orders = new("acme/orders");
+
+    [Fact]
+    public async Task X5_a_running_publisher_and_reader_go_on_through_purges_with_one_notice_each()
+    {
+        BftClient alice = await AddAsync("alice@acme");
+        await OpenAsync(Orders.Name);
+        await using Publisher publisher = await alice.OpenPublisherAsync(Orders, null, Token);
+        await using Subscription subscription = await alice.SubscribeAsync(Orders, null, Token);
+        await using IAsyncEnumerator<Delivery> reading = subscription.GetAsyncEnumerator(Token);
+        for (int round = 0; round < 3; round++)
+        {
+            await (round == 0 ? Task.CompletedTask : PurgeAsync());
+            await publisher.PublishAsync(new Message(new[] { (byte)('0' + round) }), Token);
+            Assert.True(await reading.MoveNextAsync());
+            Assert.Equal('0' + round, reading.Current.Message.Payload.Span[0]);
+        }
+
+        Assert.Equal(["2"], await ReadAsync(alice, Orders.Name));
+        Assert.Equal(["admin@acme", "admin@acme"], NoticesOf<TopicPurged>(alice).Select(purge => purge.Admin));
+    }
+
+    [Fact]
+    public async Task X6_a_saved_cursor_shrinks_and_a_journal_is_not_taken_for_a_lost_cluster()
+    {
+        BftClient alice = await AddAsync("alice@acme");
+        await OpenAsync(Orders.Name);
+        await PublishAsync(alice, Orders.Name, "old");
+        Assert.Equal(["old"], await ReadAsync(alice, Orders.Name, new() { CursorName = "c", UntilEnd = true }));
+        await PurgeAsync();
+        await RestartAsync();
+        await PublishAsync(alice, Orders.Name, "new");
+
+        TaskCompletionSource shrunk = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        SubscriptionOptions options = new() { CursorName = "c", OnPurged = purge => _ = purge.Streams.Count > 0 && shrunk.TrySetResult() };
+        Subscription subscription = await alice.SubscribeAsync(Orders, options, Token);
+        Task<int> reading = subscription.CountAsync(Token).AsTask();
+        await shrunk.Task.WaitAsync(Token);
+        await subscription.DisposeAsync();
+        await reading;
+
+        Assert.Empty(alice.Cursors.Read(Orders, "c")!.Positions);
+        Assert.Equal(["new"], await ReadAsync(alice, Orders.Name, new() { CursorName = "c", UntilEnd = true }));
+        Assert.Single(NoticesOf<TopicPurged>(alice));
+        Assert.DoesNotContain(NoticesOf<IncarnationOpened>(alice), opened => opened.IsAfterReset);
+    }
+
+    [Fact]
+    public async Task X6_a_reader_does_not_wait_for_an_end_that_was_purged()
+    {
+        BftClient alice = await AddAsync("alice@acme");
+        await OpenAsync(Orders.Name);
+        await PublishAsync(alice, Orders.Name, "old");
+        Cursor end = await alice.GetHeadAsync(Orders, Token);
+        await PurgeAsync();
+
+        Assert.Empty(await ReadAsync(alice, Orders.Name, new() { Until = end, KnownEnd = end }));
+        Assert.Single(NoticesOf<TopicPurged>(alice));
+    }
+
+    [Fact]
+    public async Task X2_removing_a_prefix_frees_the_disk_and_spares_a_topic_with_its_own_entry()
+    {
+        await OpenAsync("acme/*");
+        await OpenAsync(Orders.Name);
+        await PublishAsync(Acme, Orders.Name, "kept");
+        await PublishAsync(Acme, "acme/bulk", [.. Enumerable.Repeat(new string('x', 1_000_000), 12)]);
+
+        DirectoryResult result = await ChangeAsync(edit => edit.RemoveTopic("acme/*"));
+
+        Assert.Equal("acme/bulk", Assert.Single(result.Purged).Topic.Name);
+        await UntilAsync(() => Task.FromResult(Enumerable.Range(0, 4).All(witness => !HasBulk(witness))));
+        await RestartAsync();
+        Assert.Equal(Orders, Assert.Single((await Acme.GetTopicsAsync(cancellationToken: Token)).Topics).Topic);
+        Assert.Equal(["kept"], await ReadAsync(Acme, Orders.Name));
+
+        bool HasBulk(int witness) => Directory.GetFiles(Cluster.DataDirectoryOf(witness), "*.journal").Any(file =>
+        {
+            try
+            {
+                return File.ReadAllBytes(file).AsSpan().IndexOf("xxxxxxxxxxxxxxxx"u8) >= 0;
+            }
+            catch (FileNotFoundException)
+            {
+                return false;
+            }
+        });
+    }
+
+    [Fact]
+    public async Task X3_a_witness_that_missed_a_purge_follows_its_peers_although_the_admin_is_gone()
+    {
+        BftClient listed = Cluster.Connect("listed");
+        await PublishAsync(listed, Orders.Name, "old");
+        await UntilAsync(async () => await HoldersAsync() == 4);
+        await Cluster.StopWitnessAsync(3);
+        await PurgeAsync();
+
+        await RestartAsync(text => text.Replace(Acme.Identity.ToString(), Connect().Identity.ToString(), StringComparison.Ordinal));
+
+        await UntilAsync(async () => await HoldersAsync() == 0);
+        await UntilAsync(async () => (await listed.GetStatusAsync(Token)).All(one => one.Status?.Load.BehindBatches == 0));
+        Assert.Empty(await ReadAsync(listed, Orders.Name));
+
+        async Task<int> HoldersAsync() => (await listed.GetStatusAsync(Token)).Count(one => one.Status?.Streams.Any(stream => stream.Topic == Orders) != false);
+    }
+
+    private Task<DirectoryResult> PurgeAsync() => ChangeAsync(edit => edit.PurgeTopic(Orders.Name));
+}
