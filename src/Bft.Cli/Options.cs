@@ -40,7 +40,7 @@ internal static class Options
     {
         HelpName = "FILE|NAME",
         Description = "The client key to use: a key file, or a name in the clients/ directory next to cluster.yaml. "
-            + "Default: $BFT_IDENTITY, or the only client in that directory.",
+            + "Default: $BFT_IDENTITY, or the client that was there first.",
     };
 
     /// <summary>How long to wait; null: for ever.</summary>

@@ -111,7 +111,8 @@ public sealed partial class ClusterFile
 
     private IEnumerable<string> NamesOf(IEnumerable<PublicKey> keys) => keys.Select(key => ClientOf(key)?.Name).OfType<string>();
 
-    private string? HomeOf(PublicKey key) =>
+    /// <summary>Returns the organisation in which a key's short names are meant.</summary>
+    internal string? HomeOf(PublicKey key) =>
         ClientOf(key)?.Organisation ?? Directory.ManagedBy(key)?.Name ?? (Directory.Organisations is [var only] ? only.Name : null);
 
     private ClientEntry? UnlistedClientOf(PublicKey key) =>

@@ -17,11 +17,17 @@ internal sealed record ClusterFolder(string ClusterFilePath)
     public const string TlsCertificateName = "tls.pem";
     public const string TlsKeyName = "tls.key";
     public const string DataName = "data";
+    public const string AdminName = "admin";
     public const string IdentityFileName = "identity.key";
 
     public string Root { get; } = Path.GetDirectoryName(Path.GetFullPath(ClusterFilePath))!;
 
     public string Clients => Path.Combine(Root, "clients");
+
+    public string AdminKey => Path.Combine(Root, AdminName, IdentityFileName);
+
+    /// <summary>Names the client that commands use when there are several.</summary>
+    public string DefaultFile => Path.Combine(Clients, ".default");
 
     /// <summary>BFT_CLUSTER names one.</summary>
     public static bool IsInEnvironment => Variable(ClusterVariable) is not null;
@@ -31,7 +37,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
     public static ClusterFolder Of(Session session) => At(
         session.Get(Options.Cluster) ?? session.Context?.Cluster ?? Variable(ClusterVariable) ?? throw new CommandException(
             ExitCode.Usage,
-            "no cluster was given. Pass --cluster DIR/cluster.yaml or set BFT_CLUSTER. `bft init` creates a cluster."));
+            "no cluster was given. Pass --cluster DIR/cluster.yaml or set BFT_CLUSTER. `bft init` creates a cluster, and `bft dev` runs one."));
 
     /// <summary>The folder of a cluster.yaml, given the path of either.</summary>
     public static ClusterFolder At(string path) => new(Directory.Exists(path) ? Path.Combine(path, ClusterFileName) : path);
@@ -55,7 +61,7 @@ internal sealed record ClusterFolder(string ClusterFilePath)
 
     public string ClientKey(string name) => Path.Combine(Clients, name, IdentityFileName);
 
-    /// <summary>The identity.key that --identity or BFT_IDENTITY names, else the only one beside cluster.yaml.</summary>
+    /// <summary>The identity.key that --identity or BFT_IDENTITY names, else the default one beside cluster.yaml.</summary>
     /// <exception cref="CommandException">There is none, or more than one.</exception>
     public string Identity(Session session)
     {
@@ -64,18 +70,44 @@ internal sealed record ClusterFolder(string ClusterFilePath)
             return File.Exists(named) ? named
                 : Directory.Exists(named) ? Path.Combine(named, IdentityFileName)
                 : !named.Contains('/', StringComparison.Ordinal) && File.Exists(ClientKey(named)) ? ClientKey(named)
+                : named == AdminName && File.Exists(AdminKey) ? AdminKey
                 : throw new CommandException(
                     ExitCode.Usage,
                     PlainText.Escape($"identity '{named}' was not found, neither as a file nor at {ClientKey(named)}. {KnownIdentities()}"));
         }
 
         string[] names = ClientNames();
-        return names.Length == 1
-            ? ClientKey(names[0])
+        string? saved = names.Length > 1 && File.Exists(DefaultFile) ? File.ReadAllText(DefaultFile).Trim() : null;
+        return Array.Find(names, name => names.Length == 1 || name == saved) is { } chosen
+            ? ClientKey(chosen)
             : throw new CommandException(
                 ExitCode.Usage,
                 $"no identity was given. {PlainText.Escape(KnownIdentities())} Pass --identity with a name or a key file, or set BFT_IDENTITY.");
     }
+
+    /// <summary>
+    /// Returns the key for a command of the directory. The admin key beside cluster.yaml wins over a default that is no
+    /// admin.
+    /// </summary>
+    public string AdminIdentity(Session session, ClusterFile cluster) =>
+        session.Has(Options.Identity) || !File.Exists(AdminKey) ? Identity(session)
+        : (session.Context?.Identity ?? Variable(IdentityVariable)) is not null && Identity(session) is var usual
+            && cluster.Directory.ManagedBy(NewKeys.PublicKeyIn(usual, HostOptions.KeyPermissionsOf(session))) is not null ? usual
+        : AdminKey;
+
+    /// <summary>
+    /// Before a second key is made here, records the first as the default, so that commands without --identity keep
+    /// working.
+    /// </summary>
+    public void KeepDefault(string newKey)
+    {
+        if (Path.GetDirectoryName(Path.GetDirectoryName(Path.GetFullPath(newKey))) == Clients && ClientNames() is [var only])
+        {
+            File.WriteAllText(DefaultFile, only + "\n");
+        }
+    }
+
+    public static bool IsGiven(Session session) => session.Has(Options.Cluster) || IsInEnvironment || session.Context is not null;
 
     /// <summary>Why a client cannot be called so here, where its name is a folder's; null when it can.</summary>
     public static string? WhyNoClient(string name) =>

@@ -15,6 +15,7 @@ internal static class ClusterMaker
     /// <param name="clients">Names of the identities to make.</param>
     /// <param name="sockets">Where the witnesses have their Unix sockets; null: they have none.</param>
     /// <param name="knownClients">Further clients, which have their keys already.</param>
+    /// <param name="hasDirectory">Also makes an organisation that owns everything, and its admin key.</param>
     /// <exception cref="CommandException">Something is there already, or the disk refused.</exception>
     public static ClusterFile Make(
         ClusterFolder folder,
@@ -22,7 +23,8 @@ internal static class ClusterMaker
         IReadOnlyList<Uri> addresses,
         IReadOnlyList<string> clients,
         Func<int, string>? sockets = null,
-        IReadOnlyList<ClientEntry>? knownClients = null) =>
+        IReadOnlyList<ClientEntry>? knownClients = null,
+        bool hasDirectory = true) =>
         NewFiles.Create(folder.Root, files =>
         {
             NewFiles.RequireMissing(
@@ -32,7 +34,9 @@ internal static class ClusterMaker
                 .. addresses.Select((address, index) =>
                     NewKeys.AddWitness(files, folder.WitnessDirectory(index), index, address) with { Socket = sockets?.Invoke(index) }),
             ];
-            return AddCluster(files, folder, name, witnesses, clients, knownClients ?? []);
+            NewFiles.RequireMissing(hasDirectory ? [Path.GetDirectoryName(folder.AdminKey)!] : []);
+            Organisation[] organisations = hasDirectory ? [new(Organisation.DefaultName, [NewKeys.AddKey(files, folder.AdminKey)], ["*"])] : [];
+            return AddCluster(files, folder, name, witnesses, clients, knownClients ?? [], organisations);
         });
 
     /// <summary>Makes cluster.yaml for witnesses that have their keys already.</summary>
@@ -42,11 +46,12 @@ internal static class ClusterMaker
         string name,
         IReadOnlyList<WitnessEntry> witnesses,
         IReadOnlyList<string> clients,
-        IReadOnlyList<ClientEntry> knownClients) =>
+        IReadOnlyList<ClientEntry> knownClients,
+        IReadOnlyList<Organisation> organisations) =>
         NewFiles.Create(folder.Root, files =>
         {
             NewFiles.RequireMissing([folder.ClusterFilePath, .. clients.Select(client => Path.Combine(folder.Clients, client))]);
-            return AddCluster(files, folder, name, witnesses, clients, knownClients);
+            return AddCluster(files, folder, name, witnesses, clients, knownClients, organisations);
         });
 
     private static ClusterFile AddCluster(
@@ -55,14 +60,15 @@ internal static class ClusterMaker
         string name,
         IReadOnlyList<WitnessEntry> witnesses,
         IReadOnlyList<string> clients,
-        IReadOnlyList<ClientEntry> knownClients)
+        IReadOnlyList<ClientEntry> knownClients,
+        IReadOnlyList<Organisation> organisations)
     {
         ClusterFile file = NewCluster.Create(
             name,
             RandomNumberGenerator.GetBytes(Genesis.NonceLength),
             witnesses,
             [.. clients.Select(client => new ClientEntry(client, NewKeys.AddKey(files, folder.ClientKey(client)))), .. knownClients],
-            ClusterLimits.Default);
+            ClusterLimits.Default).WithOrganisations(organisations);
 
         // Parsing the text finds what only the reader refuses, such as an address that appears twice.
         string yaml = file.ToYaml();

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
@@ -20,6 +21,7 @@ internal sealed class Connection : IAsyncDisposable
     private static readonly TimeSpan AnswerTimeDefault = TimeSpan.FromSeconds(10);
 
     private BusNoticeLimiter? _notices;
+    private bool _isUnreachable;
 
     private Connection(BftClient client, WitnessWatch watch, EvidenceFolder evidence)
     {
@@ -39,14 +41,16 @@ internal sealed class Connection : IAsyncDisposable
 
     private TelemetryExport? Telemetry { get; init; }
 
+    private CancellationToken Interrupted { get; init; }
+
     public EvidenceFolder Evidence { get; }
 
     public static Connection Open(
-        Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true)
+        Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true, bool prefersAdmin = false)
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
-        string identity = folder.Identity(session);
+        string identity = prefersAdmin ? folder.AdminIdentity(session, cluster) : folder.Identity(session);
         string data = Path.GetFullPath(HostOptions.DataOf(session) ?? Path.GetDirectoryName(Path.GetFullPath(identity))!);
         EvidenceFolder evidence = new(Path.Combine(data, "evidence"));
         WitnessWatch watch = new(session, cluster, evidence);
@@ -62,6 +66,7 @@ internal sealed class Connection : IAsyncDisposable
         };
         return new Connection(BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
         {
+            Interrupted = session.Interrupted,
             Telemetry = exportsTelemetry && HostOptions.CollectorOf(session) is { } collector ? TelemetryExport.Start("bft", null, null, isScraped: false, collector) : null,
         };
     }
@@ -98,8 +103,10 @@ internal sealed class Connection : IAsyncDisposable
         }
 
         Topic topic = new(name);
-        return Cluster.HasPolicyFor(topic)
-            ? topic
+        return MayHold(cluster => cluster.HasPolicyFor(topic)) ? topic
+            : Cluster.Directory.IsUsed ? throw new CommandException(
+                ExitCode.Invalid,
+                $"topic '{name}' matches no entry in cluster.yaml or in the directory. {Advice($"An admin adds one with `bft topic add {name}`.")}")
             : throw new CommandException(
                 ExitCode.Invalid,
                 $"topic '{name}' matches no entry under 'topics' in cluster.yaml (entries: {PatternList()}). "
@@ -108,15 +115,49 @@ internal sealed class Connection : IAsyncDisposable
 
     /// <summary>A topic that this identity may read.</summary>
     /// <exception cref="CommandException">It is not.</exception>
-    public Topic ReadableTopic(string name) => Topic(name) is var topic && Cluster.MayRead(topic, Client.Identity)
+    public Topic ReadableTopic(string name) => Topic(name) is var topic && MayHold(cluster => cluster.MayRead(topic, Client.Identity))
         ? topic
-        : throw new CommandException(
-            ExitCode.Invalid,
-            $"{IdentityName} is not allowed to read topic '{topic}'. Use another --identity, "
-            + "or add this client to the topic's 'read' list in every copy of cluster.yaml.");
+        : throw NotAllowed("read", topic, "read");
+
+    /// <summary>A topic to which this identity may publish.</summary>
+    /// <exception cref="CommandException">It is not.</exception>
+    public Topic WritableTopic(string name) => Topic(name) is var topic && MayHold(cluster => cluster.MayPublish(topic, Client.Identity))
+        ? topic
+        : throw NotAllowed("publish to", topic, "publish");
+
+    /// <summary>Returns the full name of a group whose topic has a policy.</summary>
+    /// <exception cref="CommandException">It has none.</exception>
+    public string Group(string name)
+    {
+        bool MayRead(ClusterFile cluster) => $"group/{cluster.GroupNamed(name, Client.Identity)}" is var topic
+            && Protocol.Model.Topic.WhyIllegal(topic) is null && cluster.MayRead(new Topic(topic), Client.Identity);
+        _ = MayHold(MayRead);
+        string full = Cluster.GroupNamed(name, Client.Identity);
+        _ = Cluster.Directory.IsUsed && Protocol.Model.Topic.WhyIllegal($"group/{full}") is null ? default : Topic($"group/{full}");
+        return full;
+    }
+
+    /// <summary>
+    /// Returns false if a condition is not met, even with the latest directory. While too few witnesses answer it
+    /// returns true, so that the command waits for them as usual. It blocks, and is for the start of a command.
+    /// </summary>
+    public bool MayHold(Func<ClusterFile, bool> condition)
+    {
+        try
+        {
+            return _isUnreachable || Client.Directory.CheckAsync(condition, Interrupted).AsTask().GetAwaiter().GetResult();
+        }
+        catch (TooFewAnswersException)
+        {
+            return _isUnreachable = true;
+        }
+    }
+
+    /// <summary>Reads the directory if one of these keys has no name.</summary>
+    public void LearnNames(IEnumerable<PublicKey> keys) => MayHold(cluster => keys.All(key => cluster.NameOf(key) is not null));
 
     /// <summary>What the identity is called in cluster.yaml, for messages.</summary>
-    public string IdentityName => Cluster.ClientOf(Client.Identity)?.Name ?? $"key {Client.Identity} (not in cluster.yaml)";
+    public string IdentityName => Cluster.NameOf(Client.Identity) ?? $"key {Client.Identity} (not in cluster.yaml)";
 
     /// <summary>Two statements of one publisher for one slot, as a third party would judge them.</summary>
     /// <exception cref="InvalidOperationException">They do not contradict each other.</exception>
@@ -134,6 +175,20 @@ internal sealed class Connection : IAsyncDisposable
         _notices?.Dispose();
         Telemetry?.Dispose();
     }
+
+    private CommandException NotAllowed(string action, Topic topic, string list)
+    {
+        string pattern = Cluster.EntryFor(topic, out PolicySource source)?.Name ?? "*";
+        string advice = !Cluster.Directory.IsUsed || (source == PolicySource.File && pattern != "*")
+            ? $"Use another --identity, or add this client to the topic's '{list}' list in every copy of cluster.yaml."
+            : Advice("Use another --identity, or ask an admin for " + (source == PolicySource.Directory
+                ? $"`bft topic edit {Screen.Quoted(pattern)} --add-{list} {IdentityName}`."
+                : $"`bft topic add {Screen.Quoted(topic.Name)} --{list} {IdentityName}`."));
+        return new CommandException(ExitCode.Invalid, $"{IdentityName} is not allowed to {action} topic '{topic}'. {advice}");
+    }
+
+    private string Advice(string forKnownKey) => Cluster.ClientOf(Client.Identity) is not null ? forKnownKey
+        : "The witnesses do not know this key, or it was removed. An admin adds a key with `bft client add`.";
 
     private string PatternList() => Cluster.Topics.Count == 0 ? "none" : string.Join(", ", Cluster.Topics.Select(policy => $"\"{policy.Pattern}\""));
 }

@@ -13,6 +13,8 @@ internal sealed class Members
 
     public List<WitnessEntry> Witnesses { get; } = [];
 
+    public List<Organisation> Organisations { get; } = [];
+
     /// <summary>The clients that were given with their public keys.</summary>
     public List<ClientEntry> KnownClients { get; } = [];
 
@@ -29,12 +31,16 @@ internal sealed class Members
         foreach (string given in paths)
         {
             string path = Directory.Exists(NonEmpty("--from", given)) ? Path.Combine(given, ClusterFolder.WitnessFileName) : given;
-            WitnessEntry witness = EntryFile.LoadWitness(path, Witnesses.Count);
+            WitnessEntry witness = EntryFile.LoadWitness(path, Witnesses.Count, out Organisation? organisation);
             Claim("key", witness.Key.ToString(), path);
             Claim("TLS pin", witness.Pin.ToString(), path);
             Claim("address", witness.Address.Authority, path);
             Claim("Unix socket", witness.Socket, path);
             Witnesses.Add(witness);
+            if (organisation is not null)
+            {
+                Organisations.Add(OrganisationsReader.WhyNotBeside(Organisations, organisation) is { } problem ? throw Usage($"{path}: {problem}") : organisation);
+            }
         }
     }
 

@@ -115,6 +115,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case ClockAhead ahead:
                 _holdingBack[ahead.Witness.Value] = ahead;
                 break;
+            case TopicPurged purge:
+                Warn(purge.Describe());
+                break;
             case SlotsSkipped skipped:
                 Warn(
                     $"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of stream {skipped.Stream}: "

@@ -1,4 +1,6 @@
 using System.CommandLine;
+using Bft.Cli.Dev;
+using Bft.Cli.Directories;
 
 namespace Bft.Cli.Commands;
 
@@ -18,8 +20,12 @@ internal static class BftCommand
             Options.Json,
             Options.Quiet,
             Options.Context,
+            DevCommand.Create(),
             InitCommand.Create(),
             IdentityCommand.Create(),
+            ClientCommand.Create(),
+            TopicCommand.Create(),
+            DirectoryCommand.Create(),
             NodeCommand.Create(),
             WitnessCommand.Create(),
             CommitteeCommand.Create(),
@@ -53,7 +59,8 @@ internal static class BftCommand
         NumberOptions.AddParsers(root);
         HelpWithExamples.Add(root, """
             Examples:
-              bft demo                                            try it on this machine
+              bft dev                                             run a cluster on this machine
+              bft demo                                            watch a cluster survive faults
               bft init --witnesses 4 --out cluster                create keys and cluster.yaml
               bft node --cluster cluster/cluster.yaml --index 0   run a witness
               bft publish news --cluster cluster/cluster.yaml --lines FILE

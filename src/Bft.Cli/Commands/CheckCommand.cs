@@ -72,6 +72,8 @@ internal static class CheckCommand
             .. cluster.Committee.Previous is null ? Array.Empty<string>() : [$"Epoch: {cluster.Committee.Epoch.Value}, from {ClusterFile.ChainFileName}"],
             $"Clients: {List(cluster.Clients.Select(client => client.Name))}",
             $"Topics: {List(cluster.Topics.Select(topic => topic.Pattern))}",
+            .. cluster.Directory.Organisations.Select(one =>
+                $"Organisation {one.Name}: owns {List(one.Topics)}; admins {string.Join(", ", one.Admins)}"),
             .. EntryNotes.Of(cluster).Select(note => $"Note: {note.Text}"),
             $"Cluster id: {cluster.Genesis.Cluster}",
         ];
@@ -90,6 +92,7 @@ internal static class CheckCommand
         fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
         fields.WriteStrings("clients", cluster.Clients.Select(client => client.Name));
         fields.WriteStrings("topics", cluster.Topics.Select(topic => topic.Pattern));
+        fields.WriteStrings("organisations", cluster.Directory.Organisations.Select(one => one.Name));
         fields.WriteStrings("warnings", cluster.Warnings);
         fields.WriteStrings("notes", EntryNotes.Of(cluster).Select(note => note.Text));
         fields.WriteObjects("entries", Reached(cluster), entry =>

@@ -116,10 +116,10 @@ internal static class ConsumeCommand
         TimeSpan? delay = session.Get(RetryDelay) ?? (options.RetryDelayMax < defaults.RetryDelay ? options.RetryDelayMax : null);
         options = delay is null ? options : options with { RetryDelay = delay.Value };
         Topic topic = connection.Topic(session.Get(Topic));
+        options = options.Group is { } group ? options with { Group = connection.Group(group) } : options;
         Topic dead = connection.Topic(session.Get(DeadLetters) ?? $"dead/{options.Group ?? options.Name}");
         CommandException.ThrowIfAny(ProblemWith(session, options, dead == topic));
         options = options with { DeadLetterTopic = dead.Name };
-        _ = options.Group is null ? default : connection.Topic($"group/{options.Group}");
         _ = connection.ReadableTopic(topic.Name);
         if (session.Has(RetryDelayMax) && session.Has(RetryDelay) && !session.Has(RetryBackoff))
         {

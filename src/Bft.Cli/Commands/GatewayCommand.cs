@@ -120,7 +120,9 @@ internal static class GatewayCommand
     }
 
     private static Topic Usable(Connection connection, string name) =>
-        connection.Topic(name) is var topic && connection.Cluster.MayPublish(topic, connection.Client.Identity) ? topic : connection.ReadableTopic(name);
+        connection.Topic(name) is var topic && connection.MayHold(cluster => cluster.MayPublish(topic, connection.Client.Identity))
+            ? topic
+            : connection.ReadableTopic(name);
 
     private static Topic PatternOf(Connection connection, string pattern)
     {
@@ -128,7 +130,8 @@ internal static class GatewayCommand
         CommandException.ThrowIfAny(Topic.WhyIllegal(pattern) is { } why ? $"'{pattern}' is not a valid pattern. {why}"
             : pattern.AsSpan(..^1).Contains('*') ? $"--topic: '{pattern}' may have a * only at its end."
             : null);
-        return cluster.Topics.Any(policy => User.Intersect([policy.Pattern], pattern).Any()
+        // The directory may grant such topics at any time.
+        return cluster.Directory.IsUsed || cluster.Topics.Any(policy => User.Intersect([policy.Pattern], pattern).Any()
             && (policy.Readers.Contains(key) || policy.Publishers.Contains(key))) ? new Topic(pattern) : Usable(connection, pattern);
     }
 

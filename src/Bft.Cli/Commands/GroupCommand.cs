@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Bft.Cli.Directories;
 using Bft.Cli.Groups;
 
 namespace Bft.Cli.Commands;
@@ -8,13 +9,15 @@ internal static class GroupCommand
 {
     public static Command Create()
     {
-        Command command = new("group", "Show a consumer group's members and jobs, or reset its progress.")
+        Command command = new("group", "Add a consumer group, show its members and jobs, or reset its progress.")
         {
             GroupShowCommand.Create(),
             GroupResetCommand.Create(),
         };
+        Array.ForEach(GroupEntryCommands.Create(), command.Add);
         HelpWithExamples.Add(command, """
             Examples:
+              bft group add mill --members w1,w2
               bft group show mill
               bft group reset mill --topic jobs --to latest
 

@@ -1,7 +1,8 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Configuration;
 using Bft.Crypto;
-using Bft.Protocol.Model;
 using Bft.Storage;
 
 namespace Bft.Cli.Commands;
@@ -9,7 +10,7 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft identity`: a key for one client, before or after its cluster is created.</summary>
 internal static class IdentityCommand
 {
-    private static readonly Argument<string> Name = new("NAME") { Description = "The client's name in cluster.yaml." };
+    private static readonly Argument<string> Name = new("NAME") { Description = "The client's name, such as alice, or alice@acme with its organisation." };
 
     private static readonly Option<string?> Out = new("--out", "-o")
     {
@@ -17,79 +18,74 @@ internal static class IdentityCommand
         Description = "Directory for the new identity.key. Default: clients/NAME next to cluster.yaml.",
     };
 
+    private static readonly Option<bool> Show = new("--show") { Description = "Create no key, and print the entry of the one that exists." };
+
     public static Command Create() => new Subcommand(
-        "identity", "Create a key for a new client and print its cluster.yaml entry.", Run)
+        "identity", "Create a key for a new client and print its public entry.", Run)
     {
-        Takes = [Name, Options.Cluster, Out, HostOptions.KeyPermissions],
+        Takes = [Name, Options.Cluster, Out, Show, HostOptions.KeyPermissions],
         Examples = """
             Examples:
-              bft identity alice --out alice > alice.yaml
+              bft identity alice@acme --out alice > alice.yaml
               bft identity alice --cluster cluster/cluster.yaml
 
             Run the first form on the client's own machine, so that the private key never leaves it. It needs no
             cluster.yaml. The printed entry is public. For a new cluster, give it to `bft init --client-from`. For a
-            running cluster, add it to every copy of cluster.yaml and send SIGHUP to each witness.
+            running cluster, give it to an admin for `bft client add --from`.
             """,
     };
 
     private static void Run(Session session)
     {
-        string name = session.Get(Name);
-        CommandException.ThrowIfAny(ClusterFolder.WhyNoClient(name));
+        string given = session.Get(Name), name = DirectoryNames.ShortOf(given);
+        CommandException.ThrowIfAny(given == name ? ClusterFolder.WhyNoClient(name) : DirectoryNames.WhyNoClient(given));
         CommandException.ThrowIf(
-            !session.Has(Out) && !session.Has(Options.Cluster) && !ClusterFolder.IsInEnvironment,
+            !session.Has(Out) && !ClusterFolder.IsGiven(session),
             "no place for the key was given. Pass --out DIR, or pass --cluster or set BFT_CLUSTER to keep the key "
             + "next to cluster.yaml.");
-        string path = session.Get(Out) is { } directory ? Path.Combine(directory, ClusterFolder.IdentityFileName) : ClusterFolder.Of(session).ClientKey(name);
-        PublicKey key = Make(path, HostOptions.KeyPermissionsOf(session));
-        if (session.IsJson)
+        string path = session.Get(Out) is { } directory
+            ? Path.Combine(directory, ClusterFolder.IdentityFileName)
+            : ClusterFolder.Of(session).ClientKey(name);
+        ClusterFile? cluster = ClusterOf(session);
+        KeyPermissions permissions = HostOptions.KeyPermissionsOf(session);
+        PublicKey key = session.Get(Show) ? NewKeys.PublicKeyIn(path, permissions) : ClientKeys.Make(path, permissions);
+
+        string full = cluster is null ? DirectoryNames.FullOf(given, Organisation.DefaultName)
+            : cluster.Directory.Organisations is [var only] ? DirectoryNames.FullOf(given, only.Name)
+            : given;
+        string? proof = DirectoryNames.WhyNoClient(full) is null ? DirectoryFileWriter.ProofOf(ClientKeys.Sign(path, permissions, full, cluster)) : null;
+        session.Event("identity", fields =>
         {
-            session.Json.Write("identity", fields =>
-            {
-                fields.WriteString("name", name);
-                fields.WriteString("key", key.ToString());
-                fields.WriteString("file", path);
-            });
-            return;
+            fields.WriteString("name", given);
+            fields.WriteString("key", key.ToString());
+            fields.WriteString("file", path);
+            fields.WriteString("proof", proof);
+        });
+        if (!session.IsJson && !session.Get(Show))
+        {
+            session.Note($"Created {path}. Keep it secret: anyone who has it can act as {given}.");
+            session.Note("The entry on standard output is public. " + NextStep(cluster, name, proof is not null));
         }
 
-        session.Note($"""
-            Created {PlainText.Escape(path)}. Keep it secret: anyone who has it can act as {name}.
-            The entry on standard output is public. For a new cluster, give it to `bft init --client-from`.
-            For a running cluster, add it under 'clients' in every copy of cluster.yaml, add {name} to the
-            'publish' or 'read' lists of its topics, and send SIGHUP to each witness.
-            """);
-        session.Answer($"""
-              - name: "{name}"
-                key: "{key}"
-            """);
+        session.Answer(TerminalText.Lines([$"  - name: \"{given}\"", $"    key: \"{key}\"", .. proof is null ? [] : new[] { $"    proof: \"{proof}\"" }]));
     }
 
-    private static PublicKey Make(string path, KeyPermissions permissions)
-    {
-        if (Path.Exists(path))
-        {
-            // The run that created the key may have been killed before it printed the public key.
-            throw new CommandException(
-                ExitCode.Usage,
-                $"{PlainText.Escape(path)} already exists, and a key is never overwritten. {PublicKeyNote(path, permissions)}"
-                + "For another key, choose another directory with --out.");
-        }
+    private static string NextStep(ClusterFile? cluster, string name, bool hasProof) =>
+        cluster is null ? "Give it to an admin for `bft client add --from`, or for a new cluster to `bft init --client-from`."
+        : hasProof ? "Give it to an admin for `bft client add --from`."
+        : cluster.Directory.IsUsed ? $"For the directory it must name its organisation: run this again with {name}@ORGANISATION and --show."
+        : $"Add it under 'clients' in every copy of cluster.yaml, add {name} to the lists of its topics, and send SIGHUP to each witness.";
 
-        string directory = Path.GetDirectoryName(Path.GetFullPath(path))!;
-        KeyDirectory.Create(directory);
-        return NewFiles.Create(directory, files => NewKeys.AddKey(files, path), verify: () => NewKeys.PublicKeyIn(path, permissions));
-    }
-
-    private static string PublicKeyNote(string path, KeyPermissions permissions)
+    /// <summary>A key can be made before its cluster exists, so settings that cannot be read are no error.</summary>
+    private static ClusterFile? ClusterOf(Session session)
     {
         try
         {
-            return $"Its public key is {NewKeys.PublicKeyIn(path, permissions)}. ";
+            return ClusterFolder.IsGiven(session) ? ClusterFile.Load(ClusterFolder.Of(session).ClusterFilePath) : null;
         }
-        catch (IOException)
+        catch (Exception error) when (error is ClusterFileException or CommandException)
         {
-            return "";
+            return null;
         }
     }
 }

@@ -76,10 +76,15 @@ internal static class InitCommand
         AllowMultipleArgumentsPerToken = true,
     };
 
+    private static readonly Option<bool> NoDirectory = new("--no-directory")
+    {
+        Description = "Write no organisations. Clients and topics are then managed in cluster.yaml alone, and version 0.2.0 can read it.",
+    };
+
     public static Command Create() => new Subcommand(
         "init", "Create a cluster.yaml, with new keys or from the operators' public entries.", Run)
     {
-        Takes = [Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom],
+        Takes = [Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom, NoDirectory],
         Examples = """
             Examples:
               bft init --witnesses 4 --out cluster
@@ -101,14 +106,16 @@ internal static class InitCommand
             Topic.WhyIllegal(name) is not null, "--name must be 1 to 255 bytes long, without control characters.");
         Members members = MembersOf(session);
         ClusterFile file = session.Has(From)
-            ? ClusterMaker.Assemble(folder, name, members.Witnesses, members.NewClients, members.KnownClients)
+            ? ClusterMaker.Assemble(
+                folder, name, members.Witnesses, members.NewClients, members.KnownClients, session.Get(NoDirectory) ? [] : members.Organisations)
             : ClusterMaker.Make(
                 folder,
                 name,
                 Addresses(session.Get(Witnesses), session.Get(Host), session.Get(Port)),
                 members.NewClients,
                 Sockets(session.Get(Unix)),
-                members.KnownClients);
+                members.KnownClients,
+                hasDirectory: !session.Get(NoDirectory));
         InitReport.Print(session, session.Get(Out), file, members);
     }
 

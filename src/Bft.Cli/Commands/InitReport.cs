@@ -18,10 +18,11 @@ internal static class InitReport
             fields.WriteNumber("witnesses", file.Witnesses.Count);
             fields.WriteNumber("quorum", file.Committee.Size.Quorum);
             fields.WriteStrings("clients", file.Clients.Select(client => client.Name));
+            fields.WriteStrings("organisations", file.Directory.Organisations.Select(one => one.Name));
         });
 
         session.Say(TerminalText.Lines(Lines(directory, Screen.Quoted(path), file, members)));
-        if (file.Clients.Count == 0)
+        if (file.Clients.Count == 0 && !file.Directory.IsUsed)
         {
             session.Note(
                 "The cluster has no client yet. `bft identity NAME --out DIR` creates one and prints its entry. Put the "
@@ -44,6 +45,13 @@ internal static class InitReport
         if (members.NewClients is [string first, .. var others])
         {
             yield return $"  {"clients/" + first + (others.Count > 0 ? " …" : ""),-18}  private key for publishing and subscribing";
+        }
+
+        foreach (Organisation one in file.Directory.Organisations)
+        {
+            yield return isAssembled
+                ? $"The organisation {one.Name} owns {string.Join(", ", one.Topics.DefaultIfEmpty("no topics"))}."
+                : "  admin               private key for `bft client`, `bft topic` and `bft group`";
         }
 
         yield return $"Cluster id: {file.Genesis.Cluster}";

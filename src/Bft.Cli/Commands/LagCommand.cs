@@ -60,7 +60,7 @@ internal static class LagCommand
         (BftClient client, Topic topic) = (connection.Client, connection.ReadableTopic(session.Get(TopicName)));
         if (session.Get(Group) is { } group)
         {
-            _ = connection.Topic($"group/{group}");
+            group = connection.Group(group);
             IReadOnlyList<StreamInfo>? left = await CountAsync(session, connection, (bus, stop) => bus.GetGroupLagAsync(topic.Name, group, stop));
             if (left is null)
             {
@@ -107,13 +107,14 @@ internal static class LagCommand
 
     private static void Show(Session session, Connection connection, Topic topic, (string Kind, string? Name) reader, IReadOnlyList<StreamInfo> streams)
     {
+        connection.LearnNames(streams.Select(stream => stream.Publisher));
         StreamInfo[] sorted = [.. streams.OrderByDescending(stream => stream.Messages).ThenBy(stream => stream.Stream)];
         (long messages, bool isEstimate) = (streams.Sum(stream => stream.Messages), streams.Any(stream => stream.IsEstimate));
         TextTable table = new("Publisher", "Stream", ">Next batch", ">End", ">Unread", ">Oldest unread");
         foreach (StreamInfo stream in sorted.Take(StreamsShown))
         {
             table.Add(
-                connection.Cluster.ClientOf(stream.Publisher)?.Name ?? stream.Publisher.ToString()[..8], stream.Stream.ToString()[..8],
+                connection.Cluster.NameOf(stream.Publisher) ?? stream.Publisher.ToString()[..8], stream.Stream.ToString()[..8],
                 stream.Start.ToString(), stream.End.ToString(), Amounts.Number(stream.Messages, stream.IsEstimate),
                 stream.Oldest is { } oldest ? $"{Amounts.Age(oldest)} ago" : "");
         }

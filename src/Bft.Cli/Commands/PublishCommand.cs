@@ -57,12 +57,7 @@ internal static class PublishCommand
         }
 
         await using Connection connection = Connection.Open(session);
-        Topic topic = connection.Topic(session.Get(PublishOptions.Topic));
-        CommandException.ThrowIf(
-            !connection.Cluster.MayPublish(topic, connection.Client.Identity),
-            $"{connection.IdentityName} is not allowed to publish to topic '{topic}'. Use another --identity, "
-            + "or add this client to the topic's 'publish' list in every copy of cluster.yaml.",
-            ExitCode.Invalid);
+        Topic topic = connection.WritableTopic(session.Get(PublishOptions.Topic));
         CommandException.ThrowIf(
             session.Get(PatternOptions.Delay) >= connection.Cluster.PolicyFor(topic)?.RetainAge,
             $"--delay must be less than the retainAge of topic '{topic}', or the job would be deleted before it is due.");

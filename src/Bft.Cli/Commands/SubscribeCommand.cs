@@ -80,7 +80,7 @@ internal static class SubscribeCommand
         }
 
         using IRecordOutput output = await MessageOutput.OpenAsync(session, format);
-        using MessageWriter writer = new(output, format, connection.Cluster);
+        using MessageWriter writer = new(output, format, connection.Cluster) { Cluster = () => connection.Cluster };
         connection.Watch.OnSkipped = writer.Skip;
 
         // A slow reader of the output is no silent topic.

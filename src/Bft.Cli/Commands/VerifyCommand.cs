@@ -33,10 +33,16 @@ internal static class VerifyCommand
     private static readonly Option<bool> Show = new("--show") { Description = "Print the messages as `bft subscribe` does, each after it is verified." };
     private static readonly Option<bool> Raw = new("--raw") { Description = "With --show, write only the payloads, byte for byte." };
 
+    private static readonly Option<string?> DirectoryExport = new("--directory")
+    {
+        HelpName = "FILE",
+        Description = "An export of the directory, from `bft export '$bft/directory'`. It names the clients that are not in cluster.yaml.",
+    };
+
     public static Command Create() => new Subcommand(
         "verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.", RunAsync)
     {
-        Takes = [Proof, Options.Cluster, Payload, Show, Raw],
+        Takes = [Proof, Options.Cluster, DirectoryExport, Payload, Show, Raw],
         Examples = """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
@@ -60,6 +66,7 @@ internal static class VerifyCommand
         CommandException.ThrowIf(session.Get(Raw) && !session.Get(Show), "--raw needs --show.");
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
+        cluster = session.Get(DirectoryExport) is { } export ? WithDirectory(cluster, export) : cluster;
         string path = session.Get(Proof);
         InputFile input = path == InputFile.StandardInput ? InputFile.OpenStandardInput() : InputFile.Open(path, "the file", ExitCode.Usage);
 
@@ -120,6 +127,19 @@ internal static class VerifyCommand
         SequenceReader<byte> reader = new(file);
         return reader.TryReadLittleEndian(out int rest) && rest > 0 && rest <= reader.Remaining
             && Receipt.TryParse(file.Slice(0, Receipt.PrefixLength + rest).ToArray(), out _, out _);
+    }
+
+    private static ClusterFile WithDirectory(ClusterFile cluster, string path)
+    {
+        try
+        {
+            using FileStream file = File.OpenRead(path);
+            return ClientDirectory.ReadExport(cluster, file);
+        }
+        catch (Exception error) when (FileProblem.Is(error))
+        {
+            throw FileProblem.Of("read the directory's export", path, error);
+        }
     }
 
     /// <summary>The file as evidence; null when it is none. A receipt's first byte is its length's lowest, so the whole file decides.</summary>

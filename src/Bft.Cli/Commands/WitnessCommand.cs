@@ -14,6 +14,7 @@ internal static class WitnessCommand
     private const string Examples = """
         Examples:
           bft witness init --address https://bft.a.example:7400 --out witness
+          bft witness init --address https://bft.a.example:7400 --out witness --organisation acme
 
         Run this on the witness's machine, as the user that will run the witness. Send only witness.yaml to whoever
         assembles cluster.yaml with `bft init --from`. The other files never leave the directory.
@@ -33,13 +34,19 @@ internal static class WitnessCommand
         DefaultValueFactory = _ => "witness",
     };
 
+    private static readonly Option<string?> OrganisationName = new("--organisation")
+    {
+        HelpName = "NAME",
+        Description = "Also create an admin key in DIR/admin, and an entry for an organisation that owns the topics NAME/*.",
+    };
+
     public static Command Create()
     {
         Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.")
         {
             new Subcommand("init", "Create one witness's private keys, and a public witness.yaml for `bft init --from`.", Run)
             {
-                Takes = [Address, Out, HostOptions.KeyPermissions],
+                Takes = [Address, Out, OrganisationName, HostOptions.KeyPermissions],
                 Examples = Examples,
             },
             new Subcommand("rotate", "Create a witness's next signing key, for `bft committee propose --rotate`.", Rotate)
@@ -62,7 +69,9 @@ internal static class WitnessCommand
         Uri address = AddressOf(session.Get(Address));
         string directory = session.Get(Out);
         string file = Path.Combine(directory, ClusterFolder.WitnessFileName);
-        WitnessEntry witness = Make(directory, file, address, HostOptions.KeyPermissionsOf(session));
+        string? organisation = session.Get(OrganisationName);
+        CommandException.ThrowIf(organisation is not null && !DirectoryNames.IsPart(organisation), $"--organisation: {DirectoryNames.PartAdvice}");
+        WitnessEntry witness = Make(directory, file, address, organisation, HostOptions.KeyPermissionsOf(session));
         session.Event("witness", fields =>
         {
             fields.WriteString("address", address.GetLeftPart(UriPartial.Authority));
@@ -81,6 +90,10 @@ internal static class WitnessCommand
               {Screen.Program} check --cluster cluster.yaml
               {Screen.Program} node --cluster cluster.yaml --key {PlainText.Escape(Screen.Quoted(directory))}
             """);
+        if (organisation is not null)
+        {
+            session.Say($"The admin key of {organisation} is in {Path.Combine(directory, ClusterFolder.AdminName)}. Move it to whoever manages the clients.");
+        }
     }
 
     private static void Rotate(Session session)
@@ -116,7 +129,7 @@ internal static class WitnessCommand
             : address;
     }
 
-    private static WitnessEntry Make(string directory, string file, Uri address, KeyPermissions permissions)
+    private static WitnessEntry Make(string directory, string file, Uri address, string? organisation, KeyPermissions permissions)
     {
         if (permissions == KeyPermissions.Strict)
         {
@@ -129,7 +142,9 @@ internal static class WitnessCommand
             files =>
             {
                 WitnessEntry witness = NewKeys.AddWitness(files, directory, index: 0, address);
-                files.AddText(file, EntryFile.ToYaml(witness));
+                Organisation? own = organisation is null ? null
+                    : new(organisation, [NewKeys.AddKey(files, new ClusterFolder(file).AdminKey)], [$"{organisation}/*"]);
+                files.AddText(file, EntryFile.ToYaml(witness) + (own is null ? "" : $"organisation: {DirectoryFileWriter.TextOf(own)}\n"));
                 return witness;
             },
             verify: () => NewKeys.PublicKeyIn(Path.Combine(directory, ClusterFolder.WitnessKeyName), permissions));

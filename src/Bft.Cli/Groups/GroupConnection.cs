@@ -34,7 +34,7 @@ internal sealed class GroupConnection(Session session, Connection connection, Gr
         string group = session.Get(Group);
         CommandException.ThrowIf(group.Length == 0, "the group's name must not be empty.");
         await using Connection connection = Connection.Open(session);
-        _ = connection.Topic($"group/{group}");
+        group = connection.Group(group);
         GroupAdminOptions options = new() { DeadLetterTopic = session.Get(DeadLetters) is { } dead ? connection.ReadableTopic(dead).Name : null };
         await using MessageBus bus = connection.CreateBus();
         GroupAdmin admin = new(bus, group, session.Get(Exact) ? options with { ReadBytesMax = long.MaxValue } : options);

@@ -3,6 +3,13 @@ namespace Bft.Cli.Output;
 /// <summary>Asks the person at the terminal before a step that cannot be undone.</summary>
 internal static class Question
 {
+    /// <summary>Returns whether the answer is exactly this word.</summary>
+    public static async Task<bool> AskForAsync(Session session, TerminalText question, string word)
+    {
+        await Console.Error.WriteAsync($"{question} ");
+        return (await Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(session.Interrupted))?.Trim() == word;
+    }
+
     /// <summary>Returns whether the answer is yes.</summary>
     public static async Task<bool> AskAsync(Session session, TerminalText question)
     {

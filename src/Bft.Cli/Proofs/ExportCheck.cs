@@ -113,7 +113,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         string? epochs = _certifiers.DescribeEpochs(cluster.Committee);
         foreach (ExportedSpan span in spans.Take(StreamsShown))
         {
-            string publisher = cluster.ClientOf(span.Header.Publisher)?.Name ?? span.Header.Publisher.ToString();
+            string publisher = cluster.NameOf(span.Header.Publisher) ?? span.Header.Publisher.ToString();
             string signed = epochs is null ? "" : $", {_certifiersOf[span.Header.Id]}";
             say($"  Stream {span.Header.Id.ToString()[..8]} of {publisher}: batches {span.First} to {span.Last}, {Counted.Messages(span.Messages)}{signed}");
         }
@@ -149,7 +149,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         {
             fields.WriteString("stream", span.Header.Id.ToString());
             fields.WriteString("publisher", span.Header.Publisher.ToString());
-            fields.WriteString("name", cluster.ClientOf(span.Header.Publisher)?.Name);
+            fields.WriteString("name", cluster.NameOf(span.Header.Publisher));
             fields.WriteNumber("first", span.First.Value);
             fields.WriteNumber("last", span.Last.Value);
             fields.WriteNumber("messages", span.Messages);

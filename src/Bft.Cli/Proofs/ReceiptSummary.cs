@@ -77,7 +77,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
                     fields.WriteString("stream", stream.Id.ToString());
                     fields.WriteString("topic", stream.Topic.Name);
                     fields.WriteString("publisher", stream.Publisher.ToString());
-                    fields.WriteString("name", cluster.ClientOf(stream.Publisher)?.Name);
+                    fields.WriteString("name", cluster.NameOf(stream.Publisher));
                 });
             });
             return;
@@ -86,7 +86,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
         say($"✓ Valid receipt: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(reader.Batches)}.");
         foreach (StreamHeader stream in _streams.Values.DistinctBy(stream => (stream.Topic, stream.Publisher)))
         {
-            say($"  Topic {stream.Topic}, published by {cluster.ClientOf(stream.Publisher)?.Name ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
+            say($"  Topic {stream.Topic}, published by {cluster.NameOf(stream.Publisher) ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
         }
 
         say($"  Certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses (a quorum is {quorum}).");

@@ -23,7 +23,7 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
         _bus = connection.CreateBus();
         if (session.Get(PatternOptions.Group) is { } group)
         {
-            _ = connection.Topic($"group/{group}");
+            group = connection.Group(group);
             _channel = _bus.CreateChannel(publisher, group, session.Get(PatternOptions.Capacity) ?? 1);
         }
 

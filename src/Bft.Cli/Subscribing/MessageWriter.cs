@@ -40,8 +40,8 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     private readonly MemoryStream _pending = new(); // whole messages only
     private readonly bool _isTerminal = output.IsTerminal;
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private readonly Dictionary<PublicKey, string> _names = cluster.Clients.ToDictionary(client => client.Key, client => client.Name);
     private readonly ConcurrentQueue<SlotsSkipped> _skipped = new();
+    private (PublicKey Key, string? Name) _named;
     private readonly Signal _skip = new();
     private JsonLines? _json;
     private volatile bool _isBusy;
@@ -68,6 +68,9 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     public Task EventWaiting => _skip.Next is var next && _skipped.IsEmpty ? next : Task.CompletedTask;
 
     private JsonLines Json => _json ??= new JsonLines(_pending);
+
+    /// <summary>Returns the present settings, because the directory names new publishers while the command runs.</summary>
+    public Func<ClusterFile> Cluster { get; init; } = () => cluster;
 
     /// <summary>What no witness keeps any more is an event, before the first message behind it. On any thread: it is written with the next message, or by the next flush.</summary>
     public void Skip(SlotsSkipped skipped)
@@ -167,7 +170,9 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         output.WritePieces(pieces.Where(_ => format == MessageFormat.Raw && !_isTerminal), message.Length);
     }
 
-    private string NameOf(PublicKey key) => _names.TryGetValue(key, out string? name) ? PlainText.Escape(name) : key.ToString()[..8];
+    private string? FindName(PublicKey key) => (_named = _named is { Name: not null } && _named.Key == key ? _named : (key, Cluster().NameOf(key))).Name;
+
+    private string NameOf(PublicKey key) => FindName(key) is { } name ? PlainText.Escape(name) : key.ToString()[..8];
 
     private void WriteText(in ShownMessage delivery, ReceivedMessage? decoded)
     {
@@ -194,7 +199,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
 
     private void Describe(Utf8JsonWriter fields, in ShownMessage delivery, ReceivedMessage? decoded)
     {
-        MessageJson.WritePublisher(fields, delivery.Publisher, _names.GetValueOrDefault(delivery.Publisher));
+        MessageJson.WritePublisher(fields, delivery.Publisher, FindName(delivery.Publisher));
         MessageJson.WritePosition(fields, new MessagePosition(delivery.Stream, delivery.Sequence, delivery.Position));
         fields.WriteBoolean("redelivery", delivery.IsRedelivery);
         fields.WriteBoolean("possibleRepeat", delivery.IsPossibleRepeat);

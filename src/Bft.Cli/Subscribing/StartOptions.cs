@@ -69,7 +69,8 @@ internal static class StartOptions
         Cursor start = new(topic);
         foreach ((string name, CursorPosition at) in positions)
         {
-            StreamInfo[] named = [.. streams.Where(stream => string.Equals(connection.Cluster.ClientOf(stream.Publisher)?.Name, name, StringComparison.Ordinal))];
+            connection.LearnNames(streams.Select(stream => stream.Publisher));
+            StreamInfo[] named = [.. streams.Where(stream => string.Equals(connection.Cluster.NameOf(stream.Publisher), name, StringComparison.Ordinal))];
             named = named.Length > 0 ? named : [.. streams.Where(stream => stream.Stream.ToString().StartsWith(name, StringComparison.OrdinalIgnoreCase))];
             string? problem = named switch
             {

@@ -28,6 +28,25 @@ public sealed class ClientDirectory
 
     private DirectoryFollower Follower => _client.Committees.Directory!;
 
+    /// <summary>
+    /// Verifies an export of <see cref="ClusterDirectory.Topic"/> offline, and returns the settings with its records.
+    /// </summary>
+    /// <remarks>It proves that the admins in cluster.yaml have signed these records, and not that there are no others.</remarks>
+    /// <exception cref="DirectoryException">The file is no valid export of the directory.</exception>
+    public static ClusterFile ReadExport(ClusterFile cluster, Stream export)
+    {
+        ArgumentNullException.ThrowIfNull(cluster);
+        (DirectoryState state, ExportReader reader) = (new DirectoryCopy(cluster.Committee, cluster.Ownership).State, new(export, cluster.Committee));
+        while (reader.ReadNext() is { } batch && batch.Header.Topic == ClusterDirectory.Topic)
+        {
+            state.Read(batch.Covered.Batch.Statement.Statement, batch.Covered.Batch.Body, out _);
+        }
+
+        return reader.Problems.Count == 0 && reader.Topic == ClusterDirectory.Topic
+            ? cluster.With(state.Evaluate())
+            : throw new DirectoryException($"The file is not a valid export of the topic '{ClusterDirectory.Topic}'.");
+    }
+
     /// <summary>Reads all changes that were complete before this call, and returns the client's settings with them.</summary>
     /// <remarks>A client follows the directory by itself while it publishes or reads, and whenever it seems to lack a right.</remarks>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>

@@ -1,0 +1,186 @@
+using System.CommandLine;
+using System.Net;
+using System.Runtime.InteropServices;
+using Bft.Cli.Clusters;
+using Bft.Cli.Dashboard;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Gateway;
+using Bft.Node;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Dev;
+
+/// <summary>`bft dev`: runs a whole cluster in this process, with the gateway and the dashboard.</summary>
+internal sealed class DevCommand(Session session, ClusterFolder folder, CancellationToken stopping)
+{
+    private static readonly Option<string?> Place = new("--cluster", "-c")
+    {
+        HelpName = "DIR",
+        Description = "The cluster's directory, which is created if it has no cluster.yaml. Default: ~/.local/share/bft/dev.",
+    };
+
+    private static readonly Option<int?> Port = PortOption("--port", "The first of a new cluster's four ports. Default: 7400, or the next free ones.");
+    private static readonly Option<int?> Mqtt = PortOption("--mqtt-port", "The gateway's port for MQTT. Default: 1883, or the next free one.");
+    private static readonly Option<int?> Http = PortOption("--http-port", "The gateway's port for HTTP. Default: 8080, or the next free one.");
+    private static readonly Option<int?> Dashboard = PortOption("--dashboard-port", $"The dashboard's port. Default: {DashboardServer.DefaultPort}, or a free one.");
+    private static readonly Option<bool> NoContext = new("--no-context") { Description = "Leave the current context as it is." };
+    private static readonly Option<bool> Verbose = new("--verbose") { Description = "Show the whole log, and not only its warnings and errors." };
+
+    private readonly List<DevService> _witnesses = [];
+    private volatile bool _isRunning;
+
+    public static Command Create() => new Subcommand("dev", "Run a local cluster with the gateway and the dashboard, for development.", RunAsync)
+    {
+        Takes = [Place, Port, Mqtt, Http, Dashboard, NoContext, Verbose],
+        Examples = """
+            Examples:
+              bft dev
+              bft dev --cluster ./cluster --http-port 8081
+
+            The cluster becomes the current context, so other commands need no options. Its data is kept; delete the
+            directory to start again. Everything listens on 127.0.0.1 without a password, and one process has all keys.
+            """,
+    };
+
+    private static Option<int?> PortOption(string name, string description)
+    {
+        Option<int?> option = new(name) { HelpName = "PORT", Description = description };
+        Options.Demand(option, port => port is null or (> 0 and <= 65_532), $"{name} must be from 1 to 65532.");
+        return option;
+    }
+
+    private static async Task RunAsync(Session session)
+    {
+        CommandException.ThrowIf(session.Get(Place) is "", "--cluster is empty, but must be a directory.");
+        ClusterFolder folder = DevFolder.Open(session, session.Get(Place) ?? DevFolder.DefaultPath, session.Get(Port));
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
+
+        // A witness takes SIGHUP for a reload, but here it means that the terminal is gone.
+        using PosixSignalRegistration hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            stop.Cancel();
+        });
+        try
+        {
+            await new DevCommand(session, folder, stop.Token).RunWitnessesAsync();
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            session.Note($"Stopped. The data stays in {folder.Root}.");
+        }
+        catch (NodeFailure failure) when (failure.ExitCode == NodeExitCode.DataInUse)
+        {
+            throw new CommandException(ExitCode.NodeDataInUse, $"the cluster in {folder.Root} is running already. For a second one, use --cluster DIR.");
+        }
+    }
+
+    private async Task RunWitnessesAsync()
+    {
+        ClusterFile cluster = folder.Load();
+        try
+        {
+            _witnesses.AddRange(cluster.Witnesses.Select(witness => witness.Index.Value).Select(index => new DevService(
+                "ready on",
+                (log, stop) => NodeHost.RunAsync(
+                    new NodeOptions
+                    {
+                        ClusterFile = folder.ClusterFilePath,
+                        KeyFile = folder.WitnessKey(index),
+                        DataDirectory = Path.Combine(folder.WitnessDirectory(index), ClusterFolder.DataName),
+                        TlsCertificateFile = Path.Combine(folder.WitnessDirectory(index), ClusterFolder.TlsCertificateName),
+                        ReloadsOnChange = true,
+                        Log = log,
+                    },
+                    stop),
+                Show)));
+            await WaitAsync(Task.WhenAll(_witnesses.Select(witness => witness.Ready)));
+            await RunClientsAsync(cluster);
+        }
+        finally
+        {
+            await Task.WhenAll(_witnesses.Select(witness => witness.StopAsync()));
+        }
+    }
+
+    /// <summary>The gateway stops before the witnesses, because it publishes its clients' wills.</summary>
+    private async Task RunClientsAsync(ClusterFile cluster)
+    {
+        await using BftClient forDashboard = Connect(cluster, DevFolder.Client, StatusHistory.AnswerTime);
+        await using BftClient forGateway = Connect(cluster, DevFolder.Gateway, TimeSpan.FromSeconds(5));
+        await using DashboardServer dashboard = await DashboardServer.StartAsync(forDashboard, session.Get(Dashboard));
+        (IPEndPoint mqtt, IPEndPoint http) = (AddressOf(Mqtt, 1883), AddressOf(Http, 8080));
+        DevService gateway = new(
+            "ready on",
+            (log, stop) => GatewayHost.RunAsync(forGateway, new GatewayOptions { Mqtt = mqtt, Http = http, Topics = [new Topic("*")], Log = log }, stop),
+            Show);
+        try
+        {
+            await WaitAsync(gateway.Ready, gateway.Ended);
+            Announce(cluster, dashboard.Address, mqtt, http);
+            _isRunning = true;
+            await WaitAsync(gateway.Ended);
+        }
+        finally
+        {
+            _isRunning = false;
+            await gateway.StopAsync();
+        }
+    }
+
+    /// <summary>Waits for one of the tasks, and fails as soon as a witness does.</summary>
+    private async Task WaitAsync(params Task[] tasks) =>
+        await await Task.WhenAny([.. tasks, .. _witnesses.Select(witness => witness.Ended)]).WaitAsync(stopping);
+
+    private BftClient Connect(ClusterFile cluster, string preferred, TimeSpan connectTimeout) => BftClient.Connect(new BftClientOptions
+    {
+        Cluster = cluster,
+        WatchedClusterFile = folder.ClusterFilePath,
+        ConnectTimeout = connectTimeout,
+        KeyFile = cluster.Clients.Select(client => client.Name).OrderBy(name => name != preferred).Select(folder.ClientKey).FirstOrDefault(File.Exists)
+            ?? throw new CommandException(ExitCode.Usage, $"{folder.Clients} has no key of a client for the gateway and the dashboard."),
+    });
+
+    private IPEndPoint AddressOf(Option<int?> option, int usual) =>
+        new(IPAddress.Loopback, session.Get(option) ?? Enumerable.Range(usual, 100).FirstOrDefault(DevFolder.IsFree, usual));
+
+    private void Announce(ClusterFile cluster, Uri dashboard, IPEndPoint mqtt, IPEndPoint http)
+    {
+        string? context = session.Get(NoContext) ? null : DevFolder.UseAsContext(session, folder);
+        session.Event("ready", fields =>
+        {
+            fields.WriteString("file", folder.ClusterFilePath);
+            fields.WriteString("context", context);
+            fields.WriteString("dashboard", dashboard.ToString());
+            fields.WriteString("mqtt", mqtt.ToString());
+            fields.WriteString("http", http.ToString());
+        });
+        string where = context is null ? $" --cluster {Screen.Quoted(folder.Root)}" : "";
+        session.Answer($"""
+            The cluster is ready, with {cluster.Witnesses.Count} witnesses.
+              Settings   {folder.ClusterFilePath}{(context is null ? "" : $" (context {context})")}
+              Dashboard  {dashboard}
+              Gateway    mqtt://{mqtt} and http://{http}
+            """);
+        session.Say($"""
+
+            Try a work queue in another terminal:
+              {Screen.Program} publish jobs --message hello{where}
+              {Screen.Program} consume jobs --group workers{where}
+
+            Press Ctrl-C to stop.
+            """);
+    }
+
+    /// <summary>Witnesses that start or stop together warn of each other, which means nothing here.</summary>
+    private void Show(string line)
+    {
+        bool Has(string level) => line.Contains($" {level}[", StringComparison.Ordinal);
+        if (session.Get(Verbose) || Has("error") || Has("critical") || (_isRunning && Has("warning")))
+        {
+            Session.Warn(line);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+using System.CommandLine;
+using System.Globalization;
+using Bft.Cli.Clusters;
+using Bft.Cli.Commands;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+
+namespace Bft.Cli.Directories;
+
+/// <summary>`bft directory`: shows and applies all entries of an organisation, and shows their history.</summary>
+internal static class DirectoryCommand
+{
+    private static readonly Argument<string> FileName = new("FILE") { Description = "A file as `bft directory show` prints it, or - for standard input." };
+    private static readonly Option<bool> Prune = new("--prune") { Description = "Also remove what the file lacks, and delete its messages." };
+    private static readonly Option<bool> Ignored = new("--ignored") { Description = "Show only the records that count for nothing." };
+
+    private static readonly Option<string?> Named = new("--organisation")
+    {
+        HelpName = "NAME",
+        Description = "The organisation to show. Default: that of the identity.",
+    };
+
+    private static readonly Option<string?> Trust = new("--trust")
+    {
+        HelpName = "KEY",
+        Description = "Count the records of this former admin key too, so that you can review them and apply them again.",
+    };
+
+    public static Command Create()
+    {
+        Command command = new("directory", "Show or apply all of an organisation's entries as one file, or show their history.")
+        {
+            new Subcommand("show", "Print an organisation's clients, topics and groups as YAML.", ShowAsync)
+            {
+                Takes = [Named, Trust, .. DirectoryRun.ToRead],
+                Examples = "Examples:\n  bft directory show > acme.yaml",
+            },
+            new Subcommand("apply", "Add and change the entries of a file.", ApplyAsync)
+            {
+                Takes = [FileName, Prune, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Examples = "Examples:\n  bft directory apply acme.yaml --dry-run\n  bft directory apply acme.yaml --prune --yes",
+            },
+            new Subcommand("log", "Show who changed what, and which records are ignored.", LogAsync)
+            {
+                Takes = [Ignored, .. DirectoryRun.ToRead],
+                Examples = "Examples:\n  bft directory log\n\nEach time is the signer's own claim.",
+            },
+            new Subcommand("adopt", "Sign the other admins' entries again, before their keys are removed.", DirectoryRun.Changing((_, edit) => edit.Adopt()))
+            {
+                Takes = [.. DirectoryRun.ToChange],
+                Examples = "Examples:\n  bft directory adopt --identity new-admin",
+            },
+        };
+        HelpWithExamples.Add(command, "Examples:\n  bft directory show > acme.yaml\n  bft directory apply acme.yaml --dry-run");
+        return command;
+    }
+
+    private static async Task ShowAsync(Session session)
+    {
+        PublicKey? former = session.Get(Trust) is not { } digits ? null
+            : new PublicKey(HexText.Parse(digits, PublicKey.Length) ?? throw new CommandException(ExitCode.Usage, "--trust takes 64 hexadecimal digits."));
+        await using Connection connection = DirectoryRun.Open(session);
+        ClientDirectory reader = connection.Client.Directory;
+        ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, reader.RefreshAsync);
+        Organisation shown = cluster.Directory.Ownership.Named(session.Get(Named) ?? cluster.HomeOf(connection.Client.Identity))
+            ?? throw new DirectoryException(
+                $"Name one with --organisation. The cluster has: {EntryFields.List(cluster.Directory.Organisations.Select(one => one.Name), "none")}.");
+        ClusterDirectory directory = former is not { } key ? cluster.Directory
+            : await DirectoryRun.ReadAsync(session, connection, stop => reader.ReadTrustingAsync(key, shown.Name, stop));
+        foreach (DirectoryEntry entry in directory.EntriesOf(shown.Name)?.Entries.Where(entry => entry is not (Removal or TopicPurge)) ?? [])
+        {
+            session.Event("entry", fields => EntryFields.Write(fields, entry));
+        }
+
+        session.Answer(TerminalText.Lines(DirectoryFileWriter.Write(directory, shown).TrimEnd().Split('\n')));
+    }
+
+    private static Task ApplyAsync(Session session)
+    {
+        CommandException.ThrowIf(session.Get(FileName) is "", "the file's name must not be empty.");
+        DirectoryFile file = DirectoryFile.Load(session.Get(FileName) is "-" ? "/dev/stdin" : session.Get(FileName));
+        return DirectoryRun.Changing((_, edit) => edit.Apply(file, session.Get(Prune)), (_, edit) => edit.Organisation.Name)(session);
+    }
+
+    private static async Task LogAsync(Session session)
+    {
+        await using Connection connection = DirectoryRun.Open(session);
+        IReadOnlyList<DirectoryEvent> events = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.ReadLogAsync);
+        TextTable table = new("TIME (UTC)", "SIGNER", "RECORD");
+        foreach (DirectoryEvent one in events.Where(one => one.Problem is not null || !session.Get(Ignored)))
+        {
+            string? signer = connection.Cluster.NameOf(one.Signer);
+            session.Event("record", fields =>
+            {
+                fields.WriteString("time", one.Time?.ToString("O", CultureInfo.InvariantCulture));
+                fields.WriteString("signer", signer);
+                fields.WriteString("signerKey", one.Signer.ToString());
+                fields.WriteString("ignored", one.Problem);
+                if (one.Entry is { } entry)
+                {
+                    EntryFields.Write(fields, entry);
+                }
+            });
+            table.Add(
+                one.Time?.ToString("yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture) ?? "",
+                signer ?? one.Signer.ToString()[..16],
+                one.Problem is null ? one.Entry!.Describe() : $"IGNORED. {one.Problem} {one.Entry?.Describe()}");
+        }
+
+        table.Show(session, "The directory has no such records.");
+    }
+}

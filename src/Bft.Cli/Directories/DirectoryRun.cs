@@ -1,0 +1,132 @@
+using System.CommandLine;
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+
+namespace Bft.Cli.Directories;
+
+/// <summary>What the commands of the directory share: their options, and how a change is shown, confirmed and made.</summary>
+internal static class DirectoryRun
+{
+    private const int ShownMax = 50;
+
+    private static readonly Option<TimeSpan?> Timeout = Options.Timeout("Give up after this long without progress. Default: 30s.");
+
+    public static Option<bool> DryRun { get; } = new("--dry-run") { Description = "Check the change and show it, but do not make it." };
+
+    public static Option<bool> Yes { get; } = new("--yes", "-y") { Description = "Delete messages without asking." };
+
+    public static Option[] ToRead => [Options.Cluster, Options.Identity, Timeout, .. HostOptions.OfClient];
+
+    public static Option[] ToChange => [DryRun, .. ToRead];
+
+    public static Func<Session, Task> Reading(Action<Session, ClusterFile, PublicKey> show) => async session =>
+    {
+        await using Connection connection = Open(session);
+        show(session, await ReadAsync(session, connection, connection.Client.Directory.RefreshAsync), connection.Client.Identity);
+    };
+
+    /// <summary>
+    /// Makes a command of a change. With <paramref name="word"/>, it asks for that word before it deletes messages.
+    /// </summary>
+    public static Func<Session, Task> Changing(Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null) =>
+        async session =>
+        {
+            await using Connection connection = Open(session);
+            ClientDirectory directory = connection.Client.Directory;
+            DirectoryEdit edit = await ReadAsync(session, connection, directory.EditAsync);
+            change(session, edit);
+            IReadOnlyList<TopicInfo> doomed = await ReadAsync(session, connection, stop => directory.PreviewAsync(edit, stop));
+            edit.Notes.Distinct(StringComparer.Ordinal).Take(ShownMax).ToList().ForEach(note => Session.Warn($"warning: {note}"));
+            if (session.Get(DryRun))
+            {
+                Show(session, connection.Cluster, new DirectoryResult(edit.Changes, doomed, []));
+                return;
+            }
+
+            if (word is not null && doomed.Count > 0 && !session.Get(Yes))
+            {
+                await ConfirmAsync(session, doomed, word(session, edit));
+            }
+
+            DirectoryResult result = await CallAsync(
+                session, connection, stop => directory.ApplyAsync(edit, stop), "The change may still take effect. It is safe to run the command again.");
+            Show(session, connection.Cluster, result);
+        };
+
+    public static Connection Open(Session session) => Connection.Open(session, TimeSpan.FromSeconds(10), reloads: false, prefersAdmin: true);
+
+    public static Task<T> ReadAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call) =>
+        CallAsync(session, connection, call, outcome: null);
+
+    private static async Task<T> CallAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call, string? outcome)
+    {
+        TimeSpan timeout = session.Get(Timeout) ?? TimeSpan.FromSeconds(30);
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
+        await using ProgressLine progress = new(session, () => $"The directory: {Counted.Batches(connection.Client.BatchesTransferred)} so far", false);
+        Task<T> calling = call(stop.Token);
+        if (!await new BusyLine(timeout, connection.Cluster.Committee).WaitAsync(calling, () => Moved.By(connection.Client), TimeProvider.System))
+        {
+            await stop.CancelAsync();
+        }
+
+        try
+        {
+            return await calling;
+        }
+        catch (OperationCanceledException) when (!session.Interrupted.IsCancellationRequested)
+        {
+            throw new CommandException(
+                ExitCode.Timeout,
+                $"too few witnesses answered within {timeout.TotalSeconds} s. `bft status` shows which. {outcome ?? "Nothing was changed."}");
+        }
+        catch (Exception error) when (outcome is not null && error is OperationCanceledException or TooFewAnswersException)
+        {
+            Session.Warn(outcome);
+            throw;
+        }
+    }
+
+    private static async Task ConfirmAsync(Session session, IReadOnlyList<TopicInfo> doomed, string word)
+    {
+        Session.Warn(TerminalText.Lines(["This deletes for ever, at all witnesses:", .. Some(doomed, topic => $"  {Describe(topic)}")]));
+        CommandException.ThrowIf(
+            !await Question.AskForAsync(session, $"Type '{word}' to go on:", word), "that was not confirmed, so nothing was changed. Scripts pass --yes.");
+    }
+
+    private static void Show(Session session, ClusterFile cluster, DirectoryResult result)
+    {
+        (bool isDry, int witnesses) = (session.Get(DryRun), cluster.Committee.Size.Count);
+        session.Event("directoryChange", fields =>
+        {
+            fields.WriteBoolean("dryRun", isDry);
+            fields.WriteObjects("changes", result.Changes, entry => EntryFields.Write(fields, entry));
+            fields.WriteObjects("purged", result.Purged, topic =>
+            {
+                fields.WriteString("topic", topic.Topic.Name);
+                fields.WriteNumber("messages", topic.Messages);
+                fields.WriteNumber("bytes", topic.Bytes);
+            });
+            fields.WriteNumbers("pendingWitnesses", result.Pending.Select(witness => witness.Value));
+        });
+        session.Say(TerminalText.Lines(
+        [
+            .. Some(result.Changes, entry => entry.Describe(), all: isDry),
+            .. Some(result.Purged, topic => $"Purge {Describe(topic)}", all: isDry),
+            result is { Changes: [], Purged: [] } ? "There is nothing to change or delete."
+            : isDry ? "Nothing was changed, because of --dry-run."
+            : $"Done. {witnesses - result.Pending.Count} of {witnesses} witnesses have applied it.",
+        ]));
+        if (result.Pending.Count > 0)
+        {
+            session.Note($"No confirmation came from witness {string.Join(", ", result.Pending)}. A witness applies the change when it catches up.");
+        }
+    }
+
+    private static string Describe(TopicInfo topic) => $"{topic.Topic}: {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
+
+    private static IEnumerable<string> Some<T>(IReadOnlyList<T> items, Func<T, string> describe, bool all = false) =>
+        all || items.Count <= ShownMax ? items.Select(describe) : items.Take(ShownMax).Select(describe).Append($"… and {items.Count - ShownMax} more");
+}

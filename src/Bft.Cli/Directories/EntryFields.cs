@@ -1,0 +1,76 @@
+using System.Text.Json;
+using Bft.Cli.Output;
+using Bft.Configuration;
+using Bft.Crypto;
+
+namespace Bft.Cli.Directories;
+
+/// <summary>Shows entries of the directory as JSON fields and as the cells of a table.</summary>
+internal static class EntryFields
+{
+    public static void Write(Utf8JsonWriter fields, DirectoryEntry entry)
+    {
+        fields.WriteString("kind", JsonNamingPolicy.CamelCase.ConvertName(entry.Id.Kind.ToString()));
+        fields.WriteString("name", entry.Name);
+        fields.WriteBoolean("removed", entry is Removal);
+        switch (entry)
+        {
+            case DirectoryClient client:
+                WriteClient(fields, client.Key, client.Weight, client.MessagesPerSecond, client.BytesPerSecond);
+                break;
+            case RetiredKey retired:
+                fields.WriteString("key", retired.Key.ToString());
+                break;
+            case DirectoryTopic topic:
+                fields.WriteStrings("publish", topic.Publishers);
+                fields.WriteStrings("read", topic.Readers);
+                fields.WriteNumberOrNull("retainBytes", topic.RetainBytes);
+                fields.WriteNumberOrNull("retainAgeSeconds", (long?)topic.RetainAge?.TotalSeconds);
+                fields.WriteNumberOrNull("retainHistoryAgeSeconds", (long?)topic.RetainHistoryAge?.TotalSeconds);
+                break;
+            case DirectoryGroup group:
+                fields.WriteStrings("members", group.Members);
+                fields.WriteStrings("read", group.Readers);
+                break;
+            default:
+                break;
+        }
+    }
+
+    public static void WriteClient(Utf8JsonWriter fields, PublicKey key, int weight, long? messagesPerSecond, long? bytesPerSecond)
+    {
+        fields.WriteString("key", key.ToString());
+        fields.WriteNumber("weight", weight);
+        fields.WriteNumberOrNull("messagesPerSecond", messagesPerSecond);
+        fields.WriteNumberOrNull("bytesPerSecond", bytesPerSecond);
+    }
+
+    /// <summary>Returns the entries of cluster.yaml and of the directory.</summary>
+    public static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> TopicsOf(ClusterFile cluster) =>
+        cluster.Topics.Select(listed => (cluster.EntryOf(listed), PolicySource.File))
+            .Concat(cluster.Directory.Topics.Select(topic => (topic, PolicySource.Directory)));
+
+    public static string NameOf(PolicySource source) =>
+        source switch { PolicySource.File => "cluster.yaml", PolicySource.Directory => "directory", PolicySource.BuiltIn or _ => "built-in" };
+
+    public static string SourceOf(ClusterFile cluster, ClientEntry client) =>
+        NameOf(client.Organisation is null || cluster.Directory.ManagedBy(client.Key) is not null ? PolicySource.File : PolicySource.Directory);
+
+    public static string List(IEnumerable<string> names, string ifEmpty = "nobody") => string.Join(", ", names.DefaultIfEmpty(ifEmpty));
+
+    public static string RetentionOf(DirectoryTopic topic) => Join(
+        "everything",
+        topic.RetainAge is { } age ? Duration(age) : null,
+        topic.RetainBytes is { } bytes ? Amounts.Size(bytes) : null,
+        topic.RetainHistoryAge is { } history ? $"history {Duration(history)}" : null);
+
+    public static string RatesOf(ClientEntry client) => Join(
+        "no limit",
+        client.MessagesPerSecond is { } messages ? $"{Amounts.Number(messages)} messages/s" : null,
+        client.BytesPerSecond is { } bytes ? $"{Amounts.Size(bytes)}/s" : null);
+
+    private static string Duration(TimeSpan time) =>
+        time.Ticks % TimeSpan.TicksPerDay != 0 && time.Ticks % TimeSpan.TicksPerHour == 0 ? $"{(long)time.TotalHours}h" : ClusterFileWriter.Duration(time)!;
+
+    private static string Join(string ifEmpty, params string?[] parts) => List(parts.OfType<string>(), ifEmpty);
+}

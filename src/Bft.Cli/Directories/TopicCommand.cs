@@ -1,0 +1,155 @@
+using System.CommandLine;
+using Bft.Cli.Commands;
+using Bft.Cli.Output;
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Directories;
+
+/// <summary>`bft topic`: adds, shows, changes, purges and removes an organisation's topics.</summary>
+internal static class TopicCommand
+{
+    private static readonly Argument<string> Name = new("TOPIC") { Description = "A topic's name, or a prefix followed by *." };
+    private static readonly ListOptions Publishers = new("publish", "may publish");
+    private static readonly ListOptions Readers = new("read", "may read");
+    private static readonly LimitOption<long> Bytes = new("--retain-bytes", "SIZE", "How much of each topic is kept", "10GB", Quantity.Bytes);
+    private static readonly LimitOption<TimeSpan> Age = new("--retain-age", "TIME", "How long messages are kept", "30d", Quantity.Duration);
+
+    private static readonly LimitOption<TimeSpan> History =
+        new("--retain-history-age", "TIME", "How long the signatures of deleted messages are kept", "1y", Quantity.Duration);
+
+    private static readonly Option<bool> Keep = new("--keep-messages")
+    {
+        Description = "Remove only the entry. The messages then fall under a wider entry, if there is one.",
+    };
+
+    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option];
+
+    public static Command Create()
+    {
+        Command command = new("topic", "Set the rights and retention of your organisation's topics, or delete them.")
+        {
+            new Subcommand("add", "Add an entry for a topic, or for all topics with a prefix.", DirectoryRun.Changing(Add))
+            {
+                Takes = [Name, Publishers.Set, Readers.Set, .. Retention, .. DirectoryRun.ToChange],
+                Examples = """
+                    Examples:
+                      bft topic add acme/orders --publish alice --read 'bob,*@globex' --retain-age 30d
+                      bft topic add 'acme/logs/*' --publish '*@acme' --read ops --retain-bytes 1GB
+
+                    Only one entry applies to a topic: the one with its name, or else the longest prefix. What you leave out
+                    is copied from the entry that applied before. Without one, the lists are empty and everything is kept.
+                    """,
+            },
+            new Subcommand("edit", "Change an entry. What you leave out stays as it is.", DirectoryRun.Changing(Edit))
+            {
+                Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
+                Examples = "Examples:\n  bft topic edit acme/orders --add-read carol --retain-age none",
+            },
+            new Subcommand("list", "List the entries for topics. `bft topics` lists the topics that have messages.", DirectoryRun.Reading(List))
+            {
+                Takes = [.. DirectoryRun.ToRead],
+                Examples = "Examples:\n  bft topic list --json",
+            },
+            new Subcommand("show", "Show the entry that applies to a topic.", DirectoryRun.Reading(Show))
+            {
+                Takes = [Name, .. DirectoryRun.ToRead],
+                Examples = "Examples:\n  bft topic show acme/orders",
+            },
+            new Subcommand("purge", "Delete all messages of a topic for ever. Its rights stay.", DirectoryRun.Changing(Purge, WordOf))
+            {
+                Takes = [Name, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Examples = """
+                    Examples:
+                      bft topic purge acme/orders
+                      bft topic purge 'acme/test/*' --yes
+
+                    Publishers and readers go on. Receipts and exports stay valid, and a faulty witness may keep a copy.
+                    """,
+            },
+            new Subcommand("remove", "Remove an entry, and delete the messages of its topics for ever.", DirectoryRun.Changing(Remove, WordOf))
+            {
+                Takes = [Name, Keep, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Examples = "Examples:\n  bft topic remove acme/orders",
+            },
+        };
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft topic add acme/orders --publish alice --read bob
+              bft topic show acme/orders
+
+            A change needs an admin's key, as `bft client` does.
+            """);
+        return command;
+    }
+
+    private static string WordOf(Session session, DirectoryEdit edit) => session.Get(Name);
+
+    private static void Add(Session session, DirectoryEdit edit)
+    {
+        (string name, DirectoryTopic? known) = (session.Get(Name), edit.FindTopic(session.Get(Name)));
+        Set(session, edit, (known ?? edit.Cluster.EntryFor(TopicOf(session), out _) ?? new DirectoryTopic(name, [], [])) with { Name = name });
+        CommandException.ThrowIf(
+            known is not null && edit.Changes.Count > 0, $"the entry '{name}' exists already. `bft topic edit` changes it.", ExitCode.Invalid);
+    }
+
+    private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindTopic(session.Get(Name))
+        ?? throw new DirectoryException($"{edit.Organisation.Name} has no entry '{session.Get(Name)}'. `bft topic add` makes one."));
+
+    private static void Set(Session session, DirectoryEdit edit, DirectoryTopic before)
+    {
+        DirectoryTopic after = new(before.Name, Publishers.Apply(session, edit, before.Publishers), Readers.Apply(session, edit, before.Readers))
+        {
+            RetainBytes = Bytes.Apply(session, before.RetainBytes),
+            RetainAge = Age.Apply(session, before.RetainAge),
+        };
+
+        // A history that was as long as the messages' age, or would now be shorter, follows that age.
+        TimeSpan? history = before.RetainHistoryAge is null || after is { RetainBytes: null, RetainAge: null } ? null
+            : before.RetainHistoryAge == before.RetainAge || before.RetainHistoryAge < after.RetainAge ? after.RetainAge
+            : before.RetainHistoryAge;
+        edit.SetTopic(after with { RetainHistoryAge = History.Apply(session, history) });
+    }
+
+    private static void Purge(Session session, DirectoryEdit edit) => edit.PurgeTopic(session.Get(Name));
+
+    private static void Remove(Session session, DirectoryEdit edit) => edit.RemoveTopic(session.Get(Name), session.Get(Keep));
+
+    private static void List(Session session, ClusterFile cluster, PublicKey self)
+    {
+        TextTable table = new("TOPIC", "PUBLISH", "READ", "KEEPS", "FROM");
+        foreach ((DirectoryTopic topic, PolicySource source) in EntryFields.TopicsOf(cluster))
+        {
+            Write(session, topic, source);
+            table.Add(topic.Name, EntryFields.List(topic.Publishers), EntryFields.List(topic.Readers), EntryFields.RetentionOf(topic), EntryFields.NameOf(source));
+        }
+
+        table.Show(session, "There are no entries for topics.");
+    }
+
+    private static void Show(Session session, ClusterFile cluster, PublicKey self)
+    {
+        Topic name = TopicOf(session);
+        DirectoryTopic topic = cluster.EntryFor(name, out PolicySource source)
+            ?? throw new DirectoryException($"No entry applies to the topic '{name}', so nobody may use it.");
+        Write(session, topic, source);
+        session.Answer(TerminalText.Lines(
+        [
+            $"Entry: {topic.Name} ({EntryFields.NameOf(source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
+            $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}", $"Keeps: {EntryFields.RetentionOf(topic)}",
+        ]));
+    }
+
+    private static void Write(Session session, DirectoryTopic topic, PolicySource source) => session.Event("topicEntry", fields =>
+    {
+        EntryFields.Write(fields, topic);
+        fields.WriteString("source", EntryFields.NameOf(source));
+    });
+
+    private static Topic TopicOf(Session session)
+    {
+        CommandException.ThrowIfAny(Topic.WhyIllegal(session.Get(Name)));
+        return new Topic(session.Get(Name));
+    }
+}
