@@ -16,6 +16,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
     private readonly TopicViews _topics = new(client);
     private readonly GroupViews _groups = new(client);
     private readonly ProofViews _proofs = new(client);
+    private readonly DirectoryViews _directory = new(client);
 
     public async Task AnswerAsync(HttpContext http)
     {
@@ -74,6 +75,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
     {
         ("GET", "/api/status") => await _status.NowAsync(cancellationToken),
         ("GET", "/api/topics") => await _topics.PageAsync(request.Query["prefix"].ToString(), request.Query["after"], _groups, cancellationToken),
+        ("GET", "/api/directory") => await _directory.PageAsync(request.Query["filter"].ToString(), cancellationToken),
         ("GET", "/api/groups") => await _groups.PageAsync(cancellationToken),
         ("GET", "/api/dead") => await _groups.DeadLettersAsync(request.Query["group"].ToString(), cancellationToken),
         ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),

@@ -22,11 +22,12 @@ internal static class MessageView
         {
             Topic = shown.Header.Topic.Name,
             Position = new MessagePosition(shown.Stream, shown.Sequence, shown.Position).ToString(),
-            Publisher = cluster.ClientOf(shown.Publisher)?.Name ?? shown.Publisher.ToString(),
+            Publisher = cluster.NameOf(shown.Publisher) ?? shown.Publisher.ToString(),
             PublisherKey = shown.Publisher.ToString(),
             Subject = PlainText.Escape(message.Subject),
             Key = TextOf(message.Key.Span),
             Headers = (message.Headers ?? []).Select(header => $"{PlainText.Escape(header.Name)}: {TextOf(header.Value.Span)}").ToArray(),
+            Sent = envelope.Time,
             Bytes = message.Payload.Length,
             Payload = shown.Error != DecodeError.None ? "" : TextOf(message.Payload.Span),
             Note = shown.Error != DecodeError.None ? $"malformed ({shown.Error})"

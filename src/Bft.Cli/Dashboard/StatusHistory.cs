@@ -36,7 +36,7 @@ internal sealed class StatusHistory : IAsyncDisposable
         {
             _client.Cluster.Genesis.Name,
             Id = _client.Cluster.Genesis.Cluster.ToString(),
-            Identity = _client.Cluster.ClientOf(_client.Identity)?.Name ?? _client.Identity.ToString(),
+            Identity = _client.Cluster.NameOf(_client.Identity) ?? _client.Identity.ToString(),
             Size.Quorum,
             Epoch = _client.Cluster.Committee.Epoch.Value,
             Witnesses = _answers.Select(answer => new

@@ -1,3 +1,4 @@
+using Bft.Cli.Directories;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -16,6 +17,8 @@ internal sealed class TopicViews(BftClient client)
     /// <summary>Each cursor's lag costs calls to the witnesses, so a page shows at most this many.</summary>
     private const int ReadersMax = 16;
 
+    private readonly TopicRates _rates = new(client);
+
     public async Task<object> PageAsync(string prefix, string? after, GroupViews groups, CancellationToken cancellationToken)
     {
         TopicPage page = await client.GetTopicsAsync(prefix, after, PageLength, cancellationToken);
@@ -23,10 +26,11 @@ internal sealed class TopicViews(BftClient client)
         List<Reader> readers = await CursorsAsync(shown, cancellationToken);
         readers.AddRange((await groups.ReadAsync(cancellationToken)).Groups.SelectMany(group => (group.Status?.Topics ?? []).Select(
             jobs => new Reader(jobs.Topic, "group", PlainText.Escape(group.Name), jobs.IsProgressLost ? null : jobs.Open))));
+        double?[] rates = await Task.WhenAll(page.Topics.Select(topic => _rates.MeasureAsync(topic, cancellationToken)));
         return new
         {
             page.Next,
-            Topics = page.Topics.Select(topic => new
+            Topics = page.Topics.Zip(rates, (topic, rate) => new
             {
                 topic.Topic.Name,
                 Shown = PlainText.Escape(topic.Topic.Name),
@@ -34,6 +38,9 @@ internal sealed class TopicViews(BftClient client)
                 topic.Messages,
                 topic.Bytes,
                 topic.IsEstimate,
+                Rate = rate,
+                Policy = client.Cluster.EntryFor(topic.Topic, out _) is not { } entry ? "" : PlainText.Escape(
+                    $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} · keeps {EntryFields.RetentionOf(entry)}"),
                 AgeSeconds = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
                 Readers = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new { reader.Kind, reader.Name, reader.Lag }),
             }),
@@ -42,15 +49,16 @@ internal sealed class TopicViews(BftClient client)
 
     public async Task<object> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
     {
-        List<object> messages = []; // bound: count
+        List<(Slot Batch, object View)> messages = []; // bound: count
         await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
-            messages.Add(MessageView.Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, client.Cluster));
+            messages.Add((new Slot(delivery.Stream, delivery.Sequence), MessageView.Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, client.Cluster)));
         }
 
         messages.Reverse();
-        return new { Messages = messages };
+        Dictionary<Slot, StoredTime> times = await StoredTimes.FindAsync(client, topic, messages.Select(one => one.Batch), cancellationToken);
+        return new { Messages = messages.Select(one => one.View), Stored = messages.Select(one => times.GetValueOrDefault(one.Batch)) };
     }
 
     public async Task<Download> ReceiptAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken)

@@ -1,9 +1,10 @@
 // Starts the dashboard, and keeps its parts up to date while the page is visible.
+import { refreshDirectory } from "./directory.js";
 import { byId, call } from "./dom.js";
 import { refreshGroups } from "./groups.js";
 import { showMessages } from "./messages.js";
 import { showPlots } from "./plots.js";
-import { faultyWitnesses, refreshEvidence } from "./proofs.js";
+import { faultyClients, faultyWitnesses, refreshEvidence } from "./proofs.js";
 import { refreshTopics } from "./topics.js";
 import { showWitnesses } from "./witnesses.js";
 
@@ -14,7 +15,7 @@ async function refreshStatus() {
     byId("cluster-name").textContent = status.name;
     byId("cluster-about").textContent =
       `cluster ${status.id.slice(0, 12)} · epoch ${status.epoch} · reading as ${status.identity}`;
-    showWitnesses(status.witnesses, status.quorum, faultyWitnesses);
+    showWitnesses(status.witnesses, status.quorum, faultyWitnesses, faultyClients);
     showPlots(status.samples);
   } catch {
     byId("offline").hidden = false;
@@ -45,4 +46,5 @@ void showMessages();
 void repeat(refreshStatus, 700, 0);
 void repeat(refreshTopics, 2000, 2);
 void repeat(refreshGroups, 2000, 2);
+void repeat(refreshDirectory, 2000, 2);
 void repeat(refreshEvidence, 5000, 2);

@@ -118,3 +118,8 @@ export function ago(seconds) {
   }
   return seconds < 172800 ? `${number(seconds / 3600)} h ago` : `${number(seconds / 86400)} d ago`;
 }
+
+/** @param {string} iso */
+export function time(iso) {
+  return new Date(iso).toLocaleString(undefined, { dateStyle: "short", timeStyle: "medium" });
+}

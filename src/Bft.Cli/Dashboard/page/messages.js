@@ -1,5 +1,5 @@
 // The message browser. The chosen topic is kept in the address, so that links and the back button work.
-import { byId, call, counted, html, messageOf, size } from "./dom.js";
+import { byId, call, counted, html, messageOf, size, time } from "./dom.js";
 
 /**
  * @typedef {object} Message
@@ -10,6 +10,7 @@ import { byId, call, counted, html, messageOf, size } from "./dom.js";
  * @property {string} subject
  * @property {string} key
  * @property {string[]} headers
+ * @property {string | null} sent
  * @property {number} bytes
  * @property {string} payload
  * @property {string | null} note
@@ -17,6 +18,8 @@ import { byId, call, counted, html, messageOf, size } from "./dom.js";
  * @property {string} certifiedBatch
  * @property {string} certifiedDigest
  */
+
+/** @typedef {{time: string, isExact: boolean} | null} Stored */
 
 const FIRST_COUNT = 10;
 const COUNT_MAX = 1000;
@@ -47,12 +50,12 @@ export async function showMessages(wanted = FIRST_COUNT) {
     return;
   }
   try {
-    /** @type {{messages: Message[]}} */
-    const { messages } = await call("messages", { topic, count: String(count) });
+    /** @type {{messages: Message[], stored: Stored[]}} */
+    const { messages, stored } = await call("messages", { topic, count: String(count) });
     if (request === asked) {
       note.textContent = `The last ${counted(messages.length, "message", "messages")}. Each publisher's newest comes first.`;
       byId("more-messages").hidden = messages.length < count || count === COUNT_MAX;
-      byId("message-list").replaceChildren(...messages.map((message) => messageView(message, true)));
+      byId("message-list").replaceChildren(...messages.map((message, place) => messageView(message, true, stored[place])));
     }
   } catch (error) {
     note.textContent = request === asked ? messageOf(error) : note.textContent;
@@ -62,8 +65,10 @@ export async function showMessages(wanted = FIRST_COUNT) {
 /**
  * @param {Message} message
  * @param {boolean} hasReceipt Whether to offer the receipt.
+ * @param {Stored} stored
  */
-export function messageView(message, hasReceipt) {
+export function messageView(message, hasReceipt, stored = null) {
+  const storedAt = stored && `${stored.isExact ? "" : "by "}${time(stored.time)}`;
   const [stream, batch, index] = message.position.split(":");
   const receipt = `api/receipt?${new URLSearchParams({ topic: message.topic, position: message.position })}`;
   /** @type {[string, import("./dom.js").Child][]} */
@@ -71,6 +76,8 @@ export function messageView(message, hasReceipt) {
     ["Payload", html("pre", {}, message.payload)],
     ["Size", `${size(message.bytes)}${message.note ? `, ${message.note}` : ""}`],
     ["Topic", !hasReceipt && message.topic],
+    ["Sent", message.sent && `${time(message.sent)}, says the publisher`],
+    ["Stored", storedAt && `${storedAt}, say the witnesses`],
     ["Subject", message.subject],
     ["Key", message.key],
     ["Headers", message.headers.length > 0 && html("pre", {}, message.headers.join("\n"))],
@@ -87,6 +94,7 @@ export function messageView(message, hasReceipt) {
       html("span", { class: "who" }, `${message.publisher} ${batch}:${index}`),
       html("span", { class: "subject muted" }, message.subject),
       html("code", { class: "preview" }, message.note ? `(${message.note})` : message.payload.slice(0, 200)),
+      storedAt && html("span", { class: "time wide muted" }, storedAt),
       html("span", { class: "tag good" }, `✓ ${message.signers.length} signed`)),
     html("dl", {}, ...fields.flatMap(([name, value]) => value ? [html("dt", {}, name), html("dd", {}, value)] : [])));
 }

@@ -11,6 +11,9 @@ const FILE_BYTES_MAX = 32 * 1024 * 1024;
 /** @type {Set<number>} */
 export const faultyWitnesses = new Set();
 
+/** @type {Set<string>} The present clients whose keys are proven faulty. */
+export const faultyClients = new Set();
+
 const input = /** @type {HTMLInputElement} */ (byId("file"));
 let asked = 0;
 
@@ -33,8 +36,12 @@ document.addEventListener("drop", (event) => {
 
 export async function refreshEvidence() {
   try {
-    /** @type {{answering: number, evidence: Evidence[]}} */
-    const { answering, evidence } = await call("evidence");
+    /** @type {{answering: number, evidence: Evidence[], faultyClients: string[]}} */
+    const { answering, evidence, faultyClients: names } = await call("evidence");
+    if (answering > 0) {
+      faultyClients.clear();
+    }
+    names.forEach((name) => faultyClients.add(name));
     // A proof against a retired key says nothing about the witness's present key.
     evidence.forEach((piece) => piece.witness !== null && piece.isKeyRetired && faultyWitnesses.delete(piece.witness));
     evidence.forEach((piece) => piece.witness !== null && !piece.isKeyRetired && faultyWitnesses.add(piece.witness));

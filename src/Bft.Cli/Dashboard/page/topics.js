@@ -11,6 +11,8 @@ import { chosenTopic, linkTo } from "./messages.js";
  * @property {number} bytes
  * @property {boolean} isEstimate
  * @property {number} ageSeconds
+ * @property {number | null} rate
+ * @property {string} policy
  * @property {{kind: string, name: string, lag: number | null}[]} readers
  */
 
@@ -53,10 +55,11 @@ function turnTo(starts) {
 function rowOf(topic) {
   return html(
     "tr", { class: topic.name === chosenTopic() ? "chosen" : "" },
-    html("td", {}, html("a", { href: linkTo(topic.name) }, topic.shown)),
+    html("td", {}, html("a", { href: linkTo(topic.name) }, topic.shown), html("small", { class: "muted" }, topic.policy)),
     html("td", { class: "number wide" }, number(topic.publishers)),
     html("td", { class: "number" }, topic.isEstimate && "~", number(topic.messages)),
     html("td", { class: "number wide" }, size(topic.bytes)),
+    html("td", { class: "number wide" }, topic.rate === null ? "…" : number(topic.rate, topic.rate > 0 && topic.rate < 10 ? 1 : 0)),
     html("td", { class: "number wide" }, ago(topic.ageSeconds)),
     html("td", {}, ...topic.readers.map((reader) => html(
       "span", { class: `tag ${reader.lag === 0 ? "good" : "warn"}` },

@@ -20,11 +20,12 @@ let wereBehind = new Set();
  * @param {Witness[]} witnesses
  * @param {number} quorum
  * @param {Set<number>} faulty The witnesses that evidence proves faulty.
+ * @param {Set<string>} clients The same for clients.
  */
-export function showWitnesses(witnesses, quorum, faulty) {
+export function showWitnesses(witnesses, quorum, faulty, clients) {
   const views = witnesses.map((witness) => ({ ...witness, ...judge(witness, faulty) }));
   wereBehind = new Set(witnesses.filter((witness) => witness.behind).map((witness) => witness.index));
-  showTolerance(witnesses, quorum, faulty);
+  showTolerance(witnesses, quorum, faulty, clients);
   showRing(views);
   update(byId("witness-list"), views.map((view) => html(
     "li", { "data-state": view.state },
@@ -55,16 +56,20 @@ function judge(witness, faulty) {
  * @param {Witness[]} witnesses
  * @param {number} quorum
  * @param {Set<number>} faulty
+ * @param {Set<string>} clients
  */
-function showTolerance(witnesses, quorum, faulty) {
+function showTolerance(witnesses, quorum, faulty, clients) {
   const serving = witnesses.filter((witness) => witness.state === "serving" && !faulty.has(witness.index)).length;
   const spare = serving - quorum;
   const banner = byId("tolerance");
-  const text = `${serving} of ${witnesses.length} are serving. ` + (
+  const proven = [
+    ...witnesses.filter((witness) => faulty.has(witness.index)).map((witness) => `witness ${witness.index}`),
+    ...[...clients].map((name) => `publisher ${name}`)];
+  const text = (proven.length > 0 ? `Proven faulty: ${proven.join(", ")}. ` : "") + `${serving} of ${witnesses.length} are serving. ` + (
     spare > 0 ? `${spare} more may fail.`
       : spare === 0 ? "No more may fail."
         : `There is no quorum: ${quorum} are needed.`);
-  banner.className = `banner ${spare > 0 ? "good" : spare === 0 ? "warn" : "bad"}`;
+  banner.className = `banner ${proven.length > 0 ? "bad" : spare > 0 ? "good" : spare === 0 ? "warn" : "bad"}`;
   if (banner.textContent !== text) {
     banner.textContent = text;
   }
