@@ -33,7 +33,20 @@ witnesses:
     key: "68bcada7677a8b40011b03ad053cb3a50bc7a36f93585949b7c74a4890f243a9"
     pin: "b171eed10e1c210b6903efc26749dcc510a6d0922d63c036f091b2e607de36e5"
 
-# The clients that may connect, with their public keys. `bft identity NAME` creates another one.
+# Who manages which topics with `bft client`, `bft topic` and `bft group`. Leave this out to use this file alone.
+organisations:
+  - name: acme
+    admins: ["d0a5a12955a9c913231cf76aa1c31d44113076d0102030551a290b97ab1d124d"]
+    topics: ["acme/*"]          # no two organisations may overlap
+    clientsMax: 10_000          # these two are the defaults
+    topicsMax: 10_000
+    weight: 4                   # for all its clients together, and so are the rates
+    messagesPerSecond: 100_000
+    bytesPerSecond: 50MB
+    retainBytes: 10GB           # for all its topics together. Default: no limit
+blocked: ["mallory@acme"]       # clients of the directory that this witness refuses
+
+# Further clients that may connect, with their public keys. `bft identity NAME` creates another one.
 clients:
   - name: "publisher"
     key: "e18a086660c91ef72bb88b8048649955d7ded6ed2edd2b9c5a89b4f5a301eac6"

@@ -47,11 +47,11 @@ internal static class ClusterMaker
         IReadOnlyList<WitnessEntry> witnesses,
         IReadOnlyList<string> clients,
         IReadOnlyList<ClientEntry> knownClients,
-        IReadOnlyList<Organisation> organisations) =>
+        IReadOnlyList<Organisation>? organisations = null) =>
         NewFiles.Create(folder.Root, files =>
         {
             NewFiles.RequireMissing([folder.ClusterFilePath, .. clients.Select(client => Path.Combine(folder.Clients, client))]);
-            return AddCluster(files, folder, name, witnesses, clients, knownClients, organisations);
+            return AddCluster(files, folder, name, witnesses, clients, knownClients, organisations ?? []);
         });
 
     private static ClusterFile AddCluster(

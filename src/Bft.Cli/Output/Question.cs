@@ -6,7 +6,7 @@ internal static class Question
     /// <summary>Returns whether the answer is exactly this word.</summary>
     public static async Task<bool> AskForAsync(Session session, TerminalText question, string word)
     {
-        await Console.Error.WriteAsync($"{question} ");
+        await Console.Error.WriteAsync($"{question}{(Console.IsInputRedirected ? '\n' : ' ')}");
         return (await Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(session.Interrupted))?.Trim() == word;
     }
 

@@ -16,6 +16,8 @@ public abstract record DirectoryEntry
     /// <summary>Says in a few words what the entry does.</summary>
     public abstract string Describe();
 
+    private protected static string Clauses(string fields) => fields.Replace(',', ';').Replace(":", "", StringComparison.Ordinal);
+
     private protected static string List(IReadOnlyList<string> names) => names.Count == 0 ? "nobody" : string.Join(", ", names);
 }
 
@@ -51,7 +53,7 @@ public sealed record DirectoryClient(string Name, PublicKey Key, Signature Proof
     }
 
     /// <inheritdoc/>
-    public override string Describe() => $"Set the client {Name}: key {Key.ToString()[..8]}{DirectoryFileWriter.RatesOf(this)}";
+    public override string Describe() => $"Set the client {Name}: key {Key.ToString()[..8]}{Clauses(DirectoryFileWriter.RatesOf(this))}";
 }
 
 /// <summary>The rights and retention of an organisation's topic, or of all its topics with a prefix.</summary>
@@ -73,7 +75,7 @@ public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publisher
 
     /// <inheritdoc/>
     public override string Describe() =>
-        $"Set the topic {Name}: publish {List(Publishers)}; read {List(Readers)}{DirectoryFileWriter.RetentionOf(this)}";
+        $"Set the topic {Name}: publish {List(Publishers)}; read {List(Readers)}{Clauses(DirectoryFileWriter.RetentionOf(this))}";
 }
 
 /// <summary>A consumer group, which gets a topic for its progress and one for its dead letters.</summary>
