@@ -42,7 +42,7 @@ public sealed class ExampleTests
                     nameof(WitnessEntry.Socket) => "unix",
                     var name => JsonNamingPolicy.CamelCase.ConvertName(name),
                 })
-                .Except(["index", "pattern"], StringComparer.Ordinal), // the place, and the key itself
+                .Except(["index", "pattern", "organisation"], StringComparer.Ordinal), // these follow from where an entry stands
         ];
 
         Assert.NotEmpty(settings);

@@ -20,14 +20,16 @@ public sealed class ShellBlockTests : IDisposable
     /// <summary>What each page assumes of its reader's folder. A page that is not listed is never run by accident.</summary>
     private static readonly Dictionary<string, string> Setups = new()
     {
-        [Readme] = "",
+        [Readme] = """
+            unset XDG_DATA_HOME
+            bft dev --mqtt-port 1883 --http-port 8080 > dev.log &
+            until grep -qs 'Press Ctrl-C' dev.log; do kill -0 $!; sleep 1; done
+            """,
+        ["docs/directory.md"] = $"bft init --out cluster\n{StartWitnesses}",
         ["docs/getting-started.md"] = "",
         [Gateway] = $"bft init --out cluster\n{StartWitnesses}",
         ["docs/messaging.md"] = $"""
             bft init --out cluster --client alice --client bob
-            cat >> cluster/cluster.yaml <<'END'
-            {string.Concat(new Page("docs/messaging.md").Blocks.Where(block => block.Language == "yaml").Select(block => block.Code))}
-            END
             export BFT_IDENTITY=alice
             head -c 3000000 /dev/zero > big.iso
             {StartWitnesses}
@@ -47,7 +49,7 @@ public sealed class ShellBlockTests : IDisposable
         string[] program = await CSharpCompiler.CompileAsync(_directory["program"], new Page(Readme).Programs[0]);
 
         await RunAsync(Readme, after: $"""
-            cd cluster
+            cd ~/.local/share/bft/dev
             [ "$('{CSharpCompiler.Dotnet}' '{string.Join("' '", program)}')" = 'EURUSD 1.0842' ]
             printf 'EURUSD 1.0842' > quote.txt
             bft verify quote.receipt --payload quote.txt

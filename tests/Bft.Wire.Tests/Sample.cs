@@ -83,6 +83,10 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
             new V1.Grant { Nonce = Of(32, 2), Granted = true, Certificate = Of(78, 7) }),
         new("denial", new GrantFrame(new Digest(Bytes(32, 2)), false, default, new([], new(0x0706050403020100, 0x0f0e0d0c0b0a0908))), 26,
             new V1.Grant { Nonce = Of(32, 2), InUse = Of(16, 0) }),
+        new("purge", new PurgeFrame(new Topic("orders"), 7) { Streams = [new StreamId(new Digest(Bytes(32, 2)))], Question = 3 }, 27,
+            new V1.Purge { Topic = "orders", Counter = 7, Streams = { Of(32, 2) }, Question = 3 }),
+        new("directory", new DirectoryFrame(new Digest(Bytes(32, 2)), Bytes(4, 7)), 28,
+            new V1.DirectoryMessage { Digest = Of(32, 2), Message = Of(4, 7) }),
         new("standing", new StandingFrame(Topic, [Certificate, Bytes(78, 7)], [Statement, Longest]), 19, new V1.Standing
         {
             Topic = "orders/ä", Certificates = { Of(176, 20), Of(78, 7) }, Originals = { Generated(Statement), Generated(Longest) },

@@ -26,6 +26,7 @@ internal static class AllTargets
         ("encrypted-content", () => new EncryptedContentTarget()),
         ("body", () => new BodyTarget()),
         ("cursor", () => new CursorTarget()),
+        ("directory-change", () => new DirectoryTarget()),
         ("witness-record", () => new RecordTarget()),
         ("journal", () => new BlocksTarget()),
         ("witness-journal", () => new WitnessJournalTarget()),

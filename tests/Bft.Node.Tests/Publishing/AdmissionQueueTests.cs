@@ -409,6 +409,35 @@ public sealed class AdmissionQueueTests
         static BatchFrame Full(int bytes) => new(new SignedBatch(new byte[1], default, new byte[bytes]));
     }
 
+    [Fact]
+    public async Task D8_many_keys_of_one_organisation_are_one_share()
+    {
+        PublicKey[] keys = [.. Enumerable.Range(20, 9).Select(KeyOf)];
+        _cluster = _cluster.WithOrganisations([new("many", [KeyOf(10)], []), new("one", [KeyOf(11)], [])]);
+        _cluster = _cluster.With(new ClusterDirectory(_cluster.Ownership, _cluster.Ownership.Organisations.ToDictionary(
+            one => one.Name,
+            one => new OrganisationEntries(one, (one.Name == "one" ? keys[..1] : keys[1..]).Select(
+                (key, i) => new SignedRecord(new(new DirectoryClient($"c{i}@{one.Name}", key, default), 1), default))))));
+        List<(PublicKey Key, AdmissionQueue.Admission Admission)> open = [];
+        async Task AskAsync(PublicKey key) => open.Add((key, await _gate.AskAsync(key, new PublishCost(100_000, 1), null, default)));
+        foreach (PublicKey key in keys.Concat(keys).Concat(keys))
+        {
+            await AskAsync(key);
+        }
+
+        int ofOne = 0;
+        for (int turn = 0; turn < 2000; turn++)
+        {
+            (PublicKey Key, AdmissionQueue.Admission Admission) given = open.First(one => one.Admission.Given.IsCompleted);
+            open.Remove(given);
+            await AskAsync(given.Key);
+            given.Admission.Dispose();
+            ofOne += given.Key == keys[0] ? 1 : 0;
+        }
+
+        Assert.InRange(ofOne, 900, 1100);
+    }
+
     /// <summary>A batch of another key than the call's.</summary>
     private BatchFrame Refused(ReadOnlyMemory<byte> body)
     {

@@ -35,7 +35,10 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
             _identity,
             limits,
             limiter,
-            new WitnessService(_identity, limits, sessions, store, _core, admissions, _publishers, _handOvers, new TopicSignals(), new SlowReaders(limits), status: null!, listings: null!, new NodeInstruments(), _lifetime),
+            new WitnessService(_identity, limits, sessions, store, _core, admissions, _publishers, _handOvers, new TopicSignals(), new SlowReaders(limits), status: null!, listings: null!, new NodeInstruments(), _lifetime)
+            {
+                Keeper = null!,
+            },
             new PeerService(_identity, limits, sessions, store, _core, _input, peers, new RecordCounts(), _lifetime));
     }
 

@@ -1,0 +1,203 @@
+using Bft.Crypto;
+using Bft.Protocol;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration.Tests;
+
+public sealed class DirectoryRulesTests
+{
+    private static readonly Ed25519Signer[] Keys = [.. Enumerable.Range(1, 16).Select(seed => new Ed25519Signer([.. Enumerable.Repeat((byte)seed, 32)]))];
+    private static readonly PublicKey Acme = Keys[4].PublicKey, Second = Keys[5].PublicKey, Globex = Keys[6].PublicKey, Listed = Keys[7].PublicKey;
+
+    private readonly List<(PublicKey Admin, DirectoryRecord Record)> _records = [];
+
+    private string _yaml = NewCluster.Create(
+        "c",
+        new byte[32],
+        [.. Enumerable.Range(0, 4).Select(i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}.example:1"), Keys[i].PublicKey, default))],
+        [new ClientEntry("listed", Listed)],
+        ClusterLimits.Default)
+        .WithOrganisations([new("acme", [Acme, Second], ["acme/*"]) { ClientsMax = 2, TopicsMax = 3 }, new("globex", [Globex], ["globex/*", "inbox/*"])])
+        .ToYaml();
+
+    private ClusterFile Cluster
+    {
+        get
+        {
+            ClusterFile file = ClusterFile.Parse(_yaml, "cluster.yaml");
+            DirectoryState state = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
+            Assert.All(_records, one => Assert.True(
+                state.TryRestore(new AdminPart(one.Admin, one.Admin == Globex ? "globex" : "acme", 0, 0, [], [one.Record]).Encode())));
+            state.Use(file.Ownership);
+            return file.With(state.Evaluate());
+        }
+    }
+
+    [Fact]
+    public void D1_any_order_of_the_same_records_gives_the_same_entries()
+    {
+        for (int seed = 0; seed < 100; seed++)
+        {
+            Random random = new(seed);
+            _records.Clear();
+            for (int i = 0; i < 15; i++)
+            {
+                DirectoryClient client = Client($"c{random.Next(4)}@acme", 8 + random.Next(8));
+                DirectoryTopic topic = new($"acme/{random.Next(5)}", [client.Name], []);
+                DirectoryEntry[] choices = [client, topic, Retired(client), new Removal(EntryKind.Client, client.Name), new Removal(EntryKind.Topic, topic.Name)];
+                Raw(random.Next(2) == 0 ? Acme : Second, (ulong)random.Next(3), choices[random.Next(choices.Length)]);
+            }
+
+            string first = Shown();
+            random.Shuffle(System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_records));
+            Assert.Equal(first, Shown());
+        }
+    }
+
+    [Fact]
+    public void D1_a_removal_wins_a_tie_and_the_other_admin_is_told()
+    {
+        Change(edit => edit.SetTopic(new("acme/a", [], [])));
+        DirectoryEdit other = new(Cluster, Second, Ed25519.Instance);
+        other.SetTopic(new("acme/a", ["*"], []));
+        Change(edit => edit.RemoveTopic("acme/a"));
+        _records.AddRange(other.ToRecords().Select(record => (Second, record)));
+
+        Assert.Empty(Cluster.Directory.Topics);
+        Assert.Contains("at the same time", other.WhyLost(Cluster.Directory), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void D3_a_prefix_does_not_reach_the_mailbox_of_another_organisation_even_after_a_removal()
+    {
+        Topic inbox = new("inbox/alice@acme");
+        Change(edit => edit.AddClient(Client("alice@acme", 8)));
+        Raw(Globex, 9, new DirectoryTopic("inbox/*", ["*"], ["*"]), new DirectoryTopic(inbox.Name, ["*"], ["*"]));
+        Assert.Equal([Keys[8].PublicKey], Cluster.PolicyFor(inbox)!.Readers);
+
+        Change(edit => edit.RemoveClient("alice"));
+        Assert.Null(Cluster.PolicyFor(inbox));
+    }
+
+    [Fact]
+    public void D3_a_client_beyond_the_limit_is_refused_and_displaces_nobody_if_it_is_published()
+    {
+        Change(edit => Array.ForEach([Client("x@acme", 8), Client("y@acme", 9)], edit.AddClient));
+        Refused("may have 2", edit => edit.AddClient(Client("a@acme", 10)));
+        Raw(Acme, 2, Client("a@acme", 10));
+
+        Assert.Equal(["x@acme", "y@acme"], Cluster.Directory.Clients.Select(client => client.Name));
+    }
+
+    [Fact]
+    public void D4_a_retired_key_keeps_its_name_and_never_returns()
+    {
+        Change(edit => edit.AddClient(Client("alice@acme", 8)));
+        Change(edit => edit.SetTopic(new("acme/a", ["alice"], [])));
+        Change(edit => edit.RemoveClient("alice"));
+        Refused("never counts again", edit => edit.AddClient(Client("alice@acme", 8)));
+        Raw(Second, 99, Client("alice@acme", 8));
+
+        Assert.Equal(("alice@acme", null), (Cluster.NameOf(Keys[8].PublicKey), Cluster.ClientOf(Keys[8].PublicKey)));
+        Assert.Empty(Assert.Single(Cluster.Directory.Topics).Publishers);
+        Raw(Globex, 1, Client("alice@globex", 8));
+        Assert.Null(Cluster.ClientOf(Keys[8].PublicKey));
+    }
+
+    [Fact]
+    public void D5_the_file_wins_except_for_the_lone_star_and_can_block_a_client()
+    {
+        Change(edit => edit.AddClient(Client("alice@acme", 8)));
+        Change(edit => edit.SetTopic(new("acme/a", ["alice"], [])));
+        Assert.Equal([Keys[8].PublicKey], Cluster.PolicyFor(new("acme/a"))!.Publishers);
+
+        _yaml += "  \"acme/*\": {read: [alice@acme], retainAge: 1h}\n";
+        Assert.Equal((false, true), (Cluster.MayPublish(new("acme/a"), Keys[8].PublicKey), Cluster.MayRead(new("acme/a"), Keys[8].PublicKey)));
+
+        _yaml += "blocked: [alice@acme]\n";
+        Assert.Null(Cluster.ClientOf(Keys[8].PublicKey));
+        Assert.Equal(Cluster.ToYaml(), ClusterFile.Parse(Cluster.ToYaml(), "again").ToYaml());
+    }
+
+    [Theory]
+    [InlineData("inbox/listed")]
+    [InlineData("reply/listed")]
+    [InlineData("group/any")]
+    [InlineData("dead/any")]
+    [InlineData("keys")]
+    public void A_built_in_topic_limits_its_messages_and_history_only_in_a_cluster_with_organisations(string name)
+    {
+        TopicPolicy policy = Cluster.PolicyFor(new(name))!;
+        Assert.True(policy is { RetainHistoryAge: not null } and not { RetainAge: null, RetainBytes: null });
+        Assert.True(policy.Readers.Contains(Listed) && policy.Publishers.Contains(Listed));
+        Assert.Equal("*", Cluster.WithOrganisations([]).PolicyFor(new(name))!.Pattern);
+    }
+
+    [Fact]
+    public void An_edit_says_why_it_refuses()
+    {
+        Change(edit => edit.AddClient(Client("alice@acme", 8)));
+        Refused("does not belong to acme", edit => edit.SetTopic(new("globex/a", [], [])));
+        Refused("does not belong to acme", edit => edit.PurgeTopic("acme*"));
+        Refused("does not belong to acme", edit => edit.SetGroup(new("mill@globex", [])));
+        Refused("holds the directory", edit => edit.PurgeTopic(ClusterDirectory.Topic.Name));
+        Refused("no client 'alcie@acme'", edit => edit.SetTopic(new("acme/a", ["alcie"], [])));
+        Refused("exists already", edit => edit.AddClient(Client("alice@acme", 9)));
+        Refused("belongs to alice@acme", edit => edit.AddClient(Client("bob@acme", 8)));
+        Refused("already lists", edit => edit.AddClient(Client("listed@acme", 9)));
+        Refused("has not signed", edit => edit.AddClient(DirectoryClient.Sign("bob@acme", Keys[9], new ClusterId(Sha256.Hash("other"u8)))));
+        Refused("only the witnesses' operators", edit => edit.RemoveClient("admin2"));
+        Assert.Contains("last admin", Assert.Throws<DirectoryException>(
+            () => new DirectoryEdit(Cluster, Globex, Ed25519.Instance).RemoveClient("admin")).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_shown_file_changes_nothing_and_restores_everything_under_another_admin()
+    {
+        Change(edit => edit.AddClient(Client("alice@acme", 8) with { Weight = 3 }));
+        Change(edit => edit.RotateClient(Client("alice@acme", 9)));
+        Change(edit => edit.SetTopic(new("acme/a: b", ["alice", "listed"], ["*@globex"]) { RetainAge = TimeSpan.FromHours(1) }));
+        Change(edit => edit.SetGroup(new("mill", ["alice"])));
+        string shown = Shown();
+        Assert.Empty(Change(edit => edit.Apply(DirectoryFile.Parse(shown, "f"), prune: true)).Changes);
+
+        _records.Clear();
+        Change(edit => edit.Apply(DirectoryFile.Parse(shown, "f")));
+        Assert.Equal(shown, Shown());
+        Assert.Equal("mill@acme", Cluster.GroupNamed("mill", Keys[9].PublicKey));
+    }
+
+    [Theory]
+    [InlineData("\"globex/*\"", "\"acme/x\"", "overlap")]
+    [InlineData("\"globex/*\"", "\"*\"", "overlap")]
+    [InlineData("\"globex/*\"", "\"globex.>\"", "not a valid topic pattern")]
+    [InlineData("name: \"globex\"", "name: ACME", "appears twice")]
+    [InlineData("name: \"globex\"", "name: \"a@b\"", "cannot be the name")]
+    [InlineData("\ntopics:", "\nblocked: [alice]\ntopics:", "full names")]
+    public void Organisations_that_contradict_each_other_are_refused(string before, string after, string message)
+    {
+        _yaml = _yaml.Replace(before, after, StringComparison.Ordinal);
+        Assert.Contains(message, Assert.Throws<ClusterFileException>(() => Cluster).Message, StringComparison.Ordinal);
+    }
+
+    private static DirectoryClient Client(string name, int key) => DirectoryClient.Sign(name, Keys[key], null);
+
+    private static RetiredKey Retired(DirectoryClient client) => new(client.Name, client.Key, client.Proof);
+
+    private string Shown() => DirectoryFileWriter.Write(Cluster.Directory, Cluster.Directory.Organisations[0]);
+
+    private void Raw(PublicKey admin, ulong version, params DirectoryEntry[] entries) =>
+        _records.AddRange(entries.Select(entry => (admin, new DirectoryRecord(entry, version))));
+
+    private DirectoryEdit Change(Action<DirectoryEdit> change)
+    {
+        DirectoryEdit edit = new(Cluster, Acme, Ed25519.Instance);
+        change(edit);
+        _records.AddRange(edit.ToRecords().Select(record => (Acme, record)));
+        return edit;
+    }
+
+    private void Refused(string reason, Action<DirectoryEdit> change) =>
+        Assert.Contains(reason, Assert.Throws<DirectoryException>(() => Change(change)).Message, StringComparison.Ordinal);
+}
