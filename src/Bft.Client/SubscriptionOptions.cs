@@ -101,6 +101,9 @@ public sealed record SubscriptionOptions
     /// <value>The default is null, which spreads subscriptions over the witnesses.</value>
     public WitnessIndex? FirstServing { get; init; }
 
+    /// <summary>X6: the counter up to which the search for the end has found the topic purged, or 0.</summary>
+    internal ulong KnownPurge { get; init; }
+
     /// <summary>The subscription delivers nothing, and its start is the topic's end (R9).</summary>
     internal bool IsEndSearch { get; init; }
 

@@ -78,6 +78,15 @@ public sealed partial class ClusterFile
         return entry;
     }
 
+    /// <summary>
+    /// D2: tells whether a topic falls under its entry only because a closer one was voided. That must delete no
+    /// message.
+    /// </summary>
+    internal bool HasLostItsEntry(Topic topic) =>
+        Directory.Voided.GetValueOrDefault(Directory.OwnerOf(topic)?.Name ?? "")?.TopicFor(topic.Name) is { } voided
+        && EntryFor(topic, out PolicySource source) is { } present && (source != PolicySource.File || present.Name == "*")
+        && TopicPatterns.Covers(present.Name, voided.Name);
+
     internal DirectoryTopic EntryOf(TopicPolicy listed) =>
         new(listed.Pattern, listed.PublisherNames ?? [.. NamesOf(listed.Publishers)], listed.ReaderNames ?? [.. NamesOf(listed.Readers)])
         {

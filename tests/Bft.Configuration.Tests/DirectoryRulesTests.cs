@@ -181,6 +181,43 @@ public sealed class DirectoryRulesTests
         Assert.Contains(message, Assert.Throws<ClusterFileException>(() => Cluster).Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void D2_a_voided_entry_grants_nothing_and_keeps_a_wider_retention_away_until_it_is_replaced()
+    {
+        Topic ledger = new("acme/ledger");
+        Raw(Acme, 1, new DirectoryTopic("acme/*", [], []) { RetainBytes = 1 });
+        Raw(Second, 2, new DirectoryTopic(ledger.Name, ["*"], ["*"]));
+        _yaml = _yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal);
+        Assert.Equal((false, true, false), (Cluster.MayRead(ledger, Listed), Cluster.HasLostItsEntry(ledger), Cluster.HasLostItsEntry(new("acme/x"))));
+
+        Change(edit => edit.SetTopic(new(ledger.Name, [], [])));
+        Assert.False(Cluster.HasLostItsEntry(ledger));
+    }
+
+    [Fact]
+    public void A_member_that_leaves_a_group_loses_its_topic_that_has_an_entry_of_its_own()
+    {
+        Change(edit => Array.ForEach([Client("x@acme", 8), Client("y@acme", 9)], edit.AddClient));
+        Change(edit => edit.SetGroup(new("mill", ["x"])));
+        Change(edit => edit.SetTopic(new("dead/mill@acme", ["x"], ["x", "listed"])));
+        Change(edit => edit.SetGroup(new("mill", ["y"])));
+
+        Assert.Equal("Set the topic dead/mill@acme: publish y@acme; read listed, y@acme", Assert.Single(Cluster.Directory.Topics).Describe());
+    }
+
+    [Fact]
+    public void Pruning_spares_a_topic_that_moves_under_a_new_entry_and_no_mailbox()
+    {
+        Raw(Globex, 1, Client("dan@globex", 8), new DirectoryTopic("globex/a", ["dan@globex"], []));
+        DirectoryEdit edit = new(Cluster, Globex, Ed25519.Instance);
+        edit.Apply(DirectoryFile.Parse("topics: {'inbox/*': {}, 'globex/*': {}}", "f"), prune: true);
+
+        bool IsPurged(string name) => edit.Purges.Any(purge => TopicPatterns.Covers(purge.Pattern, name) && purge.Includes(new(name)));
+        Assert.Equal((true, false), (IsPurged("inbox/dan@globex"), IsPurged("globex/a")));
+        Assert.All(edit.ToSteps().Closing, record => Assert.Equal("dan@globex", record.Entry.Name));
+        Assert.Equal("globex/a", Assert.Single(edit.ToSteps().Removing).Entry.Name);
+    }
+
     private static DirectoryClient Client(string name, int key) => DirectoryClient.Sign(name, Keys[key], null);
 
     private static RetiredKey Retired(DirectoryClient client) => new(client.Name, client.Key, client.Proof);

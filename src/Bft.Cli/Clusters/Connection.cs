@@ -179,7 +179,8 @@ internal sealed class Connection : IAsyncDisposable
     private CommandException NotAllowed(string action, Topic topic, string list)
     {
         string pattern = Cluster.EntryFor(topic, out PolicySource source)?.Name ?? "*";
-        string advice = !Cluster.Directory.IsUsed || (source == PolicySource.File && pattern != "*")
+        string advice = topic == ClusterDirectory.Topic && Cluster.Directory.IsUsed ? Advice("Only admins change the directory.")
+            : !Cluster.Directory.IsUsed || Cluster.Directory.OwnerOf(topic) is null || (source == PolicySource.File && pattern != "*")
             ? $"Use another --identity, or add this client to the topic's '{list}' list in every copy of cluster.yaml."
             : Advice("Use another --identity, or ask an admin for " + (source == PolicySource.Directory
                 ? $"`bft topic edit {Screen.Quoted(pattern)} --add-{list} {IdentityName}`."

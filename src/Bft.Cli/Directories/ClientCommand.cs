@@ -99,12 +99,14 @@ internal static class ClientCommand
         void AddOne(DirectoryEdit to, DirectoryClient client) => to.AddClient(WithRates(session, client));
         if (FromFile(session, edit) is { } entries)
         {
-            Array.ForEach(entries, entry => AddOne(edit, entry));
+            Array.ForEach(entries, entry => AddOne(edit, Known(entry)));
             return;
         }
 
-        DirectoryClient local = Local(session, edit, KeyFileOf(session), AddOne);
-        AddOne(edit, edit.FindClient(local.Name) is { } known && known.Key == local.Key ? known : local);
+        AddOne(edit, Known(Local(session, edit, KeyFileOf(session), AddOne)));
+
+        // Adding a client again keeps the limits that it has been given since.
+        DirectoryClient Known(DirectoryClient entry) => edit.FindClient(entry.Name) is { } known && known.Key == entry.Key ? known : entry;
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => edit.AddClient(WithRates(

@@ -113,8 +113,13 @@ public sealed class ClientDirectory
     {
         ArgumentNullException.ThrowIfNull(edit);
         _ = edit.ToRecords();
+        return await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task<TopicInfo[]> FindAsync(DirectoryEdit edit, IEnumerable<PurgeRequest> purges, CancellationToken cancellationToken)
+    {
         List<TopicInfo> topics = [];
-        foreach (PurgeRequest purge in edit.Purges)
+        foreach (PurgeRequest purge in purges)
         {
             bool isPrefix = purge.Pattern.EndsWith('*');
             string? after = null;
@@ -151,24 +156,62 @@ public sealed class ClientDirectory
     public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
-        WitnessIndex[] pending = await PublishAsync(edit, edit.ToRecords(), cancellationToken).ConfigureAwait(false);
-        if (edit.WhyLost(_client.Cluster.Directory) is { } lost)
-        {
-            throw new DirectoryException(lost);
-        }
+        (DirectoryRecord[] closing, DirectoryRecord[] setting, DirectoryRecord[] removing) = edit.ToSteps();
+        List<TopicInfo> purged = [];
+        WitnessIndex[]? pending = null;
+        await PurgeAsync(isFirst: true).ConfigureAwait(false);
+        await StepAsync(closing).ConfigureAwait(false);
+        await StepAsync(setting).ConfigureAwait(false);
+        RequireWon(closing.Select(record => record.Entry));
 
         // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
-        IReadOnlyList<TopicInfo> purged = await PreviewAsync(edit, cancellationToken).ConfigureAwait(false);
-        List<DirectoryRecord> purges = [];
-        foreach (Topic[] topics in purged.Select(one => one.Topic).Union(edit.NamedPurges).Chunk(DirectoryQuestion.TopicsMax))
+        await PurgeAsync(isFirst: false).ConfigureAwait(false);
+        await StepAsync(removing).ConfigureAwait(false);
+        RequireWon(null);
+        return new DirectoryResult([.. edit.Changes], purged, pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false));
+
+        void RequireWon(IEnumerable<DirectoryEntry>? published)
         {
-            DirectoryAnswer[] answers = [.. (await AskAsync(edit, new([], topics), [], cancellationToken).ConfigureAwait(false)).Select(one => one.Value!.Answer)];
-            purges.AddRange(topics.Select((topic, place) =>
-                new DirectoryRecord(new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(place, answers, _client.Cluster.Committee.Size))));
+            if (edit.WhyLost(_client.Cluster.Directory, published) is { } lost)
+            {
+                throw new DirectoryException(lost);
+            }
         }
 
-        pending = purges.Count == 0 ? pending : await PublishAsync(edit, [.. purges], cancellationToken).ConfigureAwait(false);
-        return new DirectoryResult([.. edit.Changes], purged, pending);
+        async Task StepAsync(DirectoryRecord[] records)
+        {
+            try
+            {
+                pending = records.Length == 0 ? pending : await PublishAsync(edit, records, cancellationToken).ConfigureAwait(false);
+            }
+            catch (PublishRefusedException refused) when (refused.Reason == RefusalReason.OverLimit)
+            {
+                throw new DirectoryException(
+                    "This admin key has published all that one key may. See 'Replace an admin key' in docs/directory.md."
+                    + (pending is null || closing.Length == 0 ? "" : " What this change removes has lost its rights already."));
+            }
+        }
+
+        async Task PurgeAsync(bool isFirst)
+        {
+            TopicInfo[] found = await FindAsync(edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
+            purged.AddRange(found);
+            IEnumerable<Topic> topics = found.Select(one => one.Topic).Union(isFirst ? [] : edit.NamedPurges);
+            await StepAsync(await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<DirectoryRecord[]> PurgesOfAsync(DirectoryEdit edit, IEnumerable<Topic> all, CancellationToken cancellationToken)
+    {
+        List<DirectoryRecord> purges = [];
+        foreach (Topic[] topics in all.Chunk(DirectoryQuestion.TopicsMax))
+        {
+            List<WitnessAnswer<DirectoryReport>> reports = await AskAsync(edit, new([], topics), [], cancellationToken).ConfigureAwait(false);
+            purges.AddRange(topics.Select((topic, place) => new DirectoryRecord(
+                new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(place, reports.Select(one => one.Value!.Answer), _client.Cluster.Committee.Size))));
+        }
+
+        return [.. purges];
     }
 
     private async Task<ClusterDirectory> ReadAsync(Ownership ownership, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)

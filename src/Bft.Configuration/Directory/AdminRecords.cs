@@ -47,6 +47,14 @@ internal sealed class AdminRecords(string organisation)
     public IEnumerable<DirectoryRecord> Allowed(Ownership ownership, Organisation own) =>
         _records.Values.Where(one => one.IsAllowed ??= ownership.WhyNot(own, one.Record.Entry) is null).Select(one => one.Record);
 
+    /// <summary>D2: returns what is kept of a former admin.</summary>
+    public AdminRecords OnlyTopics()
+    {
+        AdminRecords kept = new(organisation);
+        kept.Add(new AdminPart(default, organisation, 0, 0, [], [.. _records.Values.Select(one => one.Record).Where(one => one.Entry is DirectoryTopic)]));
+        return kept;
+    }
+
     public void ForgetJudgements()
     {
         foreach (Judged one in _records.Values)

@@ -32,7 +32,7 @@ internal static class BuiltInTopics
     public static bool Includes(string topic) => Split(topic) is not null || topic == Keys.Name;
 
     /// <summary>Tells whether clients of every organisation can fill a topic without its owner's consent.</summary>
-    public static bool IsOpenToAll(string topic) => Split(topic) is (Inbox or Reply, _) || topic == Keys.Name;
+    public static bool IsMail(string topic) => Split(topic) is (Inbox or Reply, _);
 
     public static string[] OfClient(string name) => [Inbox + name, Reply + name];
 

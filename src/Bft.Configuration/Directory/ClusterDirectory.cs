@@ -29,6 +29,11 @@ public sealed class ClusterDirectory
 
     internal Ownership Ownership { get; }
 
+    /// <summary>
+    /// D2: the entries for topics that former admins have signed, and that no present admin has set or removed.
+    /// </summary>
+    internal Dictionary<string, OrganisationEntries> Voided { get; init; } = [];
+
     internal bool IsUsed => Organisations.Count > 0;
 
     /// <summary>Two parties with the same digest have read the same batches under the same organisations.</summary>

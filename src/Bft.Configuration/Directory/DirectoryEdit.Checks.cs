@@ -17,9 +17,32 @@ public sealed partial class DirectoryEdit
     {
         RequireRoom(Organisation.ClientsMax, "clients", "clientsMax", entry => entry is DirectoryClient);
         RequireRoom(Organisation.TopicsMax, "topics and groups", "topicsMax", entry => entry is DirectoryTopic or DirectoryGroup);
-        Refuse(_before.Version < Sequence.MaxValue ? null
+        Refuse(_before.Version < Sequence.MaxValue - 2 ? null
             : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
         return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal)).Select(entry => new DirectoryRecord(entry, _before.Version + 1))];
+    }
+
+    /// <summary>
+    /// Returns the records in three steps, so that an interruption exposes nothing and a repetition finishes the work.
+    /// The purges come before the last step, because a topic whose entry is gone falls under a wider one.
+    /// </summary>
+    /// <inheritdoc cref="ToRecords" path="/exception"/>
+    internal (DirectoryRecord[] Closing, DirectoryRecord[] Setting, DirectoryRecord[] Removing) ToSteps()
+    {
+        ILookup<int, DirectoryEntry> steps = ToRecords().Select(record => record.Entry).ToLookup(entry => entry switch
+        {
+            Removal { Kind: EntryKind.Client } => 1,
+            RetiredKey when FindClient(entry.Name) is null => 1,
+            Removal => 3,
+            _ => 2,
+        });
+        IEnumerable<DirectoryEntry> closed = steps[3].Where(entry => _closed.Contains(entry.Id)).Select(entry => Before(entry.Id))
+            .Where(entry => entry is DirectoryTopic or DirectoryGroup).Select(entry => WithLists(entry!, _ => []));
+        return (RecordsOf(steps[1].Concat(closed), 1), RecordsOf(steps[2], 2), RecordsOf(steps[3], 3));
+
+        // A client's removal has the version of a change that is made at the same time, and so wins over it.
+        DirectoryRecord[] RecordsOf(IEnumerable<DirectoryEntry> entries, ulong step) =>
+            [.. entries.Select(entry => new DirectoryRecord(entry, _before.Version + (entry is Removal ? Math.Max(step, 2) : step)))];
     }
 
     /// <summary>Divides records into the changes that carry them.</summary>
@@ -46,11 +69,11 @@ public sealed partial class DirectoryEdit
     /// <summary>
     /// Returns a sentence about a change that does not count in a later state of the directory, or null if all do.
     /// </summary>
-    internal string? WhyLost(ClusterDirectory after)
+    internal string? WhyLost(ClusterDirectory after, IEnumerable<DirectoryEntry>? published = null)
     {
         OrganisationEntries? entries = after.EntriesOf(Organisation.Name);
-        DirectoryEntry? lost = Changes.FirstOrDefault(entry =>
-            !DirectoryCodec.AreEqual(entry, entries?.Records.GetValueOrDefault(entry.Id).Record?.Entry) || entries!.Excess.Contains(entry.Id)
+        DirectoryEntry? lost = (published ?? Changes).FirstOrDefault(entry =>
+            !DirectoryCodec.AreEqual(entry, entries?.Records.GetValueOrDefault(entry.Id).Record?.Entry) || (published is null && entries!.Excess.Contains(entry.Id))
             || (entry is DirectoryClient client && _newKeys.ContainsKey(client.Key) && after.ClaimOf(client.Key)?.Client is null));
         return lost is null ? null
             : $"Another change was made at the same time, and this one does not count: {lost.Describe()}. Check the entry, and try again.";
@@ -124,10 +147,17 @@ public sealed partial class DirectoryEdit
         Refuse(old is not null || Cluster.ClientWithName(client.Name) is null && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
             ? null
             : $"cluster.yaml already lists a client named {DirectoryNames.ShortOf(client.Name)}. Choose another name.");
+        if (Before(client.Id) is Removal)
+        {
+            _purges.AddRange(BuiltInTopics.OfClient(client.Name).Select(name => new PurgeRequest(name, IsLeftMail) { IsFirst = true }));
+        }
+
         Retire(old?.Key == client.Key ? null : old);
         Put(client);
         _newKeys[client.Key] = client.Name;
     }
+
+    private bool IsLeftMail(Topic topic) => BuiltInTopics.Split(topic.Name) is var (_, name) && Before(new(EntryKind.Client, name)) is Removal;
 
     private void SetRetired(RetiredKey retired)
     {
@@ -152,9 +182,46 @@ public sealed partial class DirectoryEdit
         }
     }
 
+    private void RemoveTopic(string pattern, string[] spared)
+    {
+        Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
+        DirectoryEntry known = Find(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
+            $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
+        Put(new Removal(EntryKind.Topic, pattern));
+        if (known is DirectoryTopic && !IsSpared(pattern))
+        {
+            _closed.Add(known.Id);
+            _purges.Add(new PurgeRequest(pattern, topic =>
+                Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory && !IsSpared(topic.Name)));
+        }
+
+        bool IsSpared(string name) => spared.Any(other => TopicPatterns.Covers(other, name));
+    }
+
+    /// <summary>
+    /// A group's topic may have an entry of its own, such as for a longer retention, and its lists must follow the
+    /// group's.
+    /// </summary>
+    private void FollowGroup(DirectoryGroup before, DirectoryGroup after)
+    {
+        foreach (DirectoryTopic topic in BuiltInTopics.OfGroup(after.Name).Select(FindTopic).OfType<DirectoryTopic>())
+        {
+            IEnumerable<string> ReadersOf(DirectoryGroup group) => topic.Name == BuiltInTopics.Dead + group.Name ? group.Members : ListsOf(group);
+            Put(Resolved(topic with
+            {
+                Publishers = Moved(topic.Publishers, before.Members, after.Members),
+                Readers = Moved(topic.Readers, ReadersOf(before), ReadersOf(after)),
+            }));
+        }
+
+        static string[] Moved(IEnumerable<string> list, IEnumerable<string> from, IEnumerable<string> to) =>
+            [.. list.Except(from.Except(to, StringComparer.Ordinal), StringComparer.Ordinal).Concat(to.Except(from, StringComparer.Ordinal))];
+    }
+
     private void RemoveWithTopics(DirectoryEntry known, string[] topics)
     {
         Put(new Removal(known.Id.Kind, known.Name));
+        _closed.UnionWith([known.Id, .. topics.Select(name => new EntryId(EntryKind.Topic, name))]);
         foreach (string name in topics)
         {
             if (FindTopic(name) is not null)
@@ -162,7 +229,7 @@ public sealed partial class DirectoryEdit
                 Put(new Removal(EntryKind.Topic, name));
             }
 
-            _purges.Add(new PurgeRequest(name, topic => known is not Removal || !Cluster.HasPolicyFor(topic)));
+            _purges.Add(new PurgeRequest(name, _ => known is not Removal { Kind: EntryKind.Group }));
         }
     }
 

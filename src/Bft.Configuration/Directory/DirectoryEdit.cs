@@ -22,6 +22,7 @@ public sealed partial class DirectoryEdit
     private readonly Dictionary<PublicKey, string> _newKeys = [];
     private readonly List<PurgeRequest> _purges = [];
     private readonly List<string> _notes = [];
+    private readonly HashSet<EntryId> _closed = [];
 
     internal DirectoryEdit(ClusterFile cluster, PublicKey admin, ISignatureScheme scheme)
     {
@@ -107,17 +108,7 @@ public sealed partial class DirectoryEdit
     /// <summary>Removes an entry, and purges the topics to which it applied.</summary>
     /// <param name="pattern">The entry's name or pattern.</param>
     /// <param name="keepMessages">Purges nothing. The topics then fall under a wider entry, if there is one.</param>
-    public void RemoveTopic(string pattern, bool keepMessages = false)
-    {
-        Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
-        DirectoryEntry known = Find(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
-            $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
-        Put(new Removal(EntryKind.Topic, pattern));
-
-        // After an earlier removal, the topics may have a new use under a wider entry.
-        _purges.AddRange(keepMessages ? [] : [new PurgeRequest(pattern, topic => Cluster.EntryFor(topic, out PolicySource source) is not { } entry
-            || (known is DirectoryTopic && source == PolicySource.Directory && entry.Name == pattern))]);
-    }
+    public void RemoveTopic(string pattern, bool keepMessages = false) => RemoveTopic(pattern, spared: keepMessages ? [pattern] : []);
 
     /// <summary>Deletes all messages of a topic, or of the organisation's topics with a prefix. Their rights stay.</summary>
     public void PurgeTopic(string pattern)
@@ -133,7 +124,9 @@ public sealed partial class DirectoryEdit
     public void SetGroup(DirectoryGroup group)
     {
         ArgumentNullException.ThrowIfNull(group);
+        DirectoryGroup before = FindGroup(group.Name) ?? new DirectoryGroup(group.Name, []);
         Put(Resolved(group with { Name = GroupName(group.Name) }));
+        FollowGroup(before, FindGroup(group.Name)!);
         Array.ForEach(BuiltInTopics.OfGroup(GroupName(group.Name)), NoteOverruled);
     }
 
@@ -157,19 +150,14 @@ public sealed partial class DirectoryEdit
         DirectoryEntry[] unlisted = prune ? [.. Entries.Where(entry => !listed.Contains(entry.Id))] : [];
         Each<DirectoryClient>(unlisted, client => RemoveClient(client.Name));
         Each<DirectoryGroup>(unlisted, group => RemoveGroup(group.Name));
-        Each<DirectoryTopic>(unlisted, topic => RemoveTopic(topic.Name));
+        // A topic to which a new entry applies has been moved under it, and keeps its messages.
+        string[] added = [.. file.Entries.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic).Select(topic => topic.Name)];
+        Each<DirectoryTopic>(unlisted, topic => RemoveTopic(topic.Name, added));
+        _purges.AddRange(prune ? BuiltInTopics.OfClient("*").Select(pattern => new PurgeRequest(pattern, IsLeftMail) { IsFirst = true }) : []);
         Each<RetiredKey>(file.Entries, SetRetired);
         Each<DirectoryClient>(file.Entries, SetClient);
         Each<DirectoryTopic>(file.Entries, SetTopic);
         Each<DirectoryGroup>(file.Entries, SetGroup);
-
-        // A topic to which a new entry applies has been moved under it, and keeps its messages.
-        string[] added = [.. Changes.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic).Select(topic => topic.Name)];
-        for (int i = 0; prune && i < _purges.Count; i++)
-        {
-            Predicate<Topic> before = _purges[i].Includes;
-            _purges[i] = _purges[i] with { Includes = topic => before(topic) && !added.Any(name => TopicPatterns.Covers(name, topic.Name)) };
-        }
 
         static void Each<T>(IEnumerable<DirectoryEntry> entries, Action<T> change) => entries.OfType<T>().ToList().ForEach(change);
     }
@@ -187,4 +175,8 @@ public sealed partial class DirectoryEdit
 }
 
 /// <summary>Asks to purge some of the stored topics that match a pattern.</summary>
-internal sealed record PurgeRequest(string Pattern, Predicate<Topic> Includes);
+internal sealed record PurgeRequest(string Pattern, Predicate<Topic> Includes)
+{
+    /// <summary>Whether it comes before the other changes, because it clears what an interrupted removal has left.</summary>
+    public bool IsFirst { get; init; }
+}

@@ -20,6 +20,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 {
     private readonly Dictionary<PublicKey, AdminRecords> _admins = []; // bound: the admins, and the bytes that D7 allows each
     private readonly Dictionary<string, OrganisationEntries> _entries = new(StringComparer.Ordinal);
+    private readonly Dictionary<PublicKey, AdminRecords> _former = []; // bound: the keys that cluster.yaml has listed
+    private readonly Dictionary<string, OrganisationEntries> _voided = new(StringComparer.Ordinal);
     private readonly HashSet<string> _changed = new(StringComparer.Ordinal);
 
     public Ownership Ownership { get; private set; } = Ownership.None;
@@ -47,6 +49,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     {
         (Ownership, HasChanged) = (ownership, true);
         _entries.Clear();
+        _voided.Clear();
+        _former.Keys.Where(ownership.Admins.ContainsKey).ToList().ForEach(key => _former.Remove(key));
         _changed.UnionWith(ownership.Organisations.Select(one => one.Name));
         foreach ((PublicKey key, AdminRecords admin) in _admins)
         {
@@ -54,6 +58,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             if (ownership.ManagedBy(key)?.Name != admin.Organisation)
             {
                 _admins.Remove(key);
+                _ = ownership.Admins.ContainsKey(key) || _former.TryAdd(key, admin.OnlyTopics());
             }
         }
     }
@@ -98,7 +103,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     }
 
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
-    public IEnumerable<byte[]> Save() => _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
+    public IEnumerable<byte[]> Save() => _admins.Concat(_former).SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
 
     /// <summary>
     /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
@@ -121,6 +126,9 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             _entries[one.Name] = new OrganisationEntries(one, _admins
                 .Where(pair => pair.Value.Organisation == one.Name).OrderBy(pair => pair.Key)
                 .SelectMany(pair => pair.Value.Allowed(Ownership, one).Select(record => new SignedRecord(record, pair.Key))));
+            _voided[one.Name] = new OrganisationEntries(one, _former.Values
+                .Where(former => former.Organisation == one.Name).SelectMany(former => former.Allowed(Ownership, one))
+                .Where(record => !_entries[one.Name].Records.ContainsKey(record.Entry.Id)).Select(record => new SignedRecord(record, default)));
         }
 
         _changed.Clear();
@@ -128,7 +136,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         Slot[] tips = [.. Tips.OrderBy(tip => tip.Stream)];
         Digest digest = tips.Length == 0 ? default
             : Sha256.Hash([.. Ownership.Bytes, .. DirectoryCodec.Build(writer => Array.ForEach(tips, writer.Slot))]);
-        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), digest);
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), digest) { Voided = new(_voided, StringComparer.Ordinal) };
     }
 
     private AdminRecords RecordsOf(PublicKey admin, string organisation)

@@ -40,7 +40,7 @@ internal sealed class Ownership
 
     /// <summary>The topics of a mailbox or group belong to the organisation in their name, whatever the patterns say.</summary>
     public Organisation? OwnerOf(string topic) =>
-        topic == ClusterDirectory.Topic.Name ? null
+        topic == ClusterDirectory.Topic.Name || (topic == BuiltInTopics.Keys.Name && Organisations.Count > 1) ? null
         : (BuiltInTopics.Split(topic) is var (_, name) ? Named(DirectoryNames.OrganisationOf(name)) : null)
             ?? Organisations.FirstOrDefault(one => one.Covers(topic));
 

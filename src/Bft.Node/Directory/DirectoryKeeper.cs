@@ -93,7 +93,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
         BatchStatement statement = batch.Statement.Statement;
         DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
         ulong counterMax = (ulong)Volatile.Read(ref _nowMs) + PurgeAheadMaxMs;
-        bool onlyTakesAway = change?.Records.All(record => record.Entry is Removal or RetiredKey or TopicPurge) == true;
+        bool onlyTakesAway = change?.Records.All(record => record.Entry
+            is Removal or RetiredKey or TopicPurge or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
         return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
             : change?.Records.Any(record => record.Entry is TopicPurge && record.Version > counterMax) == true
                 ? "the purge reaches more than a day into the future"
@@ -153,7 +154,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         Volatile.Write(ref _nowMs, nowMs);
         _tick++;
-        Shares?.OnTick(_cluster().Directory);
+        Shares?.OnTick(_cluster());
         if (!_cluster().Ownership.IsSame(_state.Ownership))
         {
             Use(_cluster().Ownership);

@@ -33,6 +33,9 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
     /// <summary>Whether the frame passes without waiting for the key's rates. It is charged all the same.</summary>
     public bool IsOnCredit { get; init; }
 
+    /// <summary>Whether the frame is a batch outside the directory.</summary>
+    public bool IsOrdinaryBatch { get; init; }
+
     public static PublishCost Of(IPublishRequest frame, Committee committee) => frame switch
     {
         BatchFrame { Batch: var batch } => new PublishCost(
@@ -40,7 +43,10 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
             BatchStatement.TryParse(committee.Cluster, batch.Statement.Span, out BatchStatement? statement, out _)
                 ? Math.Clamp(statement.Body.MessageCount, 1, Math.Clamp(batch.Body.Length, 1, committee.Limits.MessageCountMax)) // so many it can hold at most, whatever it says
                 : 1,
-            SignatureBytes + batch.Statement.Length),
+            SignatureBytes + batch.Statement.Length)
+        {
+            IsOrdinaryBatch = statement?.Header.Topic != ClusterDirectory.Topic,
+        },
         CertifiedFrame { Statements.Count: 0 } handedOver => new PublishCost(SignatureBytes + FrameBytes.Of(handedOver), 0, SignatureBytes + FrameBytes.Of(handedOver)),
         CertifiedFrame certified => new PublishCost(FrameBytes.Of(certified) + (SignatureBytes * (certified.Statements.Count + 1L)), 1),
         InquiryFrame => new PublishCost(InquiryBytes, 1, Answer: InquiryBytes - FrameBytes.Overhead),

@@ -135,7 +135,8 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         TopicStreams topic, RetentionPolicy policy, long now, Func<StreamId, Sequence> replicatedEnd,
         OrderedDictionary<StreamId, Cutting> streams)
     {
-        long bytes = topic.BodyBytes;
+        bool IsCounted(StreamLog log) => policy.Only?.Contains(log.Header.Publisher) != false;
+        long bytes = policy.Only is null ? topic.BodyBytes : store.StoredIn(topic.Topic).Where(IsCounted).Sum(log => log.BodyBytes);
         List<Cutting> waiting = [];
         while (topic.Bodies!.Oldest is var (log, at) && (bytes > policy.Bytes || IsOver(policy.Age, at, now)))
         {
@@ -149,16 +150,17 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             {
                 break; // what came last stays, however much it is: else nobody would ever read it
             }
-            else if (MustWaitForPeers(stream, replicatedEnd))
+            else if ((!IsCounted(log) && !IsOver(policy.Age, at, now)) || MustWaitForPeers(stream, replicatedEnd))
             {
                 // Its bytes leave the sum, so that no newer body of another stream is deleted in their place.
-                bytes -= stream.BodyBytes;
+                bytes -= IsCounted(log) ? stream.BodyBytes : 0;
                 waiting.Add(stream);
                 topic.Bodies.MoveOldest(null);
             }
             else
             {
-                bytes -= stream.CutRange();
+                long freed = stream.CutRange();
+                bytes -= IsCounted(log) ? freed : 0;
                 topic.Bodies.MoveOldest(stream.OldestAt);
             }
         }

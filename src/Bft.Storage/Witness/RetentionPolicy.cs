@@ -1,3 +1,5 @@
+using Bft.Crypto;
+
 namespace Bft.Storage;
 
 /// <summary>S2: how long a witness keeps what is certified in a topic. A node's own choice: witnesses may differ.</summary>
@@ -12,6 +14,9 @@ public sealed record RetentionPolicy
 
     /// <summary>D8: whether even the newest batch goes if it exceeds <see cref="Bytes"/>.</summary>
     internal bool IsStrict { get; init; }
+
+    /// <summary>D8: if it is set, <see cref="Bytes"/> counts and deletes only the streams of these publishers.</summary>
+    internal IReadOnlySet<PublicKey>? Only { get; init; }
 
     /// <summary>How long a certified body is kept. <value>Default: for ever.</value></summary>
     public TimeSpan? Age { get; init; }

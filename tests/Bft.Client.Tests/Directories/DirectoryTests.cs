@@ -157,16 +157,11 @@ public sealed class DirectoryTests : DirectoryCluster
         await OpenAsync("acme/*");
         await PublishAsync(Acme, "acme/small", "kept");
         await PublishAsync(Acme, "acme/large", [.. Enumerable.Repeat(new string('x', 30_000), 10)]);
+        await PublishAsync(Acme, "inbox/admin@acme", "older mail");
         await PublishAsync(Globex, "inbox/admin@acme", new string('x', 500_000));
 
         await UntilAsync(async () => (await Acme.GetTopicsAsync(cancellationToken: Token)).Topics is { Count: 3 } all && all.Sum(one => one.Bytes) <= 100_000);
         Assert.Equal(["kept"], await ReadAsync(Acme, "acme/small"));
-    }
-
-    private async Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries)
-    {
-        DirectoryChange change = new(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]);
-        await using Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, null, Token);
-        await publisher.PublishAsync(new Message(change.Sign(client.Cluster.Committee.Cluster, client.Committees.Current.Session.Signer)), Token);
+        Assert.Equal(["older mail"], await ReadAsync(Acme, "inbox/admin@acme"));
     }
 }

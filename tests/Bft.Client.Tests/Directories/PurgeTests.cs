@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -111,6 +112,51 @@ public sealed class PurgeTests : DirectoryCluster
         Assert.Empty(await ReadAsync(listed, Orders.Name));
 
         async Task<int> HoldersAsync() => (await listed.GetStatusAsync(Token)).Count(one => one.Status?.Streams.Any(stream => stream.Topic == Orders) != false);
+    }
+
+    [Fact]
+    public async Task X1_repeating_an_interrupted_removal_deletes_the_messages_and_nobody_else_can_read_them_meanwhile()
+    {
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Orders.Name, ["admin"], ["admin"])));
+        await PublishAsync(Acme, Orders.Name, "secret");
+        DirectoryEdit interrupted = await Acme.Directory.EditAsync(Token);
+        interrupted.RemoveTopic(Orders.Name);
+        await PublishRawAsync(Acme, "acme", [.. interrupted.ToSteps().Closing.Select(record => record.Entry)]);
+        await UntilAsync(async () => !(await Acme.Directory.RefreshAsync(Token)).MayRead(Orders, Acme.Identity));
+        BftClient listed = Cluster.Connect("listed");
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(listed, Orders.Name));
+
+        Assert.Single((await ChangeAsync(edit => edit.RemoveTopic(Orders.Name))).Purged);
+
+        Assert.Empty(await ReadAsync(listed, Orders.Name));
+    }
+
+    [Fact]
+    public async Task The_next_owner_of_a_name_gets_no_mail_that_an_interrupted_removal_has_left()
+    {
+        await AddAsync("dan@acme");
+        await PublishAsync(Globex, "inbox/dan@acme", "secret");
+        await PublishRawAsync(Acme, "acme", new Removal(EntryKind.Client, "dan@acme"));
+        await UntilAsync(async () => !(await Acme.Directory.RefreshAsync(Token)).Directory.Clients.Any());
+
+        Assert.Empty(await ReadAsync(await AddAsync("dan@acme"), "inbox/dan@acme"));
+    }
+
+    [Fact]
+    public async Task X6_a_cursor_that_reads_to_the_end_of_an_empty_topic_hears_of_the_purge_once()
+    {
+        BftClient alice = await AddAsync("alice@acme");
+        SubscriptionOptions options = new() { CursorName = "c", UntilEnd = true };
+        await OpenAsync(Orders.Name);
+        await PublishAsync(alice, Orders.Name, "read");
+        await ReadAsync(alice, Orders.Name, options);
+        await PurgeAsync();
+
+        Assert.Empty(await ReadAsync(alice, Orders.Name, options));
+
+        Assert.Single(NoticesOf<TopicPurged>(alice));
+        await UntilAsync(async () => await ReadAsync(alice, Orders.Name, options) is [] && alice.Cursors.Read(Orders, "c")!.Positions.Count == 0);
+        Assert.Single(NoticesOf<TopicPurged>(alice));
     }
 
     private Task<DirectoryResult> PurgeAsync() => ChangeAsync(edit => edit.PurgeTopic(Orders.Name));

@@ -67,6 +67,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
                 From = isFromEnd ? StartFrom.Earliest : options.From,
                 Until = options.UntilEnd ? end.Positions : options.Until,
                 KnownEnd = end.Positions,
+                KnownPurge = end.PurgedUpTo,
                 UnconfirmedTips = end.Unconfirmed,
             };
         }

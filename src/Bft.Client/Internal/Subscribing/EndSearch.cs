@@ -9,7 +9,11 @@ namespace Bft.Client;
 /// <param name="Positions">What f + 1 witnesses store, so that every reader can get it.</param>
 /// <param name="Unconfirmed">The tips that witnesses showed above these positions.</param>
 /// <param name="Stuck">A certified batch above them that was read whole, and that the other witnesses did not take.</param>
-internal sealed record TopicEnd(Cursor Positions, IReadOnlyList<UnconfirmedTip> Unconfirmed, Slot? Stuck = null);
+internal sealed record TopicEnd(Cursor Positions, IReadOnlyList<UnconfirmedTip> Unconfirmed, Slot? Stuck = null)
+{
+    /// <summary>X6: the counter up to which the topic is purged, or 0.</summary>
+    public ulong PurgedUpTo { get; init; }
+}
 
 /// <summary>R9: settles the tips that fewer than f + 1 witnesses have reached, before a topic's end is named.</summary>
 /// <remarks>

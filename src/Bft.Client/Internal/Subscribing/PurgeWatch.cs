@@ -32,6 +32,7 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
     private ulong _applied;
     private ulong _question;
     private long _dueMs;
+    private long _rounds;
     private int _waits; // for the last f answers
 
     /// <summary>The highest counter that a correct witness has purged, or 0.</summary>
@@ -43,8 +44,17 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
     /// <summary>Whether the reader was there before the purge, even if it has no position in a purged stream.</summary>
     public bool WasReading { get; set; }
 
-    /// <summary>Streams that the reader wants to reach the end of.</summary>
+    /// <summary>Streams in which the reader has an end or a lease.</summary>
     public IEnumerable<StreamId> Awaited { get; init; } = [];
+
+    /// <summary>
+    /// Whether a reader that has reached its end may stop. It waits a little for the answers about its positions
+    /// outside that end.
+    /// </summary>
+    public bool IsSettled => _applied == Counter && (_rounds > 2 || !_doubtful.Concat(_asked.Keys).Except(Ends).Any());
+
+    /// <summary>The streams of the reader's end.</summary>
+    public IEnumerable<StreamId> Ends { get; init; } = [];
 
     public void OnClaim(WitnessIndex from, ulong counter, bool beginsList)
     {
@@ -114,6 +124,7 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
         }
 
         _dueMs = nowMs + AgainMs;
+        _rounds++;
         if (_asked.Count == 0 || (_answered.Count >= committee.Size.Responsive && ++_waits > 2))
         {
             BeginQuestion(role);

@@ -17,6 +17,8 @@ internal sealed partial class ReceiverDriver
     private long? _askedAt;
     private long? _graceEnd;
 
+    public PurgeWatch Purges => _purges;
+
     /// <summary>The result of a search for the end. It is set before <see cref="IReceiverOutputs.Started"/> is called.</summary>
     public TopicEnd? FoundEnd => _search?.Result;
 

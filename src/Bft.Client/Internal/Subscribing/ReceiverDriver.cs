@@ -95,9 +95,10 @@ internal sealed partial class ReceiverDriver
         _search = previous?._search ?? (options.IsEndSearch ? new EndSearch(2 * (long)options.SilenceMax.TotalMilliseconds) : null);
         _purges = new PurgeWatch(committee, topic, outputs)
         {
-            Counter = previous?._purges.Counter ?? cursor?.PurgedUpTo ?? 0,
+            Counter = previous?._purges.Counter ?? Math.Max(cursor?.PurgedUpTo ?? 0, options.KnownPurge),
             Reported = previous?._purges.Reported ?? cursor?.PurgedUpTo ?? 0,
             WasReading = previous?._purges.WasReading ?? cursor is { IsNew: false },
+            Ends = [.. options.Until?.Positions.Keys ?? []],
             Awaited = [.. options.Until?.Positions.Keys ?? [], .. cursor?.FoundStreams ?? []],
         };
         int places = _search is null ? committee.Size.Responsive : committee.Size.Count;

@@ -87,7 +87,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
                         throw _end;
                     }
 
-                    if (_until is { IsReached: true } || Driver.FoundEnd is not null)
+                    if ((_until is { IsReached: true } && Driver.Purges.IsSettled) || Driver.FoundEnd is not null)
                     {
                         return;
                     }
