@@ -117,9 +117,9 @@ public sealed class SavedCursors
     private static SubjectFilter? FilterOf(IReadOnlyList<string>? subjects) => subjects is null ? null : new SubjectFilter(subjects);
 
     private string FolderOf(Topic topic, string name, SubjectFilter? filter) =>
-        DataFolders.CursorOf(
+        _client.OwnFolder(key => DataFolders.CursorOf(
             _client.DataDirectory ?? throw new ArgumentException("A durable cursor needs a data directory: set BftClientOptions.DataDirectory.", nameof(name)),
-            _client.Cluster.Committee.Cluster, _client.Identity, topic, name, filter);
+            _client.Cluster.Committee.Cluster, key, topic, name, filter));
 
     private IEnumerable<string> Folders() => _client.DataDirectory is { } data && Path.Combine(data, "cursors") is var all && Directory.Exists(all)
         ? Directory.GetDirectories(all).Where(folder => Directory.Exists(Path.Combine(folder, Journal)))

@@ -1,0 +1,33 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>What the messaging patterns need to know of a client's copy of the directory.</summary>
+internal static class DirectoryLookups
+{
+    public static bool HasDirectory(this BftClient client) => client.Committees.Directory!.IsUsed;
+
+    public static IEnumerable<PublicKey> FormerKeys(this BftClient client) => client.Cluster.FormerKeysOf(client.Identity);
+
+    /// <summary>Returns the folder of the client's key, or the one that it has used before a rotation.</summary>
+    public static string OwnFolder(this BftClient client, Func<PublicKey, string> pathOf) =>
+        client.Cluster.FolderOf(client.Identity, pathOf);
+
+    /// <summary>Returns a topic's last purge, without its streams, or null if there was none.</summary>
+    public static TopicPurged? LastPurgeOf(this BftClient client, Topic topic) =>
+        client.Cluster.Directory is { IsUsed: true } directory && directory.PurgeOf(topic) is { } purge
+            ? new TopicPurged(topic, purge.Record.Version, []) { Admin = client.Cluster.NameOf(purge.Admin) }
+            : null;
+
+    public static IEnumerable<Topic> PurgedTopics(this ClusterDirectory directory) => directory.Organisations
+        .SelectMany(one => directory.EntriesOf(one.Name)?.Entries ?? []).OfType<TopicPurge>()
+            .Select(purge => new Topic(purge.Name));
+
+    /// <summary>Tells whether a topic was purged after its removal. One that was purged before may have messages.</summary>
+    public static bool EndsWithDeletionOf(this IEnumerable<DirectoryEvent> log, Topic topic) => log
+        .Where(one => one is { Problem: null, Entry.Id.Kind: EntryKind.Topic or EntryKind.Purge })
+        .Select(one => one.Entry!).Where(entry => TopicPatterns.Covers(entry.Name, topic.Name))
+        .ToArray() is [.., Removal, TopicPurge];
+}
