@@ -75,7 +75,9 @@ public sealed partial class BftClient
             await new ListingCalls(view.Connections, view.Session, view.Committee.Size).AskAsync(query, cancellationToken).ConfigureAwait(false)));
 
         public Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken) =>
-            client._ownBatches.SearchAsync(topic, () => SearchOnceAsync(topic, options, cancellationToken), cancellationToken);
+            client._ownBatches.SearchAsync(
+                topic, () => SearchOnceAsync(topic, options, cancellationToken), cancellationToken,
+                () => client.LastPurgeOf(topic)?.Counter);
 
         public async Task ReadAsync(Topic topic, SubscriptionOptions options, Action<DeliveredBatch> onBatch, CancellationToken cancellationToken)
         {

@@ -15,7 +15,7 @@ internal sealed class OwnBatches(Func<long> clockMs)
     private readonly Lock _gate = new();
     private readonly Dictionary<StreamId, Last> _last = []; // bound: the streams that this client wrote to within WaitMaxMs
 
-    public void OnCertified(Topic topic, Slot slot)
+    public void OnCertified(Topic topic, Slot slot, ulong counter = 0)
     {
         long nowMs = clockMs();
         lock (_gate)
@@ -28,12 +28,13 @@ internal sealed class OwnBatches(Func<long> clockMs)
                 }
             }
 
-            _last[slot.Stream] = new Last(topic, slot, nowMs + WaitMaxMs);
+            _last[slot.Stream] = new Last(topic, slot, nowMs + WaitMaxMs, counter);
         }
     }
 
     /// <summary>Repeats a search until its result covers the batches that were certified before this call.</summary>
-    public async Task<TopicEnd> SearchAsync(Topic topic, Func<Task<TopicEnd>> search, CancellationToken cancellationToken)
+    public async Task<TopicEnd> SearchAsync(
+        Topic topic, Func<Task<TopicEnd>> search, CancellationToken cancellationToken, Func<ulong?>? purgedUpTo = null)
     {
         Last[] own;
         lock (_gate)
@@ -45,6 +46,7 @@ internal sealed class OwnBatches(Func<long> clockMs)
         {
             long askedMs = clockMs();
             TopicEnd end = await search().ConfigureAwait(false);
+            own = Array.FindAll(own, last => !(last.Counter <= purgedUpTo?.Invoke()));
             if (end.Stuck is not null || Array.TrueForAll(own, last => last.UntilMs <= askedMs || Covers(end.Positions, last.Slot)))
             {
                 return end;
@@ -56,5 +58,5 @@ internal sealed class OwnBatches(Func<long> clockMs)
 
     private static bool Covers(Cursor end, Slot slot) => end.PositionOf(slot.Stream).Next > slot.Sequence;
 
-    private readonly record struct Last(Topic Topic, Slot Slot, long UntilMs);
+    private readonly record struct Last(Topic Topic, Slot Slot, long UntilMs, ulong Counter);
 }

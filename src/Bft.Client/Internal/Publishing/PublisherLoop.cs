@@ -263,7 +263,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     {
         StallCheck?.OnCertified();
         OnCertified?.Invoke();
-        OwnBatches?.OnCertified(_topic, covered.Batch.Reference.Slot);
+        OwnBatches?.OnCertified(
+            _topic, covered.Batch.Reference.Slot, covered.Batch.Statement.Statement.Header.Incarnation.Counter);
         if (covered.Batch.Reference.Slot == _lastInJournal)
         {
             _resumed.TrySetResult(true);
