@@ -25,6 +25,8 @@ internal static partial class ClientLog
             ClusterFileReloaded file => (LogLevel.Information, 12, $"Reloaded {file.Path}."),
             ClusterFileRejected file =>
                 (LogLevel.Error, 13, $"Could not reload {file.Path}, so its earlier content still applies: {file.Reason}"),
+            DirectoryChanged => (LogLevel.Information, 14, "Applied a change of the directory."),
+            TopicPurged purge => (LogLevel.Warning, 15, purge.Describe()),
             _ => (LogLevel.Debug, 10, notice.ToString()),
         };
         if (logger.IsEnabled(level))

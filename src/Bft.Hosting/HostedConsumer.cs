@@ -15,6 +15,8 @@ internal sealed class HostedConsumer(
     IServiceProvider services, string topic, ConsumeOptions options, Func<IServiceProvider, Job, CancellationToken, Task> handler,
     Type? handlerType) : BackgroundService, IHostedLifecycleService
 {
+    private static readonly TimeSpan DirectoryTimeout = TimeSpan.FromSeconds(3);
+
     private readonly ILogger _logger = services.GetRequiredService<ILogger<Consumer>>();
     private readonly ConcurrentDictionary<Type, bool> _constructed = []; // bound: the application's services
 #pragma warning disable CA2213 // It has no timer, and the consumer may still read its token while the host is disposed.
@@ -35,7 +37,7 @@ internal sealed class HostedConsumer(
             CheckJobType?.Invoke(bus);
             await CheckAsync(bus.Client).ConfigureAwait(false);
 
-            // The consumer checks cluster.yaml and takes its locks before it first waits.
+            // Unless it must read the directory, the consumer checks its rights and takes its locks before it first waits.
             Task ready = Task.WhenAll(_hostStarted?.Task ?? Task.CompletedTask, options.BeginAfter ?? Task.CompletedTask);
             _consuming = bus.ConsumeAsync(topic, HandleAsync, options with { OnDeadLetter = OnDeadLetter, BeginAfter = ready }, _stopping.Token);
             await (_consuming.IsFaulted ? _consuming : Task.CompletedTask).ConfigureAwait(false);
@@ -115,12 +117,30 @@ internal sealed class HostedConsumer(
         }
     }
 
+    /// <summary>
+    /// The host starts while the directory cannot be read. The consumer then waits, and the witnesses decide.
+    /// </summary>
+    private async Task<bool> MayReadAsync(BftClient client)
+    {
+        using CancellationTokenSource limit = new(DirectoryTimeout);
+        try
+        {
+            return await client.Directory.CheckAsync(cluster => cluster.MayRead(new Topic(topic), client.Identity), limit.Token)
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is TooFewAnswersException or EndNotReachedException or OperationCanceledException)
+        {
+            return true;
+        }
+    }
+
     private async Task CheckAsync(BftClient client)
     {
-        if (!client.Cluster.MayRead(new Topic(topic), client.Identity))
+        if (!await MayReadAsync(client).ConfigureAwait(false))
         {
-            throw new SubscriptionRefusedException(
-                new Topic(topic), "cluster.yaml does not let this key read the jobs. Add it to the topic's 'read' list in every copy.");
+            throw new SubscriptionRefusedException(new Topic(topic), client.Cluster.Directory.Organisations.Count > 0
+                ? $"this key may not read the jobs. An admin allows that with `bft topic edit {topic} --add-read NAME`."
+                : "cluster.yaml does not let this key read the jobs. Add it to the topic's 'read' list in every copy.");
         }
 
         if (handlerType is not null)

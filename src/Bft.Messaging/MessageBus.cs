@@ -10,7 +10,7 @@ namespace Bft.Messaging;
 
 /// <summary>Publishes and reads messages, sends them to mailboxes, and makes and serves requests. It is thread-safe.</summary>
 /// <remarks>Delivery is at least once. Keep one bus for each client, and dispose it before the client.</remarks>
-public sealed class MessageBus : IAsyncDisposable
+public sealed partial class MessageBus : IAsyncDisposable
 {
     internal const long TableBytesPerPublisherMax = 64 << 20;
 
@@ -21,13 +21,14 @@ public sealed class MessageBus : IAsyncDisposable
     private readonly PrivateTopics _topics;
     private readonly Requester _requester;
     private readonly bool _ownsClient;
+    private volatile bool _hasLearned;
 
     internal MessageBus(BusOptions options, BftClient client, bool ownsClient)
     {
         (Client, _ownsClient) = (client, ownsClient);
         Options = options;
         Publishers = new PublisherPool(client, options.Publishing);
-        _topics = new PrivateTopics(() => client.Cluster);
+        _topics = new PrivateTopics(() => client.Cluster, client.Identity);
         _requester = new Requester(this, _topics, options.Time);
         Encryption = new Encryption(this);
     }
@@ -86,7 +87,7 @@ public sealed class MessageBus : IAsyncDisposable
     {
         Sealer sealer = await SealerAsync(new Topic(topic), options, null, cancellationToken).ConfigureAwait(false);
         Func<Sealer> present = sealer.Key is null ? () => sealer
-            : Encryption.Follow(new Topic(topic), [.. options.EncryptTo!.Select(_topics.ClientNamed).Distinct()]);
+            : Encryption.Follow(new Topic(topic), () => [.. options.EncryptTo!.Select(_topics.ClientNamed).Distinct()]);
         return message => present().Wrap(EnvelopeOf(options), With(message, options));
     }
 
@@ -157,15 +158,17 @@ public sealed class MessageBus : IAsyncDisposable
     /// <exception cref="ReplyTimeoutException">The recipient did not accept the message in time.</exception>
     public async Task<SendResult> SendAsync(string recipient, Message message, SendOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ClientEntry owner = _topics.ClientNamed(recipient);
-        Topic inbox = _topics.InboxOf(owner, Client.Identity);
-        (Envelope envelope, message) = (EnvelopeOf(options), With(message, options));
         if (options?.WaitForAck is { } timeout)
         {
-            Question question = new(inbox, message, envelope with { IsAckRequested = true }, [owner], timeout, options with { WaitForAck = null });
+            Question question = await PrepareAsync(
+                () => QuestionTo(recipient, message, timeout, options with { WaitForAck = null }), timeout,
+                    cancellationToken).ConfigureAwait(false);
+            question = question with { Envelope = question.Envelope with { IsAckRequested = true } };
             return await _requester.SendAndWaitAsync(question, cancellationToken).ConfigureAwait(false);
         }
 
+        (ClientEntry owner, Topic inbox) = await ResolveAsync(() => MailboxOf(recipient), cancellationToken).ConfigureAwait(false);
+        (Envelope envelope, message) = (EnvelopeOf(options), With(message, options));
         Sealer sealer = await SealerAsync(inbox, options, [owner], cancellationToken).ConfigureAwait(false);
         return new SendResult(await Publishers.PublishAsync(inbox, sealer.Wrap(envelope, message), cancellationToken).ConfigureAwait(false), null);
     }
@@ -175,19 +178,16 @@ public sealed class MessageBus : IAsyncDisposable
     /// <exception cref="PolicyException">This client has no private inbox.</exception>
     /// <exception cref="ArgumentException">The client has no data directory for the cursor.</exception>
     public IAsyncEnumerable<ReceivedMessage> ReadInboxAsync(ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        Read(OwnInbox(), WithCursor(options, InboxCursor), isWanted: null, cancellationToken);
+        Read(topic: null, WithCursor(options, InboxCursor), isWanted: null, cancellationToken);
 
     /// <summary>Sends a request to a client's inbox and returns that client's answer.</summary>
     /// <remarks>The request expires with the timeout. Check the answer's <see cref="Envelope.IsFailure"/>.</remarks>
     /// <exception cref="PolicyException">The recipient has no private inbox, or this client has no private reply topic.</exception>
     /// <exception cref="ReplyTimeoutException">No answer came in time.</exception>
     public Task<ReceivedMessage> RequestAsync(
-        string recipient, Message message, TimeSpan timeout, SendOptions? options = null, CancellationToken cancellationToken = default)
-    {
-        ClientEntry owner = _topics.ClientNamed(recipient);
-        Question question = new(_topics.InboxOf(owner, Client.Identity), With(message, options), EnvelopeOf(options), [owner], timeout, options);
-        return _requester.AgreeAsync(question, matching: 1, cancellationToken);
-    }
+        string recipient, Message message, TimeSpan timeout, SendOptions? options = null,
+            CancellationToken cancellationToken = default) =>
+        AgreeAsync(() => QuestionTo(recipient, message, timeout, options), timeout, matching: 1, cancellationToken);
 
     /// <summary>Sends a request to a service and returns the first answer that <see cref="Service.Matching"/> responders give.</summary>
     /// <remarks>Answers match if their payload, content type and <see cref="Envelope.IsFailure"/> are equal.</remarks>
@@ -196,14 +196,17 @@ public sealed class MessageBus : IAsyncDisposable
     /// <exception cref="NoAgreementException">The answers differ too much.</exception>
     public Task<ReceivedMessage> RequestAsync(
         Service service, Message message, TimeSpan timeout, SendOptions? options = null, CancellationToken cancellationToken = default) =>
-        _requester.AgreeAsync(QuestionTo(service, message, timeout, options), service.Matching, cancellationToken);
+        AgreeAsync(() => QuestionTo(service!, message, timeout, options), timeout, service?.Matching ?? 0, cancellationToken);
 
     /// <summary>Sends a request to a service and yields each responder's first answer, until all have answered or the time is over.</summary>
     /// <exception cref="PolicyException">A responder may not read the topic, or this client has no private reply topic.</exception>
     /// <exception cref="ReplyTimeoutException">The request itself was not certified in time.</exception>
     public IAsyncEnumerable<ReceivedMessage> RequestManyAsync(
         Service service, Message message, TimeSpan timeout, SendOptions? options = null, CancellationToken cancellationToken = default) =>
-        _requester.AskAsync(QuestionTo(service, message, timeout, options), cancellationToken).Select(reply => reply.Message);
+        (Client.HasDirectory()
+            ? AskAsync(() => QuestionTo(service, message, timeout, options), timeout, cancellationToken)
+            : _requester.AskAsync(QuestionTo(service, message, timeout, options), cancellationToken))
+                .Select(reply => reply.Message);
 
     /// <summary>Yields the requests that have not expired. Answer each with <see cref="ReceivedMessage.ReplyAsync(Message, CancellationToken)"/>.</summary>
     /// <remarks>Other messages are passed over, and so are requests whose sender cannot be answered.</remarks>
@@ -212,7 +215,7 @@ public sealed class MessageBus : IAsyncDisposable
     /// <param name="cancellationToken">Ends the loop.</param>
     public IAsyncEnumerable<ReceivedMessage> ServeAsync(string? topic = null, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
         Read(
-            topic is null ? OwnInbox() : new Topic(topic),
+            topic is null ? null : new Topic(topic),
             WithCursor(options, ServeCursor),
             message => IsRequest(message) && CanAnswer(message),
             cancellationToken);
@@ -240,13 +243,26 @@ public sealed class MessageBus : IAsyncDisposable
     /// <summary>Returns a folder in the client's data directory for the state that belongs to a topic and a name.</summary>
     internal string FolderFor(string kind, Topic topic, params IEnumerable<string> name)
     {
-        string all = $"{Client.Cluster.Committee.Cluster}\n{Client.Identity}\n{topic}\n{string.Concat(name.Select(part => $"{part.Length}:{part}"))}";
+        string All(PublicKey key) =>
+            $"{Client.Cluster.Committee.Cluster}\n{key}\n{topic}\n{string.Concat(name.Select(part => $"{part.Length}:{part}"))}";
         return Client.DataDirectory is { } data
-            ? Path.Combine(data, kind, Sha256.Hash(Encoding.UTF8.GetBytes(all)).ToString()[..32])
+            ? Client.OwnFolder(key => Path.Combine(data, kind, Sha256.Hash(Encoding.UTF8.GetBytes(All(key))).ToString()[..32]))
             : throw new ArgumentException("Saved progress needs a data directory. Set BftClientOptions.DataDirectory.", nameof(name));
     }
 
-    internal ValueTask<Sealer> SealerAsync(Topic topic, SendOptions? options, IReadOnlyList<ClientEntry>? recipients, CancellationToken cancellationToken) =>
+    internal async ValueTask<Sealer> SealerAsync(
+        Topic topic, SendOptions? options, IReadOnlyList<ClientEntry>? recipients, CancellationToken cancellationToken)
+    {
+        if (options is { DeliverAfter: not null })
+        {
+            await LearnPolicyAsync(topic, cancellationToken).ConfigureAwait(false);
+        }
+
+        return await ChooseSealerAsync(topic, options, recipients, cancellationToken).ConfigureAwait(false);
+    }
+
+    private ValueTask<Sealer> ChooseSealerAsync(
+        Topic topic, SendOptions? options, IReadOnlyList<ClientEntry>? recipients, CancellationToken cancellationToken) =>
         options switch
         {
             { WaitForAck: not null } => throw new ArgumentException("WaitForAck works only with SendAsync.", nameof(options)),
@@ -255,7 +271,10 @@ public sealed class MessageBus : IAsyncDisposable
             { Encrypt: true, EncryptTo: null } when recipients is null =>
                 throw new ArgumentException("A topic has no recipient to encrypt for. Set EncryptTo.", nameof(options)),
             { Encrypt: true } or { EncryptTo: not null } => Encryption.SealerAsync(
-                topic, [.. (recipients ?? []).Union((options.EncryptTo ?? []).Select(_topics.ClientNamed))], cancellationToken),
+                topic,
+                () => [.. (recipients ?? []).Select(one => one.Name).Concat(options.EncryptTo ?? [])
+                    .Select(_topics.ClientNamed).Distinct()],
+                cancellationToken),
             _ => new ValueTask<Sealer>(Sealer.Plain),
         };
 
@@ -267,8 +286,11 @@ public sealed class MessageBus : IAsyncDisposable
             this, topic, content, EnvelopeOf(options), With(template, options), sealer, progress, cancellationToken).ConfigureAwait(false);
     }
 
+    internal Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken) =>
+        UnlessSenderIsGoneAsync(request, SendAnswerAsync(request, answer, isFailure, cancellationToken), cancellationToken);
+
     /// <summary>A requester without a key is told so, because the answer to an encrypted request must not be readable.</summary>
-    internal async Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
+    private async Task SendAnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
     {
         Topic replies = RepliesTo(request);
         Sealer sealer = Sealer.Plain;
@@ -278,7 +300,8 @@ public sealed class MessageBus : IAsyncDisposable
             if (request is { IsEncrypted: true, Error: null or { Kind: MessageErrorKind.NotDeserializable or MessageErrorKind.RequestFailed } })
             {
                 sealer = await Encryption.SealerAsync(
-                    replies, [_topics.ClientWith(request.Sender)], cancellationToken, request.Envelope.ReplyKey).ConfigureAwait(false);
+                    replies, () => [_topics.ClientWith(request.Sender)], cancellationToken, request.Envelope.ReplyKey)
+                        .ConfigureAwait(false);
             }
         }
         catch (MissingKeyException missing)
@@ -290,8 +313,11 @@ public sealed class MessageBus : IAsyncDisposable
         await Publishers.SendAsync(replies, sealer.Wrap(envelope, answer), cancellationToken).ConfigureAwait(false);
     }
 
+    internal Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken) =>
+        UnlessSenderIsGoneAsync(message, SendConfirmationAsync(message, cancellationToken), cancellationToken);
+
     /// <summary>A sender that cannot be answered must not keep its message from being acknowledged.</summary>
-    internal Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken) => CanAnswer(message)
+    private Task SendConfirmationAsync(ReceivedMessage message, CancellationToken cancellationToken) => CanAnswer(message)
         ? Publishers.SendAsync(
             RepliesTo(message),
             new Envelope { Type = MessageType.Control, InReplyTo = message.Envelope.Id, Time = Now }
@@ -324,10 +350,12 @@ public sealed class MessageBus : IAsyncDisposable
         };
     }
 
-    private IAsyncEnumerable<ReceivedMessage> Read(Topic topic, ReadOptions options, Predicate<ReceivedMessage>? isWanted, CancellationToken cancellationToken) =>
+    private IAsyncEnumerable<ReceivedMessage> Read(Topic? topic, ReadOptions options, Predicate<ReceivedMessage>? isWanted,
+        CancellationToken cancellationToken) =>
         options.MaxAckPending < 1 || options.DuplicateWindow is < 0 or > ReadOptions.DuplicateWindowMax
             ? throw new ArgumentException("MaxAckPending must be at least 1, and DuplicateWindow from 0 to 10,000,000.", nameof(options))
-            : TopicReader.ReadAsync(this, topic, options, isWanted, cancellationToken);
+            : topic is null && Client.HasDirectory() ? ReadOwnInboxAsync(options, isWanted, cancellationToken)
+            : TopicReader.ReadAsync(this, topic ?? OwnInbox(), options, isWanted, cancellationToken);
 
     private Task<PublishedMessage> WriteRowAsync(string topic, string key, Envelope envelope, Message value, CancellationToken cancellationToken)
     {
@@ -369,6 +397,18 @@ public sealed class MessageBus : IAsyncDisposable
         }
     }
 
+    private (ClientEntry Owner, Topic Inbox) MailboxOf(string recipient)
+    {
+        ClientEntry owner = _topics.ClientNamed(recipient);
+        return (owner, _topics.InboxOf(owner, Client.Identity));
+    }
+
+    private Question QuestionTo(string recipient, Message message, TimeSpan timeout, SendOptions? options)
+    {
+        (ClientEntry owner, Topic inbox) = MailboxOf(recipient);
+        return new Question(inbox, With(message, options), EnvelopeOf(options), [owner], timeout, options);
+    }
+
     private Question QuestionTo(Service service, Message message, TimeSpan timeout, SendOptions? options)
     {
         ArgumentNullException.ThrowIfNull(service);
@@ -381,7 +421,9 @@ public sealed class MessageBus : IAsyncDisposable
 
         return Array.Find(responders, responder => !Client.Cluster.MayRead(topic, responder.Key)) is { } barred
             ? throw new PolicyException(PlainText.Escape(
-                $"The responder '{barred.Name}' may not read the topic '{topic}'. Add it to that topic's 'read' list in every copy of cluster.yaml."))
+                $"The responder '{barred.Name}' may not read the topic '{topic}'. " + (Client.HasDirectory()
+                    ? $"An admin allows that with `bft topic edit {topic} --add-read {barred.Name}`."
+                    : "Add it to that topic's 'read' list in every copy of cluster.yaml.")))
             : new Question(topic, With(message, options), EnvelopeOf(options), responders, timeout, options);
     }
 }

@@ -23,6 +23,10 @@ public sealed class MessageReader : IAsyncDisposable
         Subscription = subscription;
         _decoder = new MessageDecoder(bus, FolderOf("spool"));
         _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(duplicateWindow, FolderOf("seen"));
+        if (bus.Client.LastPurgeOf(subscription.Topic) is { } purge)
+        {
+            OnPurged(purge);
+        }
     }
 
     /// <summary>The source of the deliveries. Commit through <see cref="CommitAsync()"/>, and not through this.</summary>
@@ -42,11 +46,18 @@ public sealed class MessageReader : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(duplicateWindow);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(duplicateWindow, ReadOptions.DuplicateWindowMax);
 
+        // A purge must be known before saved ids are used, and the subscription may deliver a batch before it reports one.
+        await bus.Client.LearnUnlessAsync(_ => duplicateWindow == 0, cancellationToken).ConfigureAwait(false);
+        await bus.Client.LearnOwnNameAsync(cancellationToken).ConfigureAwait(false);
+        await bus.Encryption.RenewAfterRotationAsync(cancellationToken).ConfigureAwait(false);
+        MessageReader? reader = null;
+        options = options with { OnPurged = (purge => reader!.OnPurged(purge)) + options.OnPurged };
+
         // The subscription comes first, because the cursor's lock also guards the files beside it.
         Subscription subscription = await bus.Client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
         try
         {
-            return new MessageReader(bus, subscription, options, duplicateWindow);
+            return reader = new MessageReader(bus, subscription, options, duplicateWindow);
         }
         catch
         {
@@ -134,6 +145,12 @@ public sealed class MessageReader : IAsyncDisposable
 
     private static string[] NameOf(string cursor, IReadOnlyList<string>? subjects) =>
         [cursor, .. subjects is null ? [] : new SubjectFilter(subjects).SortedPatterns];
+
+    private void OnPurged(TopicPurged purge)
+    {
+        _decoder.OnPurged(purge);
+        _duplicates?.Purge(purge.Counter);
+    }
 
     private bool SkipsAsDuplicate(ReceivedMessage message)
     {

@@ -38,6 +38,7 @@ public static class ProgressExtensions
     {
         ArgumentNullException.ThrowIfNull(bus);
         ArgumentException.ThrowIfNullOrEmpty(name);
+        await bus.Client.LearnOwnNameAsync(cancellationToken).ConfigureAwait(false);
         (Topic jobs, GroupLog log) = (new Topic(topic), new GroupLog());
         foreach ((int number, byte[] record) in ProgressFile.Read(bus.FolderFor("consumers", jobs, name)).Index())
         {
@@ -57,10 +58,7 @@ public static class ProgressExtensions
     {
         ArgumentNullException.ThrowIfNull(bus);
 
-        // A topic that only looks like a group's has no policy of its own.
-        return bus.Client.Cluster.PolicyFor(GroupHistory.TopicOf(group)) is null or { Pattern: "*" }
-            ? Task.FromResult<IReadOnlyList<Topic>>([])
-            : ConsumedAmongAsync(bus, group, among, cancellationToken);
+        return ConsumedAmongAsync(bus, group, among, cancellationToken);
     }
 
     /// <summary>Resets a cursor, and forgets the ids and the parts of large messages that were kept beside it.</summary>
@@ -85,6 +83,13 @@ public static class ProgressExtensions
     private static async Task<IReadOnlyList<Topic>> ConsumedAmongAsync(
         MessageBus bus, string group, IEnumerable<Topic> topics, CancellationToken cancellationToken)
     {
+        // A topic that only looks like a group's has no policy of its own.
+        group = await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false);
+        if (bus.Client.Cluster.PolicyFor(GroupHistory.TopicOf(group)) is null or { Pattern: "*" })
+        {
+            return [];
+        }
+
         // Callers expect the client's refusal here, and not the PolicyException of a group.
         await bus.Client.RequireReadableAsync(GroupHistory.TopicOf(group), cancellationToken).ConfigureAwait(false);
         GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);

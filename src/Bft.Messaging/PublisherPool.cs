@@ -24,6 +24,17 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isMakingRoom;
 
+    internal bool HasOpen
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _admitted.Exists(entry => !entry.HasFailed);
+            }
+        }
+    }
+
     /// <summary>Opens a topic's publisher ahead of its first message, which also resumes what its journal holds.</summary>
     public Task OpenAsync(Topic topic, CancellationToken cancellationToken = default) =>
         UseAsync(topic, default, static (_, _, _) => ValueTask.FromResult(true), cancellationToken).AsTask();

@@ -25,6 +25,7 @@ public class ReceivedMessage
         (_bus, Topic, Sender, Position) = (bus, delivery.Topic, delivery.Publisher, delivery.MessagePosition);
         (Envelope, Error, IsRedelivery) = (envelope, error, delivery.IsRedelivery || delivery.IsPossibleRepeat);
         PublishedHash = envelope.IsAckRequested ? Sha256.Hash(delivery.Message.Payload.Span) : default;
+        Counter = delivery.Incarnation.Counter;
     }
 
     private protected ReceivedMessage(ReceivedMessage other, MessageError? error)
@@ -32,6 +33,7 @@ public class ReceivedMessage
         (_bus, Content, Ack, Error, PublishedHash) = (other._bus, other.Content, other.Ack, error, other.PublishedHash);
         (Topic, Sender, Position, Envelope) = (other.Topic, other.Sender, other.Position, other.Envelope);
         (IsRedelivery, IsIdReused, Large, Manifest) = (other.IsRedelivery, other.IsIdReused, other.Large, other.Manifest);
+        Counter = other.Counter;
     }
 
     /// <summary>The topic that the sender signed.</summary>
@@ -40,14 +42,14 @@ public class ReceivedMessage
     /// <summary>The key that signed the message.</summary>
     public PublicKey Sender { get; }
 
-    /// <summary>The sender's name in this client's cluster.yaml, or null if the key is not listed there.</summary>
-    public string? SenderName => _bus.Client.Cluster.ClientOf(Sender)?.Name;
+    /// <summary>The sender's name in cluster.yaml or the directory, or null if it has none. A retired key keeps it.</summary>
+    public string? SenderName => _bus.Client.Cluster.NameOf(Sender);
 
     /// <summary>Where the message is in its stream.</summary>
     public MessagePosition Position { get; }
 
     /// <summary>The type, id, time and expiry that the sender gave.</summary>
-    public Envelope Envelope { get; }
+    public Envelope Envelope { get; private init; }
 
     /// <summary>Whether the message may have been delivered before, by an earlier run or in an abandoned stream.</summary>
     public bool IsRedelivery { get; private protected init; }
@@ -84,7 +86,10 @@ public class ReceivedMessage
 
     internal MessageBus Bus => _bus;
 
-    internal Message Content { get; }
+    internal Message Content { get; private init; }
+
+    /// <summary>The incarnation counter of its stream, which tells whether a purge covers it.</summary>
+    internal ulong Counter { get; }
 
     /// <summary>The hash of the payload as it was certified, if the sender waits for a confirmation.</summary>
     internal Digest PublishedHash { get; }
@@ -137,6 +142,9 @@ public class ReceivedMessage
     /// <inheritdoc cref="ReplyAsync(Message, CancellationToken)"/>
     public Task ReplyWithFailureAsync(string reason, CancellationToken cancellationToken = default) =>
         ReplyAsync(new Message(Encoding.UTF8.GetBytes(reason)), isFailure: true, cancellationToken);
+
+    internal ReceivedMessage AsDeletion() =>
+        new(this, error: null) { Envelope = Envelope with { IsDelete = true }, Content = Content with { Payload = default } };
 
     private async Task ReplyAsync(Message answer, bool isFailure, CancellationToken cancellationToken)
     {

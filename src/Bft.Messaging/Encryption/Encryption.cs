@@ -20,9 +20,7 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     /// <summary>A key that was published a moment ago may not have arrived here yet.</summary>
     private static readonly TimeSpan KeyWait = TimeSpan.FromSeconds(1);
 
-    private readonly KeyRing _ring = new(
-        bus.Options.KeyDirectory ?? (bus.Client.DataDirectory is { } data ? Path.Combine(data, "encryption-keys", bus.Client.Identity.ToString()[..16]) : null),
-        bus.Client.Options.KeyPermissions);
+    private readonly KeyRing _ring = RingOf(bus, bus.Client.Identity);
 
     private readonly ConcurrentDictionary<string, (Sealer Sealer, long MadeAt)> _sealers = new(StringComparer.Ordinal); // bound: CachedMax
     private readonly ConcurrentDictionary<string, ContentKey> _opened = new(StringComparer.Ordinal); // bound: CachedMax
@@ -34,11 +32,27 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     private volatile LastValueTable? _directory;
     private volatile bool _usesReplyKey;
     private long _version;
+    private KeyRing[]? _formerRings;
+
+    /// <summary>The keys of this client's former identities open old messages, and are never published again.</summary>
+    private KeyRing[] FormerRings => bus.Client.Cluster.ClientOf(bus.Client.Identity) is null
+        ? []
+        : _formerRings ??= [.. bus.Client.FormerKeys().Select(key => RingOf(bus, key))];
+
+    /// <summary>Publishes a new key for a rotated client that had one, because senders no longer use the old one.</summary>
+    public async Task RenewAfterRotationAsync(CancellationToken cancellationToken)
+    {
+        if (Array.Exists(FormerRings, ring => !ring.IsEmpty) && _ring.IsEmpty && MayUseKeys(bus.Client.Cluster))
+        {
+            await PrepareForAnswerAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     /// <summary>Makes sure that the topic has a present key of this client, which this host has too, and returns it.</summary>
     /// <exception cref="MissingKeyException">Another host has published a newer key.</exception>
     public async Task<byte[]> PublishKeyAsync(bool rotate, CancellationToken cancellationToken)
     {
+        await bus.Client.LearnUnlessAsync(MayUseKeys, cancellationToken).ConfigureAwait(false);
         LastValueTable directory = await OwnDirectoryAsync(cancellationToken).ConfigureAwait(false);
         PublicKey self = bus.Client.Identity;
         byte[]? present = _published.PresentOf(self);
@@ -67,7 +81,7 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         {
             Message message = new Envelope { Time = bus.Now }.Wrap(new Message(publicKey) { Key = KeyName, Headers = PublishedKeys.Replacing(replaced) });
             PublishedMessage published = await bus.Publishers.PublishAsync(KeysTopic, message, cancellationToken).ConfigureAwait(false);
-            await directory.WhenPassedAsync(published.MessagePosition, cancellationToken).ConfigureAwait(false);
+            await directory.WhenPassedAsync(published, cancellationToken).ConfigureAwait(false);
             return directory.HasPassed(published.MessagePosition) ? _published.PresentOf(self) ?? publicKey : publicKey;
         }
     }
@@ -99,16 +113,20 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     }
 
     /// <param name="topic">The topic of the messages.</param>
-    /// <param name="recipients">Who may read them.</param>
+    /// <param name="findRecipients">Who may read them.</param>
     /// <param name="cancellationToken">Ends the wait for the keys.</param>
     /// <param name="replyKey">A further key, which a request has named for its answer.</param>
     /// <exception cref="MissingKeyException">A recipient has published no usable key.</exception>
     public async ValueTask<Sealer> SealerAsync(
-        Topic topic, IReadOnlyList<ClientEntry> recipients, CancellationToken cancellationToken, string? replyKey = null)
+        Topic topic, Func<IReadOnlyList<ClientEntry>> findRecipients, CancellationToken cancellationToken, string? replyKey = null)
     {
+        // No witness can refuse a message that is encrypted for a retired key, so the sender must ask each time.
+        await bus.Client.LearnAsync(cancellationToken).ConfigureAwait(false);
+        IReadOnlyList<ClientEntry> recipients = findRecipients();
         if (recipients.Count is 0 or > ContentKey.RecipientsMax)
         {
-            throw new ArgumentException($"A message can be encrypted for 1 to {ContentKey.RecipientsMax} recipients.", nameof(recipients));
+            throw new ArgumentException($"A message can be encrypted for 1 to {ContentKey.RecipientsMax} recipients.",
+                nameof(findRecipients));
         }
 
         await DirectoryAsync(cancellationToken).ConfigureAwait(false);
@@ -117,14 +135,14 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
             await Task.Delay(KeyWait, cancellationToken).ConfigureAwait(false);
         }
 
-        return SealerOf(topic, recipients, replyKey is null ? null : Convert.FromHexString(replyKey));
+        return SealerOf(topic, findRecipients(), replyKey is null ? null : Convert.FromHexString(replyKey));
     }
 
     /// <summary>Returns a function that gives the sealer for the recipients' present keys. Call <see cref="SealerAsync"/> first.</summary>
-    public Func<Sealer> Follow(Topic topic, IReadOnlyList<ClientEntry> recipients)
+    public Func<Sealer> Follow(Topic topic, Func<IReadOnlyList<ClientEntry>> findRecipients)
     {
         // Looking the keys up takes longer than encrypting a small message, so it is done only when the topic has news.
-        Tuple<Sealer, long, long>? last = null;
+        Tuple<Sealer, (long, ClusterDirectory), long>? last = null;
         return () =>
         {
             // A table that has stopped would miss a rotation, and messages would be encrypted for a replaced key.
@@ -135,10 +153,10 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
                     + $"Correct that, and then run the command or call CreateEncoderAsync again. The cause: {failure.Message}");
             }
 
-            long version = Interlocked.Read(ref _version);
+            (long, ClusterDirectory) version = (Interlocked.Read(ref _version), bus.Client.Cluster.Directory);
             if (last is not (var sealer, var seen, var madeAt) || seen != version || !IsFresh(madeAt))
             {
-                sealer = SealerOf(topic, recipients, replyKey: null);
+                sealer = SealerOf(topic, findRecipients(), replyKey: null);
                 last = Tuple.Create(sealer, version, bus.Options.Time.GetTimestamp());
             }
 
@@ -180,9 +198,31 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
 
     private bool IsHeld(byte[] key) => _ring.PrivateKeys.ContainsKey(ContentKey.IdOf(key));
 
-    private IReadOnlyDictionary<ulong, byte[]> PrivateKeys() => _usesReplyKey
-        ? new Dictionary<ulong, byte[]>(_ring.PrivateKeys) { [ContentKey.IdOf(Hpke.PublicKeyOf(_replyKey))] = _replyKey }
-        : _ring.PrivateKeys;
+    private static KeyRing RingOf(MessageBus bus, PublicKey identity) => new(
+        bus.Options.KeyDirectory
+            ?? (bus.Client.DataDirectory is { } data ? Path.Combine(data, "encryption-keys", identity.ToString()[..16]) : null),
+        bus.Client.Options.KeyPermissions);
+
+    private Dictionary<ulong, byte[]> PrivateKeys()
+    {
+        Dictionary<ulong, byte[]> keys =
+            new(FormerRings.Append(_ring).SelectMany(ring => ring.PrivateKeys).DistinctBy(key => key.Key));
+        if (_usesReplyKey)
+        {
+            keys[ContentKey.IdOf(Hpke.PublicKeyOf(_replyKey))] = _replyKey;
+        }
+
+        return keys;
+    }
+
+    private bool MayUseKeys(ClusterFile cluster) =>
+        cluster.MayRead(KeysTopic, bus.Client.Identity) && cluster.MayPublish(KeysTopic, bus.Client.Identity);
+
+    private void OnPurged(ulong counter)
+    {
+        _published.Purge(counter);
+        Interlocked.Increment(ref _version);
+    }
 
     /// <summary>A client whose last write deleted the entry has no key.</summary>
     private byte[]? PresentOf(PublicKey client) => _directory!.IsDeleted(client, KeyName) ? null : _published.PresentOf(client);
@@ -235,7 +275,8 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         {
             // A table that has stopped would miss a rotation.
             return _directory is { IsFollowing: true } ? _directory
-                : _directory = await LastValueTable.OpenAsync(bus, KeysTopic, bytesPerPublisherMax: 64 * 1024, cancellationToken, observer: Observe)
+                : _directory = await LastValueTable.OpenAsync(
+                    bus, KeysTopic, bytesPerPublisherMax: 64 * 1024, cancellationToken, observer: Observe, onPurged: OnPurged)
                     .ConfigureAwait(false);
         }
         finally

@@ -53,6 +53,8 @@ internal sealed class KeyRing(string? folder, KeyPermissions permissions)
         return Load().Newest!;
     }
 
+    public bool IsEmpty => Files().Length == 0;
+
     private string[] Files() => Directory.Exists(folder) ? [.. Directory.GetFiles(folder, "*.key").Order(StringComparer.Ordinal)] : [];
 
     private (string Files, Dictionary<ulong, byte[]> Keys, byte[]? Newest) Load()

@@ -40,7 +40,17 @@ internal sealed class PublishedKeys
 
             history.Replaced.UnionWith(list.Split(',', ReplacesMax + 1).Take(ReplacesMax).Select(IdIn).OfType<ulong>().Where(other => other != id));
             history.Trim();
+            history.Counter = Math.Max(history.Counter, write.Incarnation.Counter);
             history.Present = null;
+        }
+    }
+
+    /// <summary>Forgets the clients that have published no key since a purge.</summary>
+    public void Purge(ulong counter)
+    {
+        lock (_gate)
+        {
+            _clients.Where(client => client.Value.Counter <= counter).ToList().ForEach(client => _clients.Remove(client.Key));
         }
     }
 
@@ -81,6 +91,8 @@ internal sealed class PublishedKeys
         public Dictionary<ulong, Known> Keys { get; } = []; // bound: twice KeysMax
 
         public HashSet<ulong> Replaced { get; } = []; // bound: four times KeysMax
+
+        public ulong Counter { get; set; }
 
         public byte[]? Present { get; set; }
 

@@ -63,7 +63,9 @@ internal sealed class Backlog
         Dictionary<StreamKey, ulong> starts = _streams.ToDictionary(one => StreamKey.Of(one.Key), one => one.Value.Kept.Start.Value);
         foreach ((JobId id, Mark mark) in _progress.Marks)
         {
-            bool isKept = mark.Origin is not null || id.At.Sequence >= starts.GetValueOrDefault(id.Stream, ulong.MaxValue);
+            bool isKept = mark.Origin is { } origin
+                ? _streams.ContainsKey(origin.Job.Stream)
+                : id.At.Sequence >= starts.GetValueOrDefault(id.Stream, ulong.MaxValue);
             Delayed += isKept && IsDelayed(mark) ? 1 : 0;
             if (mark.Origin?.Job is { } retried && _streams.TryGetValue(retried.Stream, out Tally? stream))
             {

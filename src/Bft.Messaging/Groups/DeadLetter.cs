@@ -33,7 +33,7 @@ public sealed record DeadLetter
     /// <summary>The key that published the job.</summary>
     public PublicKey Sender { get; internal init; }
 
-    /// <summary>The sender's name in this client's cluster.yaml, or null if the key is not listed there.</summary>
+    /// <summary>The sender's name in cluster.yaml or the directory, or null if it has none. A retired key keeps it.</summary>
     public string? SenderName { get; internal init; }
 
     /// <summary>How often the job was delivered.</summary>

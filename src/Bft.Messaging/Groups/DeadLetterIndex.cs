@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -32,6 +33,7 @@ internal sealed class DeadLetterIndex
     private readonly BftClient _client;
     private readonly string _group;
     private readonly GroupLog _log;
+    private readonly Dictionary<PublicKey, bool> _isMember = []; // bound: the writers of both topics
     private int _letters;
 
     private DeadLetterIndex(BftClient client, string group, Topic topic, GroupLog log) => (_client, _group, Topic, _log) = (client, group, topic, log);
@@ -48,8 +50,9 @@ internal sealed class DeadLetterIndex
 
     /// <exception cref="SubscriptionException">This client may not read the topic.</exception>
     public static async Task<DeadLetterIndex> ReadAsync(
-        BftClient client, string group, Topic topic, GroupLog log, long readBytesMax, CancellationToken cancellationToken)
+        BftClient client, GroupHistory history, Topic topic, long readBytesMax, CancellationToken cancellationToken)
     {
+        (string group, GroupLog log) = (history.Group, history.Log);
         IReadOnlyList<StreamInfo> kept = await client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
         HashSet<StreamKey> streams = [.. kept.Select(stream => StreamKey.Of(stream.Stream))];
         TopicProgress handled = new();
@@ -62,6 +65,11 @@ internal sealed class DeadLetterIndex
         }
 
         DeadLetterIndex index = new(client, group, topic, log);
+        foreach (PublicKey writer in client.HasDirectory() ? history.Writers : [])
+        {
+            index._isMember[writer] = true;
+        }
+
         UnfinishedReader reader = new(client, topic, kept, handled);
         await reader.ReadAsync(readBytesMax, index.Add, cancellationToken).ConfigureAwait(false);
         index.IsComplete &= reader.IsAtEnd;
@@ -137,10 +145,24 @@ internal sealed class DeadLetterIndex
         }
     }
 
+    /// <summary>A key may have been retired or removed since. In a topic that admits only members, it was one.</summary>
+    private bool WasMember(PublicKey writer)
+    {
+        (ClusterFile cluster, Topic progress) = (_client.Cluster, GroupHistory.TopicOf(_group));
+        ClientEntry? present = cluster.NameOf(writer) is { } name ? cluster.ClientNamed(name, writer) : null;
+        return cluster.MayPublish(progress, present?.Key ?? writer)
+            || (Topic.Name == $"dead/{_group}" && cluster.Directory.Groups.Any(group => group.Name == _group)
+                && cluster.PolicyFor(Topic)?.Publishers.All(key => cluster.MayPublish(progress, key)) == true);
+    }
+
     private DeadLetter? TryParse(in Delivery delivery)
     {
         Message message = delivery.Message;
-        bool isFromMember = _client.Cluster.MayPublish(GroupHistory.TopicOf(_group), delivery.Publisher);
+        if (!_isMember.TryGetValue(delivery.Publisher, out bool isFromMember))
+        {
+            isFromMember = _isMember[delivery.Publisher] = WasMember(delivery.Publisher);
+        }
+
         if (delivery.Error != DecodeError.None
             || TextOf(message, "dead-topic") is not { } name || Topic.WhyIllegal(name) is not null
             || !IsOurs(new Topic(name), TextOf(message, "dead-group"), isFromMember)
@@ -160,7 +182,7 @@ internal sealed class DeadLetterIndex
             Topic = new Topic(name),
             JobPosition = position,
             Sender = sender,
-            SenderName = _client.Cluster.ClientOf(sender)?.Name,
+            SenderName = _client.Cluster.NameOf(sender),
             Deliveries = deliveries,
             Reason = TextOf(message, "dead-reason") ?? "",
             Preview = message.Payload[..Math.Min(message.Payload.Length, PreviewBytes)].ToArray(),

@@ -155,6 +155,7 @@ public sealed partial class GroupAdmin
     private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(CancellationToken cancellationToken)
     {
         GroupHistory history = await GroupHistory.ReadAsync(_bus, Group, cancellationToken).ConfigureAwait(false);
-        return (history, await DeadLetterIndex.ReadAsync(Client, Group, DeadLetterTopic, history.Log, long.MaxValue, cancellationToken).ConfigureAwait(false));
+        return (history, await DeadLetterIndex.ReadAsync(Client, history, DeadLetterTopic, long.MaxValue, cancellationToken)
+            .ConfigureAwait(false));
     }
 }

@@ -12,23 +12,24 @@ public sealed partial class GroupAdmin
 {
     private readonly MessageBus _bus;
     private readonly GroupAdminOptions _options;
+    private readonly string _group;
 
     /// <exception cref="ArgumentException">The group's name or an option is invalid.</exception>
     public GroupAdmin(MessageBus bus, string group, GroupAdminOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(bus);
         ArgumentException.ThrowIfNullOrEmpty(group);
-        (_bus, Group, _options) = (bus, group, options ?? new GroupAdminOptions());
+        (_bus, _group, _options) = (bus, group, options ?? new GroupAdminOptions());
         ArgumentOutOfRangeException.ThrowIfLessThan(_options.ReadBytesMax, 1, nameof(options));
         _ = GroupHistory.TopicOf(group);
-        DeadLetterTopic = new Topic(_options.DeadLetterTopic ?? $"dead/{group}");
+        _ = DeadLetterTopic;
     }
 
-    /// <summary>The group's name.</summary>
-    public string Group { get; }
+    /// <summary>The group's name. It is the full one, such as mill@acme, once the client has read the directory.</summary>
+    public string Group => Client.Cluster.GroupNamed(_group, Client.Identity);
 
     /// <summary>The topic of its dead letters.</summary>
-    public Topic DeadLetterTopic { get; }
+    public Topic DeadLetterTopic => new(_options.DeadLetterTopic ?? $"dead/{Group}");
 
     private BftClient Client => _bus.Client;
 
@@ -43,7 +44,8 @@ public sealed partial class GroupAdmin
         List<Topic> topics = topic is null ? await TopicsOfAsync(history.Log, cancellationToken).ConfigureAwait(false) : [new Topic(topic)];
         int unlisted = topic is null ? history.Log.Subjects.Count() - topics.Count : 0;
         DeadLetterIndex? dead = Client.Cluster.MayRead(DeadLetterTopic, Client.Identity)
-            ? await DeadLetterIndex.ReadAsync(Client, Group, DeadLetterTopic, history.Log, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false)
+            ? await DeadLetterIndex.ReadAsync(Client, history, DeadLetterTopic, _options.ReadBytesMax, cancellationToken)
+                .ConfigureAwait(false)
             : null;
         Dictionary<Topic, int>? letters = dead?.Jobs.CountBy(job => job.Letter!.Topic).ToDictionary();
         List<GroupTopicStatus> statuses = [];

@@ -23,9 +23,15 @@ internal sealed class GroupHistory : IRecordSink
     private GroupHistory(MessageBus bus, string group, GroupRetention retention) =>
         (_bus, _group, _retention, _snapshots) = (bus, group, retention, new SnapshotSchedule(retention, run: 0));
 
+    /// <summary>The group's full name.</summary>
+    public string Group => _group;
+
     public GroupLog Log { get; } = new();
 
     public MemberList Members { get; } = new();
+
+    /// <summary>The keys that have written records, and so were members then.</summary>
+    public HashSet<PublicKey> Writers { get; } = []; // bound: the streams of the group's topic
 
     /// <summary>Whether no progress is lost, not even in a topic of which no record is left.</summary>
     public bool IsWhole => Log.IsWhole(subject: "");
@@ -41,6 +47,7 @@ internal sealed class GroupHistory : IRecordSink
     /// <exception cref="PolicyException">This client may not read the group's topic.</exception>
     public static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, CancellationToken cancellationToken)
     {
+        group = await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false);
         GroupHistory? before = null;
         for (int reading = 1; ; reading++)
         {
@@ -107,6 +114,7 @@ internal sealed class GroupHistory : IRecordSink
             LogEntry entry = Log.OnMessage(message);
             _snapshots.OnMessage(message, entry, Math.Min(_bus.Now.ToUnixTimeMilliseconds(), entry.Record?.Member.TimeMs ?? 0));
             Members.OnRecord(source!.Value.Sender, source.Value.Position, message.Subject, entry);
+            Writers.Add(source.Value.Sender);
         }
     }
 
@@ -116,6 +124,14 @@ internal sealed class GroupHistory : IRecordSink
         {
             Log.OnGap(stream, floor);
             _floors[stream] = Math.Max(floor, _floors.GetValueOrDefault(stream));
+        }
+    }
+
+    void IRecordSink.OnPurged(IReadOnlyList<StreamKey> streams)
+    {
+        lock (_gate)
+        {
+            Log.OnPurged(streams);
         }
     }
 

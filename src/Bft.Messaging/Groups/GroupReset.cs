@@ -77,7 +77,7 @@ public sealed class GroupReset
         });
         Backlog[] counts = await Task.WhenAll(((TopicProgress[])[now, after, both])
             .Select(progress => Backlog.CountAsync(bus, topic, progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
-        return new GroupReset(bus, group, topic, before)
+        return new GroupReset(bus, history.Group, topic, before)
         {
             Open = counts[1].Open,
             Repeated = Math.Max(counts[1].Open - counts[2].Open, 0),
@@ -90,7 +90,8 @@ public sealed class GroupReset
     private static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, Topic topic, CancellationToken cancellationToken)
     {
         GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
-        await history.Members.AskTimesAsync(bus.Client, GroupHistory.TopicOf(group), cancellationToken).ConfigureAwait(false);
+        await history.Members.AskTimesAsync(bus.Client, GroupHistory.TopicOf(history.Group), cancellationToken)
+            .ConfigureAwait(false);
         GroupMember? old = history.Members.Of(bus.Client, GroupTopic.SubjectOf(topic), new TopicProgress())
             .FirstOrDefault(member => member is { IsOldVersion: true, State: GroupMemberState.Working });
         return old is null ? history : throw new MessagingStateException(

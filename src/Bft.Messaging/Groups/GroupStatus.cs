@@ -26,7 +26,7 @@ public sealed record GroupMember
     /// <summary>The member's key. Several members may share it.</summary>
     public PublicKey Key { get; internal init; }
 
-    /// <summary>The key's name in this client's cluster.yaml, or null if it is not listed there.</summary>
+    /// <summary>The key's name in cluster.yaml or the directory, or null if it has none. A retired key keeps it.</summary>
     public string? Name { get; internal init; }
 
     /// <summary>The stream of its records, which tells members with one key apart.</summary>

@@ -72,7 +72,7 @@ internal sealed class MemberList
             members.Add(new GroupMember
             {
                 Key = last.Sender,
-                Name = client.Cluster.ClientOf(last.Sender)?.Name,
+                Name = client.Cluster.NameOf(last.Sender),
                 Stream = stream,
                 State = state,
                 LastHeard = heard,

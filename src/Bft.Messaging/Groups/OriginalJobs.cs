@@ -14,6 +14,7 @@ internal readonly record struct OriginalJob(JobRange Range, byte Partition, stri
 internal static class OriginalJobs
 {
     private const string NoSuchJob = "The letter names a job that does not exist. Drop it.";
+    private const string Purged = "The job's topic was purged, and no longer has the job. Drop the letter.";
 
     private const string Deleted =
         "Retention has deleted the job from its topic. The letter has a copy, unless the job was encrypted or large. To publish that "
@@ -38,7 +39,7 @@ internal static class OriginalJobs
             TopicStreams streams = new(bus.Client, topic.Key);
             await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             Cursor ends = streams.Ends();
-            Refuse(topic, NoSuchJob);
+            Refuse(topic, bus.Client.LastPurgeOf(topic.Key) is null ? NoSuchJob : Purged);
 
             // The fetcher would wait for a batch that was never certified.
             ILookup<MessagePosition, DeadLetter> jobs = topic

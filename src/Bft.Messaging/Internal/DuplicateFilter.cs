@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
+using Bft.Client;
 using Bft.Storage;
 
 namespace Bft.Messaging;
@@ -13,6 +14,7 @@ namespace Bft.Messaging;
 internal sealed class DuplicateFilter
 {
     private const string Name = "ids";
+    private const string CounterName = "counter";
     private const int EntryBytes = 40;
 
     private readonly Lock _gate = new();
@@ -23,6 +25,8 @@ internal sealed class DuplicateFilter
     private readonly int _window;
     private readonly string? _folder;
     private long _savedCount;
+    private ulong _counter; // the highest incarnation counter among the ids, in a cluster that can purge
+    private ulong _savedCounter;
 
     /// <param name="window">How many ids to remember for each sender.</param>
     /// <param name="folder">The folder of the cursor's ids, or null if there is no cursor.</param>
@@ -32,6 +36,12 @@ internal sealed class DuplicateFilter
         if (folder is null || !File.Exists(Path.Combine(folder, Name)))
         {
             return;
+        }
+
+        string counter = Path.Combine(folder, CounterName);
+        if (File.Exists(counter) && BinaryPrimitives.TryReadUInt64LittleEndian(File.ReadAllBytes(counter), out _savedCounter))
+        {
+            _counter = _savedCounter;
         }
 
         using FileStream file = File.OpenRead(Path.Combine(folder, Name));
@@ -59,6 +69,7 @@ internal sealed class DuplicateFilter
 
         lock (_gate)
         {
+            _counter = Math.Max(_counter, message.Bus.Client.HasDirectory() ? message.Counter : 0);
             message.IsIdReused = _ids.ContainsKey((entry.Sender, entry.Id));
             return TryAdd(entry);
         }
@@ -71,6 +82,11 @@ internal sealed class DuplicateFilter
         {
             lock (_gate)
             {
+                if (!_known.Contains(entry))
+                {
+                    return; // The message was purged while it was handled.
+                }
+
                 Remember(entry);
                 if (_folder is not null)
                 {
@@ -90,6 +106,12 @@ internal sealed class DuplicateFilter
                 return;
             }
 
+            if (_savedCounter < _counter)
+            {
+                DurableFile.Replace(_folder!, CounterName, [BitConverter.GetBytes(_counter)]);
+                _savedCounter = _counter;
+            }
+
             if (_savedCount == 0 || _savedCount > (2L * _known.Count) + 1024)
             {
                 Entry[] all = [.. _windows.Values.SelectMany(window => window)];
@@ -106,6 +128,30 @@ internal sealed class DuplicateFilter
             }
 
             _unsaved.Clear();
+        }
+    }
+
+    /// <summary>Forgets the ids if all their messages are purged. Otherwise the old ones leave the window as usual.</summary>
+    public void Purge(ulong counter)
+    {
+        lock (_gate)
+        {
+            if (_counter > counter)
+            {
+                return;
+            }
+
+            _windows.Clear();
+            _unsaved.Clear();
+            _known.Clear();
+            _known.TrimExcess();
+            _ids.Clear();
+            _ids.TrimExcess();
+            if (_savedCount > 0)
+            {
+                FileDisk.At(_folder!).DeleteIfPresent(Name);
+                _savedCount = 0;
+            }
         }
     }
 

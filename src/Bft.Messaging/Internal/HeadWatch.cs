@@ -22,6 +22,8 @@ internal sealed class HeadWatch
 
     public bool IsHistory(StreamId stream, Sequence sequence) => sequence < _head.PositionOf(stream).Next;
 
+    public void OnPurged(StreamId stream) => OnPassed(stream, _head.PositionOf(stream).Next);
+
     /// <summary>The reader has read, or retention has deleted, all batches of the stream below <paramref name="next"/>.</summary>
     public void OnPassed(StreamId stream, Sequence next)
     {

@@ -33,7 +33,8 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
         // A bad part is reported once, with its manifest.
         if (envelope.Part is { } part)
         {
-            large = error is null ? SpoolFor(delivery).Add(delivery.Publisher, transfer, part, content.Payload) : null;
+            large = error is null ? SpoolFor(delivery)
+                .Add(delivery.Publisher, transfer, part, content.Payload, delivery.Incarnation.Counter) : null;
             return null;
         }
 
@@ -45,6 +46,9 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
             Manifest = isWhole ? manifest : null,
         };
     }
+
+    public void OnPurged(TopicPurged purge) =>
+        (_spool ??= Directory.Exists(folder) ? new Spool(bus, purge.Topic, folder) : null)?.Purge(purge.Counter);
 
     public void Dispose() => _spool?.Dispose();
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
@@ -104,7 +105,7 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
     {
         _ = Envelope.Read(delivery.Message, out Envelope envelope);
         if (envelope.InReplyTo is { } id && _expected.TryGetValue(id, out Expectation? expectation)
-            && expectation.Accepts(envelope.Type, delivery.Publisher))
+            && expectation.Accepts(envelope.Type, delivery.Publisher, bus.Client.Cluster))
         {
             expectation.Add(new Reply(
                 MessageDecoder.DecodeWhole(bus, delivery),
@@ -112,7 +113,7 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
             return;
         }
 
-        string sender = bus.Client.Cluster.ClientOf(delivery.Publisher)?.Name ?? delivery.Publisher.ToString();
+        string sender = bus.Client.Cluster.NameOf(delivery.Publisher) ?? delivery.Publisher.ToString();
         bus.Report(BusNoticeKind.Unexpected, delivery.Topic, delivery.MessagePosition, PlainText.Escape(
             $"The answer {delivery.MessagePosition} from {sender} was skipped because no request of this process waits for it. "
             + "It may have come too late, or be meant for another process with this key."));
@@ -125,7 +126,10 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
 
         public ChannelReader<Reply> Replies => _replies.Reader;
 
-        public bool Accepts(MessageType answer, PublicKey sender) => answer == type && missing.Remove(sender);
+        /// <summary>A responder may have been rotated since the request. It has one answer under either key.</summary>
+        public bool Accepts(MessageType answer, PublicKey sender, ClusterFile cluster) => answer == type
+            && (missing.Remove(sender)
+                || (cluster.ClientOf(sender) is { } client && missing.RemoveWhere(key => cluster.NameOf(key) == client.Name) > 0));
 
         public void Add(Reply reply)
         {

@@ -21,12 +21,8 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
     /// <summary>Yields each responder's first answer, until all have answered or the time is over.</summary>
     public async IAsyncEnumerable<Reply> AskAsync(Question question, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        if (question.Timeout <= TimeSpan.Zero || question.Timeout > TimeoutMax)
-        {
-            throw new ArgumentException("A timeout must be above 0 and at most 49 days.", nameof(question));
-        }
-
-        PublicKey[] keys = [.. question.Responders.Select(responder => responder.Key)];
+        TimeSpan left = TimeSpan.FromTicks(Math.Max((Checked(question.Timeout) - question.Spent).Ticks, 1));
+        PublicKey[] keys = [.. question.Responders.Select(responder => topics.ClientNamed(responder.Name).Key)];
         Topic replies = topics.RepliesOf(topics.ClientWith(bus.Client.Identity), keys);
         DateTimeOffset now = time.GetUtcNow();
         Envelope envelope = question.Envelope with
@@ -34,9 +30,9 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
             Type = MessageType.Request,
             Id = question.Envelope.Id ?? Guid.NewGuid().ToString("n"),
             Time = now,
-            Expires = question.Envelope.Expires < now + question.Timeout ? question.Envelope.Expires : now + question.Timeout,
+            Expires = question.Envelope.Expires < now + left ? question.Envelope.Expires : now + left,
         };
-        using CancellationTokenSource timeout = new(question.Timeout, time);
+        using CancellationTokenSource timeout = new(left, time);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         (Sealer sealer, string? replyKey) = await InTimeAsync(
             SealerAsync(question, either.Token), "The witnesses did not answer", "Nothing was sent.").ConfigureAwait(false);
@@ -101,7 +97,8 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
             }
         }
 
-        string silent = Names(question.Responders.Where(responder => !answers.Exists(answer => answer.Sender == responder.Key)));
+        string silent =
+            Names(question.Responders.Where(responder => !answers.Exists(answer => answer.SenderName == responder.Name)));
         throw new ReplyTimeoutException(
             $"No answer came from {silent} within {Seconds(question.Timeout)}. The request was certified, and may have been handled. "
             + ClockHint);
@@ -121,6 +118,10 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
             + "It was certified and has now expired, but may have been accepted at the last moment. " + ClockHint);
     }
 
+    public static TimeSpan Checked(TimeSpan timeout) => timeout > TimeSpan.Zero && timeout <= TimeoutMax
+        ? timeout
+        : throw new ArgumentException("A timeout must be above 0 and at most 49 days.", nameof(timeout));
+
     public ValueTask DisposeAsync() => _listener.DisposeAsync();
 
     /// <summary>The answer to an encrypted request is encrypted too, so the requester needs a key of its own.</summary>
@@ -138,7 +139,7 @@ internal sealed class Requester(MessageBus bus, PrivateTopics topics, TimeProvid
 
     private static string Names(IEnumerable<ClientEntry> clients) => PlainText.Escape(string.Join(", ", clients.Select(one => one.Name)));
 
-    private static string Seconds(TimeSpan span) => string.Create(CultureInfo.InvariantCulture, $"{span.TotalSeconds:0.###} s");
+    public static string Seconds(TimeSpan span) => string.Create(CultureInfo.InvariantCulture, $"{span.TotalSeconds:0.###} s");
 }
 
 /// <summary>A message to send, and whose answers to wait for.</summary>
@@ -149,4 +150,7 @@ internal sealed record Question(Topic Topic, Message Message, Envelope Envelope,
 
     /// <summary>It is set before the first answer is passed on.</summary>
     public PublishedMessage Published { get; set; }
+
+    /// <summary>The part of the timeout that has passed while the directory was read.</summary>
+    public TimeSpan Spent { get; init; }
 }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -34,7 +35,11 @@ internal sealed class Spool : IDisposable
         foreach (DirectoryInfo found in Directory.Exists(folder) ? new DirectoryInfo(folder).GetDirectories("*-*") : [])
         {
             string[] name = found.Name.Split('-');
-            _messages[(name[0], name[1])] = new SpooledMessage(found.FullName, new DateTimeOffset(found.LastWriteTimeUtc), found.GetFiles().Sum(file => CostOf(file.Length)));
+            _messages[(name[0], name[1])] = new SpooledMessage(found.FullName, new DateTimeOffset(found.LastWriteTimeUtc),
+                found.GetFiles().Sum(file => CostOf(file.Length)))
+            {
+                Counter = ulong.TryParse(name.ElementAtOrDefault(2), CultureInfo.InvariantCulture, out ulong counter) ? counter : 0,
+            };
         }
 
         DeleteOrphans();
@@ -53,13 +58,14 @@ internal sealed class Spool : IDisposable
     }
 
     /// <summary>Stores a part. Without room, the sender's oldest unfinished messages go, and at last this one.</summary>
-    public SpooledMessage? Add(PublicKey sender, string transfer, int part, ReadOnlyMemory<byte> bytes)
+    public SpooledMessage? Add(PublicKey sender, string transfer, int part, ReadOnlyMemory<byte> bytes, ulong counter)
     {
         DeleteOrphans();
         (string Sender, string Id) name = NameOf(sender, transfer);
         if (!_messages.TryGetValue(name, out SpooledMessage? message))
         {
-            _messages.Add(name, message = new SpooledMessage(Path.Combine(_folder, $"{name.Sender}-{name.Id}"), default, 0));
+            string folder = Path.Combine(_folder, FormattableString.Invariant($"{name.Sender}-{name.Id}-{counter}"));
+            _messages.Add(name, message = new SpooledMessage(folder, default, 0) { Counter = counter });
         }
 
         message.ChangedAt = _options.Time.GetUtcNow();
@@ -95,6 +101,16 @@ internal sealed class Spool : IDisposable
         isWhole = manifest is not null && Enumerable.Range(0, manifest.Parts).All(message.Has) && Matches(message, manifest);
         message.Manifest ??= isWhole ? manifest : null;
         return message;
+    }
+
+    /// <summary>
+    /// Deletes the messages that began in a purged stream, except those that the application has been given.
+    /// </summary>
+    public void Purge(ulong counter)
+    {
+        _messages.Values.Where(message => message.Manifest is null && message.Counter <= counter).ToList()
+            .ForEach(message => message.Delete());
+        DeleteOrphans();
     }
 
     public void Dispose()

@@ -16,6 +16,9 @@ internal sealed class SpooledMessage(string folder, DateTimeOffset changedAt, lo
     /// <summary>It is set once the parts are verified. They can then no longer be changed or pushed out.</summary>
     public Manifest? Manifest { get; set; }
 
+    /// <summary>The incarnation counter of its first part, or 0 if an earlier release has stored that.</summary>
+    public ulong Counter { get; init; }
+
     public bool IsDeleted => _isDeleted;
 
     public bool Has(int part) => File.Exists(PathOf(part));

@@ -7,6 +7,11 @@ namespace Bft.Messaging;
 /// <remarks>The bound is for this writer alone, and the writer keeps it voluntarily.</remarks>
 public sealed class BoundedChannel : IAsyncDisposable
 {
+    private static readonly TimeSpan PurgeInterval = TimeSpan.FromMilliseconds(250);
+
+    private readonly BftClient _client;
+    private readonly Task<GroupTopic> _group;
+    private readonly Timer? _purgeChecks;
     private readonly Publisher _publisher;
     private readonly int _capacity;
     private readonly LogReader _progress;
@@ -18,10 +23,16 @@ public sealed class BoundedChannel : IAsyncDisposable
     private readonly Task _following;
     private bool _hasWritten;
 
-    internal BoundedChannel(Publisher publisher, GroupTopic group, int capacity)
+    internal BoundedChannel(BftClient client, Publisher publisher, Func<CancellationToken, Task<GroupTopic>> findGroup,
+        int capacity)
     {
-        (_publisher, _capacity, _subject, _progress) = (publisher, capacity, group.Subject, new LogReader(_gate, _changed));
-        _following = Task.Run(() => group.FollowAsync(_progress, _ending.Token));
+        (_client, _publisher, _capacity, _group) = (client, publisher, capacity, findGroup(_ending.Token));
+        (_subject, _progress) = (GroupTopic.SubjectOf(publisher.Topic), new LogReader(_gate, _changed));
+        _following = Task.Run(async () =>
+            await (await _group.ConfigureAwait(false)).FollowAsync(_progress, _ending.Token).ConfigureAwait(false));
+
+        // A purge makes room without any record of the group.
+        _purgeChecks = client.HasDirectory() ? new Timer(_ => _changed.Set(), null, PurgeInterval, PurgeInterval) : null;
     }
 
     /// <summary>Waits until there is room, and sends a message. The ticket tells when it is certified.</summary>
@@ -29,6 +40,7 @@ public sealed class BoundedChannel : IAsyncDisposable
     /// <exception cref="SubscriptionException">The group's progress cannot be read.</exception>
     public async ValueTask<PublishTicket> WriteAsync(Message message, CancellationToken cancellationToken = default)
     {
+        await _group.WaitAsync(cancellationToken).ConfigureAwait(false);
         while (MustWait(out Task change))
         {
             await (await Task.WhenAny(change, _following).WaitAsync(cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
@@ -50,6 +62,11 @@ public sealed class BoundedChannel : IAsyncDisposable
     /// <summary>Closes the channel, after waiting briefly for messages that are not certified yet.</summary>
     public async ValueTask DisposeAsync()
     {
+        if (_purgeChecks is not null)
+        {
+            await _purgeChecks.DisposeAsync().ConfigureAwait(false);
+        }
+
         await _publisher.DisposeAsync().ConfigureAwait(false);
         if (!_ending.IsCancellationRequested)
         {
@@ -70,7 +87,8 @@ public sealed class BoundedChannel : IAsyncDisposable
                 return false;
             }
 
-            _open.RemoveAll(IsDone);
+            ulong? purged = _client.LastPurgeOf(_publisher.Topic)?.Counter;
+            _open.RemoveAll(written => written.Counter <= purged || IsDone(written));
             change = _open.Find(written => written.Position is null)?.Ticket.Certified ?? change;
             return IsFull();
         }
@@ -85,6 +103,9 @@ public sealed class BoundedChannel : IAsyncDisposable
 
     private sealed record Written(PublishTicket Ticket, byte[] Key, bool IsFirst)
     {
+        public ulong? Counter =>
+            Ticket.Certified.IsCompletedSuccessfully ? Ticket.Certified.Result.Header.Incarnation.Counter : null;
+
         /// <summary>It is known once the message is certified.</summary>
         public MessagePosition? Position => Ticket.Certified.IsCompletedSuccessfully
             ? new PublishedMessage(Ticket.Certified.Result, Ticket.Position).MessagePosition

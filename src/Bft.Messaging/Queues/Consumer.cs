@@ -16,6 +16,7 @@ public sealed class Consumer : IAsyncDisposable
     private readonly IProgressStore _store;
     private readonly SharedMember _shared;
     private readonly RecordExchange _records;
+    private readonly PurgedJobs _purges;
     private readonly bool _awaitsHandlers;
     private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
 #pragma warning disable CA2213 // A late caller may still read their tokens.
@@ -42,11 +43,13 @@ public sealed class Consumer : IAsyncDisposable
         TopicStreams streams = new(bus.Client, topic);
         ContentLoader loader = new(bus, streams, _shared, options.OnSkipped);
         _records = new RecordExchange(bus, streams, store, _shared);
+        _purges = new PurgedJobs(streams, options, _shared);
         _end = new Lazy<Task>(EndAsync);
         _running = Task.WhenAll(
             Run(ending => TickAsync(new ConsumerWatch(bus, topic, options.Group, _shared), ending)),
             Run(_records.FollowAsync),
             Run(_records.CatchUpAsync),
+            Run(_purges.SweepAsync),
             Run(ending => _records.StoreAsync(ending, _abort.Token)),
             Run(new JobReader(bus, streams, _shared, options.OnSkipped).RunAsync),
             Run(loader.FetchWantedAsync),
@@ -178,6 +181,7 @@ public sealed class Consumer : IAsyncDisposable
         using PeriodicTimer timer = new(Tick);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
         {
+            _purges.Check();
             foreach (Job late in _shared.Tick().Select(delivery => (Job)delivery.Handle!))
             {
                 late.Cancel();

@@ -93,7 +93,11 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
         try
         {
             using MessageDecoder decoder = new(bus, folder: null);
-            MessagePosition position = shared.Use(_ => job.Mark.Origin?.Job) ?? streams.PositionOf(job.Id)!.Value;
+            if ((shared.Use(_ => job.Mark.Origin?.Job) ?? streams.PositionOf(job.Id)) is not { } position)
+            {
+                return; // The job has just been purged.
+            }
+
             if (await LargeJobs.CollectAsync(bus, _fetcher, decoder, position, permits, ReserveAsync, cancellationToken).ConfigureAwait(false)
                 is not { } message)
             {

@@ -93,7 +93,7 @@ internal sealed class GroupTopic : IProgressStore
     private async Task ReadBatchesAsync(IRecordSink sink, Cursor head, CancellationToken cancellationToken)
     {
         // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
-        SubscriptionOptions options = new() { KnownEnd = head, OnSkipped = OnSkipped, ExpectsGaps = true };
+        SubscriptionOptions options = new() { KnownEnd = head, OnSkipped = OnSkipped, OnPurged = OnPurged, ExpectsGaps = true };
         Subscription records = await _client.SubscribeAsync(_topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)records).ConfigureAwait(false))
         {
@@ -114,6 +114,15 @@ internal sealed class GroupTopic : IProgressStore
 
         throw new ObjectDisposedException(nameof(BftClient));
 
+        void OnPurged(TopicPurged purge)
+        {
+            sink.OnPurged([.. purge.Streams.Select(StreamKey.Of)]);
+            lock (_gate)
+            {
+                purge.Streams.ToList().ForEach(stream => _passed.Remove(stream));
+            }
+        }
+
         void OnSkipped(SlotsSkipped gap)
         {
             sink.OnGap(StreamKey.Of(gap.Stream), gap.Floor.Value);
@@ -130,11 +139,28 @@ internal sealed class GroupTopic : IProgressStore
         }
     }
 
-    private async Task PassAsync(Cursor head, CancellationToken cancellationToken)
+    private Task PassAsync(Cursor head, CancellationToken cancellationToken)
+    {
+        HashSet<StreamId> purged = [];
+        return _client.ReachAsync(head, PassAsync(head, purged, cancellationToken), OnPurged, cancellationToken);
+
+        void OnPurged(StreamId stream)
+        {
+            lock (_gate)
+            {
+                purged.Add(stream);
+                _advanced.Set();
+            }
+        }
+    }
+
+    private async Task PassAsync(Cursor head, HashSet<StreamId> purged, CancellationToken cancellationToken)
     {
         foreach ((StreamId stream, CursorPosition end) in head.Positions)
         {
-            await _advanced.WaitUntilAsync(_gate, () => _passed.GetValueOrDefault(stream) >= end.Next, cancellationToken).ConfigureAwait(false);
+            await _advanced.WaitUntilAsync(
+                _gate, () => _passed.GetValueOrDefault(stream) >= end.Next || purged.Contains(stream), cancellationToken)
+                    .ConfigureAwait(false);
         }
     }
 }

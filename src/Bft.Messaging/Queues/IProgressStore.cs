@@ -14,6 +14,9 @@ internal interface IRecordSink
     /// <inheritdoc cref="GroupLog.OnGap"/>
     void OnGap(StreamKey stream, ulong floor);
 
+    /// <inheritdoc cref="GroupLog.OnPurged"/>
+    void OnPurged(IReadOnlyList<StreamKey> streams);
+
     void OnHistoryRead();
 }
 

@@ -48,6 +48,7 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
             StartAt = start,
             OnSkipped = gap => OnSkipped(gap, reading),
             ExpectsGaps = true,
+            OnPurged = streams.OnPurged,
             QueueBytesMax = QueueBytesMax,
         };
         Subscription subscription = await bus.Client.SubscribeAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false);
@@ -55,6 +56,11 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
         {
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
             {
+                if (!streams.Admit(batch.Header))
+                {
+                    continue;
+                }
+
                 streams.Note(batch.Header.Id, batch.Sequence.Following);
                 for (int index = batch.FirstPosition; index < batch.Count; index++)
                 {

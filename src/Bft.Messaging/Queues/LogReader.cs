@@ -15,6 +15,8 @@ internal sealed class LogReader(Lock gate, Signal changed) : IRecordSink
 
     public void OnGap(StreamKey stream, ulong floor) => Change(() => Log.OnGap(stream, floor));
 
+    public void OnPurged(IReadOnlyList<StreamKey> streams) => Change(() => Log.OnPurged(streams));
+
     public void OnHistoryRead() => Change(Log.OnHistoryRead);
 
     private void Change(Action change)

@@ -92,13 +92,18 @@ internal sealed class MessageFetcher(TopicStreams streams)
             KnownEnd = until,
             ExpectsGaps = true,
             OnSkipped = gap => floors[gap.Stream] = gap.Floor,
+            OnPurged = purge =>
+            {
+                streams.OnPurged(purge);
+                purge.Streams.ToList().ForEach(stream => floors[stream] = new Sequence(Sequence.MaxValue));
+            },
         };
         Subscription subscription = await streams.Client.SubscribeAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
             {
-                if (!onBatch(batch))
+                if (streams.Admit(batch.Header) && !onBatch(batch))
                 {
                     // Batches before a gap may still be waiting, so the gaps prove nothing yet.
                     return new Dictionary<StreamId, Sequence>();

@@ -12,14 +12,21 @@ public static class QueueExtensions
     /// <exception cref="PolicyException">cluster.yaml lacks the topic of the group or of the dead letters.</exception>
     /// <exception cref="CursorInUseException">Another consumer without a group has the same name.</exception>
     public static Task<Consumer> OpenConsumerAsync(this MessageBus bus, string topic, ConsumeOptions? options = null) =>
-        OpenAsync(bus, topic, options ?? new ConsumeOptions(), awaitsHandlers: false);
+        OpenAsync(bus, topic, options ?? new ConsumeOptions(), awaitsHandlers: false, CancellationToken.None);
+
+    /// <summary>
+    /// Opens a consumer. The token ends the wait for the witnesses, from which the directory may have to be read.
+    /// </summary>
+    public static Task<Consumer> OpenConsumerAsync(
+        this MessageBus bus, string topic, ConsumeOptions? options, CancellationToken cancellationToken) =>
+        OpenAsync(bus, topic, options ?? new ConsumeOptions(), awaitsHandlers: false, cancellationToken);
 
     /// <summary>Yields jobs one by one, until the loop ends or the token is cancelled.</summary>
-    /// <inheritdoc cref="OpenConsumerAsync"/>
+    /// <inheritdoc cref="OpenConsumerAsync(MessageBus, string, ConsumeOptions?)"/>
     public static async IAsyncEnumerable<Job> ConsumeAsync(
         this MessageBus bus, string topic, ConsumeOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        Consumer consumer = await bus.OpenConsumerAsync(topic, options).ConfigureAwait(false);
+        Consumer consumer = await bus.OpenConsumerAsync(topic, options, cancellationToken).ConfigureAwait(false);
         await using (consumer.ConfigureAwait(false))
         {
             for (long taken = 0; !(taken >= options?.StopAfter); taken++)
@@ -36,14 +43,14 @@ public static class QueueExtensions
     /// token is its job's <see cref="Job.CancellationToken"/>. The job comes again only when the handler has ended.
     /// </remarks>
     /// <exception cref="WorkerSetupException">A handler has thrown it.</exception>
-    /// <inheritdoc cref="OpenConsumerAsync"/>
+    /// <inheritdoc cref="OpenConsumerAsync(MessageBus, string, ConsumeOptions?)"/>
     public static async Task ConsumeAsync(
         this MessageBus bus, string topic, Func<Job, CancellationToken, Task> handler, ConsumeOptions? options = null,
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(handler);
         options ??= new ConsumeOptions();
-        Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true).ConfigureAwait(false);
+        Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken).ConfigureAwait(false);
         await using (consumer.ConfigureAwait(false))
         {
             await new HandlerLoop(consumer, options, handler).RunAsync(cancellationToken).ConfigureAwait(false);
@@ -58,8 +65,11 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(bus);
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
+        group = await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false);
         GroupTopic progress = new(bus.Client, new Topic(topic), group, isMember: false);
-        return new BoundedChannel(await bus.Client.OpenPublisherAsync(topic, bus.Options.Publishing, cancellationToken).ConfigureAwait(false), progress, capacity);
+        Publisher publisher = await bus.Client.OpenPublisherAsync(topic, bus.Options.Publishing, cancellationToken)
+            .ConfigureAwait(false);
+        return new BoundedChannel(bus.Client, publisher, _ => Task.FromResult(progress), capacity);
     }
 
     /// <summary>Makes such a writer of a publisher that is open already. Disposing the writer disposes the publisher.</summary>
@@ -69,13 +79,41 @@ public static class QueueExtensions
         ArgumentNullException.ThrowIfNull(bus);
         ArgumentNullException.ThrowIfNull(publisher);
         ArgumentOutOfRangeException.ThrowIfLessThan(capacity, 1);
-        return new BoundedChannel(publisher, new GroupTopic(bus.Client, publisher.Topic, group, isMember: false), capacity);
+        GroupTopic? known = bus.Client.HasDirectory() ? null : Open(group);
+        return new BoundedChannel(
+            bus.Client, publisher, async token =>
+                known ?? Open(await bus.Client.FindGroupAsync(group, token).ConfigureAwait(false)), capacity);
+
+        GroupTopic Open(string name) => new(bus.Client, publisher.Topic, name, isMember: false);
     }
 
-    private static async Task<Consumer> OpenAsync(MessageBus bus, string topic, ConsumeOptions options, bool awaitsHandlers)
+    /// <summary>
+    /// Without a group, a client that may not use dead/NAME gets dead/NAME@ORGANISATION, which its admin can add.
+    /// </summary>
+    private static Topic DeadLettersOf(BftClient client, ConsumeOptions options)
+    {
+        Topic usual = new(options.DeadLetterTopic ?? $"dead/{options.Group ?? options.Name}");
+        return options is { DeadLetterTopic: null, Group: null } && !client.Cluster.MayPublish(usual, client.Identity)
+            && client.Cluster.ClientOf(client.Identity)?.Organisation is { } own
+                && client.Cluster.Directory.OwnerOf(usual)?.Name != own
+            ? new Topic($"{usual}@{own}")
+            : usual;
+    }
+
+    private static async Task<Consumer> OpenAsync(
+        MessageBus bus, string topic, ConsumeOptions options, bool awaitsHandlers, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(bus);
-        (Topic jobs, Topic dead) = (new Topic(topic), new Topic(options.DeadLetterTopic ?? $"dead/{options.Group ?? options.Name}"));
+        if (options.Group is { Length: > 0 } name)
+        {
+            options = options with { Group = await bus.Client.FindGroupAsync(name, cancellationToken).ConfigureAwait(false) };
+        }
+
+        await bus.Client.LearnUnlessAsync(
+            cluster => cluster.MayPublish(DeadLettersOf(bus.Client, options), bus.Client.Identity), cancellationToken)
+                .ConfigureAwait(false);
+        await bus.Encryption.RenewAfterRotationAsync(cancellationToken).ConfigureAwait(false);
+        (Topic jobs, Topic dead) = (new Topic(topic), DeadLettersOf(bus.Client, options));
         if ((options.WhyIllegal() ?? (dead == jobs ? "Dead letters need another topic than the jobs." : null)) is { } reason)
         {
             throw new ArgumentException(reason, nameof(options));

@@ -65,12 +65,14 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
 
         (PublicKey sender, MessagePosition position) = source
             ?? throw new MessagingStateException("The consumer's saved progress cannot be read. A newer version may have written it.");
-        string name = PlainText.Escape(bus.Client.Cluster.ClientOf(sender)?.Name ?? sender.ToString());
+        string name = PlainText.Escape(bus.Client.Cluster.NameOf(sender) ?? sender.ToString());
         bus.Report(BusNoticeKind.MalformedRecord, ((GroupTopic)store).Topic, position,
             $"The message {position} from '{name}' is no group record that this version can read, and was ignored.");
     }
 
     public void OnGap(StreamKey stream, ulong floor) => shared.Change(member => member.OnGap(stream, floor));
+
+    public void OnPurged(IReadOnlyList<StreamKey> streams) => shared.Change(member => member.OnRecordsPurged(streams));
 
     public void OnHistoryRead() => _history.SetResult();
 

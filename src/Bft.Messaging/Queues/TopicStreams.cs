@@ -11,10 +11,15 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
 
     private readonly Dictionary<StreamKey, (StreamId Stream, Sequence End)> _streams = []; // bound: the topic's streams
     private readonly Lock _gate = new();
+    private readonly Dictionary<StreamKey, ulong> _counters = []; // of the streams that were read; bound: the topic's streams
+    private ulong? _purgedUpTo;
 
     public BftClient Client => client;
 
     public Topic Topic => topic;
+
+    /// <summary>Is told of a purge with the streams that are gone, if there are any.</summary>
+    public Action<TopicPurged, HashSet<StreamKey>>? Purged { get; set; }
 
     /// <summary>Returns a topic's end. A worker outlasts the time in which too few witnesses take the last batches.</summary>
     public static async Task<Cursor> HeadAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
@@ -50,6 +55,54 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
         lock (_gate)
         {
             _streams[key] = _streams.TryGetValue(key, out (StreamId, Sequence End) known) && known.End > end ? known : (stream, end);
+        }
+    }
+
+    /// <summary>Notes that a batch of a stream was read. Returns false if the stream is purged.</summary>
+    public bool Admit(StreamHeader stream)
+    {
+        lock (_gate)
+        {
+            if (stream.Incarnation.Counter <= _purgedUpTo)
+            {
+                return false;
+            }
+
+            _counters[StreamKey.Of(stream.Id)] = stream.Incarnation.Counter;
+            return true;
+        }
+    }
+
+    /// <summary>Tells whether a stream was read and is above the last purge.</summary>
+    public bool IsAlive(StreamKey stream)
+    {
+        lock (_gate)
+        {
+            return _counters.ContainsKey(stream);
+        }
+    }
+
+    public void OnPurged(TopicPurged purge)
+    {
+        HashSet<StreamKey> gone = [.. purge.Streams.Select(StreamKey.Of)];
+        lock (_gate)
+        {
+            if (!(purge.Counter <= _purgedUpTo))
+            {
+                _purgedUpTo = purge.Counter;
+                gone.UnionWith(_counters.Where(stream => stream.Value <= purge.Counter).Select(stream => stream.Key));
+            }
+
+            foreach (StreamKey stream in gone)
+            {
+                _streams.Remove(stream);
+                _counters.Remove(stream);
+            }
+        }
+
+        if (gone.Count > 0)
+        {
+            Purged?.Invoke(purge, gone);
         }
     }
 

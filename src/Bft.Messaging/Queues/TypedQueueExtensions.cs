@@ -7,7 +7,7 @@ public static class TypedQueueExtensions
 {
     /// <summary>Yields jobs with their values one by one, until the loop ends or the token is cancelled.</summary>
     /// <exception cref="WorkerSetupException">The serializer cannot construct the type from any payload.</exception>
-    /// <inheritdoc cref="QueueExtensions.OpenConsumerAsync"/>
+    /// <inheritdoc cref="QueueExtensions.OpenConsumerAsync(MessageBus, string, ConsumeOptions?)"/>
     public static async IAsyncEnumerable<Job<T>> ConsumeAsync<T>(
         this MessageBus bus, string topic, ConsumeOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -24,7 +24,7 @@ public static class TypedQueueExtensions
     /// <summary>Runs <see cref="ConsumeOptions.Concurrency"/> handlers for jobs with values, until the token is cancelled.</summary>
     /// <remarks>A handler that returns acknowledges its job, unless it has called nak or term. One that throws gives the job back.</remarks>
     /// <exception cref="WorkerSetupException">The serializer cannot construct the type from any payload.</exception>
-    /// <inheritdoc cref="QueueExtensions.OpenConsumerAsync"/>
+    /// <inheritdoc cref="QueueExtensions.OpenConsumerAsync(MessageBus, string, ConsumeOptions?)"/>
     public static async Task ConsumeAsync<T>(
         this MessageBus bus, string topic, Func<Job<T>, CancellationToken, Task> handler, ConsumeOptions? options = null,
         CancellationToken cancellationToken = default)

@@ -21,6 +21,8 @@ public sealed class LastValueTable : IAsyncDisposable
     private readonly Dictionary<PublicKey, Writer> _writers = []; // bound: the clients
     private readonly SortedDictionary<long, Written<Entry>> _byVersion = []; // bound: the entries of all writers
     private readonly StreamLinks _links = new();
+    private readonly HashSet<StreamId> _gaps = []; // bound: the topic's streams
+    private readonly HashSet<List<ReceivedMessage>> _watchers = []; // the purged values that each has still to report
     private readonly Dictionary<StreamId, Sequence> _passed = []; // bound: the topic's streams
     private readonly long _bytesPerPublisherMax;
     private readonly TimeProvider _time;
@@ -29,7 +31,7 @@ public sealed class LastValueTable : IAsyncDisposable
 #pragma warning restore CA2213
     private Task _following = Task.CompletedTask;
     private long _version;
-    private bool _hasGap;
+    private ulong? _purgedUpTo;
     private bool _isFull;
 
     private LastValueTable(long bytesPerPublisherMax, TimeProvider time) => (_bytesPerPublisherMax, _time) = (bytesPerPublisherMax, time);
@@ -45,7 +47,8 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             lock (_gate)
             {
-                return !_isFull && (!_hasGap || (_writers.Count > 0 && _writers.Values.All(writer => writer.HasWholeRound)));
+                return !_isFull
+                    && (_gaps.Count == 0 || (_writers.Count > 0 && _writers.Values.All(writer => writer.HasWholeRound)));
             }
         }
     }
@@ -72,6 +75,13 @@ public sealed class LastValueTable : IAsyncDisposable
     /// <summary>Is shown each message with a key, also one that does not win, before the table takes it.</summary>
     private Action<ReceivedMessage, Write>? Observer { get; init; }
 
+    private Action<ulong>? Purged { get; init; }
+
+    /// <summary>
+    /// Keys with the same name share their values, so that a rotated client can replace and delete its own.
+    /// </summary>
+    private Func<PublicKey, string?> NameOf { get; init; } = _ => null;
+
     /// <summary>Returns the value of a key, or null. Of several publishers, the one that claims the latest time wins.</summary>
     /// <remarks>A time that is more than a minute ahead of this reader's clock does not count yet.</remarks>
     public ReceivedMessage? Get(string key)
@@ -92,7 +102,7 @@ public sealed class LastValueTable : IAsyncDisposable
         lock (_gate)
         {
             Advance();
-            return _writers.GetValueOrDefault(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message is { Envelope.IsDelete: false } value
+            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message is { Envelope.IsDelete: false } value
                 ? value
                 : null;
         }
@@ -100,7 +110,28 @@ public sealed class LastValueTable : IAsyncDisposable
 
     /// <summary>Yields the present entries, and then each change, including deletions. A slow loop skips to a key's newest value.</summary>
     /// <exception cref="SubscriptionException">The topic can no longer be read.</exception>
+    /// <remarks>A purge comes as a deletion of each value.</remarks>
     public async IAsyncEnumerable<ReceivedMessage> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        List<ReceivedMessage> purged = [];
+        try
+        {
+            await foreach (ReceivedMessage message in ChangesAsync(purged, cancellationToken).ConfigureAwait(false))
+            {
+                yield return message;
+            }
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _watchers.Remove(purged);
+            }
+        }
+    }
+
+    private async IAsyncEnumerable<ReceivedMessage> ChangesAsync(
+        List<ReceivedMessage> purged, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         for (long? seen = null; ;)
         {
@@ -109,7 +140,9 @@ public sealed class LastValueTable : IAsyncDisposable
             lock (_gate)
             {
                 Advance();
-                news = seen is { } last ? NewerThan(last) : [.. Entries];
+                news = seen is { } last ? [.. purged, .. NewerThan(last)] : [.. Entries];
+                purged.Clear();
+                _watchers.Add(purged);
                 (seen, changed) = (_version, _changed.Next);
             }
 
@@ -138,7 +171,8 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         lock (_gate)
         {
-            return [.. _byVersion.Values.Where(entry => entry.Write.Publisher == publisher)
+            Writer? writer = WriterOf(publisher);
+            return [.. _byVersion.Values.Where(entry => WriterOf(entry.Write.Publisher) == writer)
                 .Select(entry => new Written<ReceivedMessage>(entry.Write, entry.Value.Message, entry.Bytes))];
         }
     }
@@ -147,7 +181,7 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         lock (_gate)
         {
-            return _writers.GetValueOrDefault(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message.Envelope.IsDelete == true;
+            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message.Envelope.IsDelete == true;
         }
     }
 
@@ -161,14 +195,14 @@ public sealed class LastValueTable : IAsyncDisposable
     }
 
     /// <summary>Waits until the table has read this message, or has stopped.</summary>
-    internal async Task WhenPassedAsync(MessagePosition position, CancellationToken cancellationToken)
+    internal async Task WhenPassedAsync(PublishedMessage message, CancellationToken cancellationToken)
     {
         while (IsFollowing)
         {
             Task changed;
             lock (_gate)
             {
-                if (HasPassed(position))
+                if (HasPassed(message.MessagePosition) || message.Batch.Header.Incarnation.Counter <= _purgedUpTo)
                 {
                     return;
                 }
@@ -182,14 +216,21 @@ public sealed class LastValueTable : IAsyncDisposable
 
     internal static async Task<LastValueTable> OpenAsync(
         MessageBus bus, Topic topic, long bytesPerPublisherMax, CancellationToken cancellationToken, IReadOnlyList<string>? subjects = null,
-        Action<ReceivedMessage, Write>? observer = null)
+        Action<ReceivedMessage, Write>? observer = null, Action<ulong>? onPurged = null)
     {
-        LastValueTable table = new(bytesPerPublisherMax, bus.Options.Time) { Observer = observer };
+        await bus.Client.LearnAsync(cancellationToken).ConfigureAwait(false);
+        LastValueTable table = new(bytesPerPublisherMax, bus.Options.Time)
+        {
+            Observer = observer,
+            Purged = onPurged,
+            NameOf = key => observer is null && bus.Client.HasDirectory() ? bus.Client.Cluster.NameOf(key) : null,
+        };
         HeadWatch head = new(await bus.Client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false));
         table._following = Task.Run(() => table.FollowAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
         try
         {
-            await (await Task.WhenAny(head.Reached, table._following).WaitAsync(cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+            Task reached = Task.WhenAny(head.Reached, table._following).Unwrap();
+            await bus.Client.ReachAsync(head.Head, reached, head.OnPurged, cancellationToken).ConfigureAwait(false);
             return table;
         }
         catch
@@ -211,7 +252,7 @@ public sealed class LastValueTable : IAsyncDisposable
         ITimer ticks = _time.CreateTimer(_ => Advance(), null, Tick, Tick);
         await using ConfiguredAsyncDisposable ticking = ticks.ConfigureAwait(false);
         Subscription subscription = await bus.Client.SubscribeAsync(
-            topic, new() { KnownEnd = head.Head, OnSkipped = OnSkipped }, _ending.Token).ConfigureAwait(false);
+            topic, new() { KnownEnd = head.Head, OnSkipped = OnSkipped, OnPurged = OnPurged }, _ending.Token).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
@@ -243,7 +284,7 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             lock (_gate)
             {
-                _hasGap = true;
+                _gaps.Add(gap.Stream);
                 foreach (Writer writer in _writers.Values)
                 {
                     (writer.IsInRound, writer.HasWholeRound) = (false, false);
@@ -252,6 +293,28 @@ public sealed class LastValueTable : IAsyncDisposable
 
             OnPassed(gap.Stream, gap.Floor);
             head.OnPassed(gap.Stream, gap.Floor);
+        }
+    }
+
+    private Writer? WriterOf(PublicKey key) => _writers.GetValueOrDefault(key)
+        ?? (NameOf(key) is { } name ? _writers.Values.FirstOrDefault(writer => writer.Name == name) : null);
+
+    private void OnPurged(TopicPurged purge)
+    {
+        lock (_gate)
+        {
+            long nowMs = Advance();
+            ReceivedMessage[] gone = [.. _writers.Values.SelectMany(writer => writer.Entries.Purge(purge.Counter, nowMs))
+                .Select(entry => entry.Message.AsDeletion())];
+            _watchers.ToList().ForEach(watcher => watcher.AddRange(gone));
+            _writers.Where(writer => writer.Value.Counter <= purge.Counter).ToList().ForEach(writer => _writers.Remove(writer.Key));
+            purge.Streams.ToList().ForEach(stream => _passed.Remove(stream));
+            _gaps.ExceptWith(purge.Streams);
+            _links.Purge(purge.Counter);
+            (_purgedUpTo, _isFull) = (purge.Counter, _isFull && _writers.Count > 0);
+            Purged?.Invoke(purge.Counter);
+            _changed.Set();
+            _advanced.Set();
         }
     }
 
@@ -292,8 +355,12 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         lock (_gate)
         {
-            Writer writer = _writers.TryGetValue(message.Sender, out Writer? known) ? known
-                : _writers[message.Sender] = new Writer(new LastWrites<Entry>(_links, _bytesPerPublisherMax) { Changed = OnChanged });
+            Writer writer = _writers[message.Sender] = WriterOf(message.Sender)
+                ?? new Writer(new LastWrites<Entry>(_links, _bytesPerPublisherMax) { Changed = OnChanged })
+                {
+                    Name = NameOf(message.Sender),
+                };
+            writer.Counter = Math.Max(writer.Counter, message.Counter);
             if (message.Envelope.Round is { } mark)
             {
                 writer.HasWholeRound |= writer.IsInRound && mark is TableWriter.RoundEnd;
@@ -336,6 +403,11 @@ public sealed class LastValueTable : IAsyncDisposable
     private sealed class Writer(LastWrites<Entry> entries)
     {
         public LastWrites<Entry> Entries => entries;
+
+        public string? Name { get; init; }
+
+        /// <summary>The highest incarnation counter among its streams.</summary>
+        public ulong Counter { get; set; }
 
         public bool IsInRound { get; set; }
 

@@ -48,6 +48,25 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
 
     public void Remove(string key) => Set(key, [], 0);
 
+    /// <summary>Removes the writes of purged streams, and returns the last value of each key that is gone thereby.</summary>
+    public List<T> Purge(ulong counter, long nowMs)
+    {
+        List<T> gone = [];
+        foreach ((string key, Written<T>[] row) in _rows.Where(row => !row.Value.All(IsKept)).ToArray())
+        {
+            Set(key, Array.FindAll(row, IsKept), nowMs);
+            if (!_rows.ContainsKey(key))
+            {
+                gone.Add(row[0].Value);
+            }
+        }
+
+        _rows.TrimExcess();
+        return gone;
+
+        bool IsKept(Written<T> written) => written.Write.Incarnation.Counter > counter;
+    }
+
     /// <summary>Chooses again where a claimed time has come. Returns false if a new winner had no room.</summary>
     public bool OnTime(long nowMs)
     {

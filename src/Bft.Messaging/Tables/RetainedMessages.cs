@@ -95,6 +95,14 @@ public sealed class RetainedMessages<T>
     /// <summary>Takes the copy of a delivery. Returns false if it has no room, in which case its name has no message.</summary>
     public bool Add(in Delivery delivery, T message) => Add(Write.Of(delivery, message.Envelope), message);
 
+    /// <summary>Removes the messages that a purge has deleted. Pass its <see cref="TopicPurged.Counter"/>.</summary>
+    public void Purge(ulong counter)
+    {
+        _last.Purge(counter, NowMs);
+        _links.Purge(counter);
+        Changed?.Invoke("");
+    }
+
     /// <summary>Frees the payloads of expired messages.</summary>
     public void FreeExpired()
     {

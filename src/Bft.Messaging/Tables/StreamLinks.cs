@@ -28,6 +28,13 @@ internal sealed class StreamLinks
         _nodes.TryAdd((link.Publisher, link.Incarnation), new Node(link, parent, jump));
     }
 
+    public void Purge(ulong counter)
+    {
+        StreamLink[] kept = [.. All.Where(link => link.Target.Counter > counter)];
+        _nodes.Clear();
+        Array.ForEach(kept, Add);
+    }
+
     /// <summary>Tells whether a write comes later in the other's stream, or in a stream whose links lead to the other or past it.</summary>
     public bool Follows(in Write later, in Write earlier)
     {

@@ -18,24 +18,31 @@ internal sealed class TableWriter : IAsyncDisposable
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Row> _rows = new(StringComparer.Ordinal); // bound: the keys that this client has written
     private readonly CancellationTokenSource _ending = new();
-    private readonly Task _refreshing;
-    private readonly bool _isRefreshed;
+    private Task? _refreshing;
     private bool _hasTakenOver;
 
     public TableWriter(MessageBus bus, Topic topic)
     {
         (_bus, _topic) = (bus, topic);
-        TimeSpan? age = bus.Client.Cluster.PolicyFor(topic)?.RetainAge;
-        _isRefreshed = age is not null;
-        _refreshing = age is null ? Task.CompletedTask : Task.Run(() => RefreshAsync(TimeSpan.FromDays(Math.Min(age.Value.TotalDays / 2, 30))));
+        if (!bus.Client.HasDirectory())
+        {
+            StartRounds();
+        }
     }
 
     /// <exception cref="BftException">Publishing the entries again has failed, so they would expire.</exception>
     public async Task<PublishedMessage> WriteAsync(Envelope envelope, Message message, CancellationToken cancellationToken)
     {
-        await (_refreshing.IsFaulted ? _refreshing : Task.CompletedTask).ConfigureAwait(false);
+        if (_bus.Client.HasDirectory())
+        {
+            // The topic may have been added, given an age limit, or removed and added again.
+            await _bus.LearnPolicyAsync(_topic, cancellationToken).ConfigureAwait(false);
+            StartRounds();
+        }
+
+        await (_refreshing is { IsFaulted: true } ? _refreshing : Task.CompletedTask).ConfigureAwait(false);
         Message wrapped = envelope.Wrap(message);
-        if (!_isRefreshed)
+        if (_refreshing is null)
         {
             return await _bus.Publishers.PublishAsync(_topic, wrapped, cancellationToken).ConfigureAwait(false);
         }
@@ -52,6 +59,7 @@ internal sealed class TableWriter : IAsyncDisposable
             cancellationToken.ThrowIfCancellationRequested();
             published = await _bus.Publishers.PublishAsync(_topic, wrapped, _ending.Token).ConfigureAwait(false);
             (row.Value, row.Position) = (envelope.IsDelete ? null : wrapped, published.MessagePosition);
+            row.Counter = published.Batch.Header.Incarnation.Counter;
         }).WaitAsync(cancellationToken).ConfigureAwait(false);
         return published;
     }
@@ -59,9 +67,26 @@ internal sealed class TableWriter : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _ending.CancelAsync().ConfigureAwait(false);
-        await _refreshing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_refreshing ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _ending.Dispose();
     }
+
+    private TimeSpan? Interval() =>
+        _bus.Client.Cluster.PolicyFor(_topic)?.RetainAge is { } age ? TimeSpan.FromDays(Math.Min(age.TotalDays / 2, 30)) : null;
+
+    private void StartRounds()
+    {
+        lock (_gate)
+        {
+            if (_refreshing is not { IsCompleted: false })
+            {
+                _rows.Clear();
+                _refreshing = Interval() is { } interval ? Task.Run(() => RefreshAsync(interval)) : null;
+            }
+        }
+    }
+
+    private bool IsPurged(Row row) => row.Counter <= _bus.Client.LastPurgeOf(_topic)?.Counter;
 
     /// <summary>Writes of one key wait for one another, so that a round cannot overwrite a newer value with an older one.</summary>
     private Task InTurn(string key, Func<Row, Task> write)
@@ -79,6 +104,10 @@ internal sealed class TableWriter : IAsyncDisposable
         do
         {
             await RoundAsync().ConfigureAwait(false);
+            if (Interval() is { } present && present != timer.Period)
+            {
+                timer.Period = present;
+            }
         }
         while (await timer.WaitForNextTickAsync(_ending.Token).ConfigureAwait(false));
     }
@@ -86,11 +115,13 @@ internal sealed class TableWriter : IAsyncDisposable
     private async Task RoundAsync()
     {
         await MarkAsync(RoundBegin).ConfigureAwait(false);
+        await _bus.Client.LearnAsync(_ending.Token).ConfigureAwait(false);
         await (_bus.Client.Cluster.MayRead(_topic, _bus.Client.Identity) ? TakeOverAsync() : Task.CompletedTask).ConfigureAwait(false);
         string[] keys;
         lock (_gate)
         {
-            foreach (string deleted in _rows.Keys.Where(key => _rows[key] is { Value: null, Last.IsCompleted: true }).ToArray())
+            foreach (string deleted in _rows.Keys.Where(key =>
+                _rows[key] is { Last.IsCompleted: true } row && (row.Value is null || IsPurged(row))).ToArray())
             {
                 _rows.Remove(deleted);
             }
@@ -101,7 +132,8 @@ internal sealed class TableWriter : IAsyncDisposable
         foreach (string[] some in keys.Chunk(AtOnce))
         {
             await Task.WhenAll(some.Select(key => InTurn(key, row =>
-                row.Value is { } value ? _bus.Publishers.SendAsync(_topic, value, _ending.Token) : Task.CompletedTask))).ConfigureAwait(false);
+                row.Value is { } value && !IsPurged(row) ? _bus.Publishers.SendAsync(_topic, value,
+                    _ending.Token) : Task.CompletedTask))).ConfigureAwait(false);
         }
 
         await MarkAsync(RoundEnd).ConfigureAwait(false);
@@ -126,12 +158,14 @@ internal sealed class TableWriter : IAsyncDisposable
         await table.DisposeAsync().ConfigureAwait(false);
         await Task.WhenAll(table.WritesOf(_bus.Client.Identity).Select(last => InTurn(Encoding.UTF8.GetString(last.Value.Key.Span), row =>
         {
-            if (row.Position is not { } own || table.HasPassed(own))
+            if (row.Position is not { } own || IsPurged(row) || table.HasPassed(own))
             {
                 // A copy keeps the time that counted for the original, or it would count as new as this stream.
                 Envelope envelope = last.Value.Envelope;
                 envelope = envelope with { Time = envelope.Time ?? DateTimeOffset.FromUnixTimeMilliseconds(last.Write.StartMs) };
+                row.Position = null;
                 row.Value = envelope.IsDelete || envelope.IsSealed ? null : envelope.Wrap(last.Value.Content);
+                row.Counter = last.Value.Counter;
             }
 
             return Task.CompletedTask;
@@ -146,6 +180,9 @@ internal sealed class TableWriter : IAsyncDisposable
         public Task Last { get; set; } = Task.CompletedTask;
 
         public Message? Value { get; set; }
+
+        /// <summary>The incarnation counter of the stream that the value comes from.</summary>
+        public ulong Counter { get; set; }
 
         /// <summary>Where this writer last wrote the key, not counting copies.</summary>
         public MessagePosition? Position { get; set; }

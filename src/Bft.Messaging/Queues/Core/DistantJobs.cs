@@ -39,6 +39,15 @@ internal sealed class DistantJobs
         return first;
     }
 
+    public void Remove(IReadOnlySet<StreamKey> streams)
+    {
+        JobFacts[] kept =
+            [.. _heaps.SelectMany(heap => heap.UnorderedItems).Select(job => job.Priority)
+                .Where(job => !streams.Contains(job.Id.Stream))];
+        Clear();
+        Array.ForEach(kept, Add);
+    }
+
     public void Clear()
     {
         _heaps.Clear();

@@ -101,7 +101,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
         JobId first = new(range.Stream, range.From);
         _awaited.Remove(first);
         _retried.Remove(first);
-        if (!(progress.SkipFinished(first) < range.To))
+        if (!(progress.SkipFinished(first) < range.To) || progress.IsPurged(range.Stream))
         {
             return false;
         }
@@ -162,6 +162,13 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
         _deletedElsewhere.Clear();
         _retried.UnionWith(progress.Marks.Where(job => job.Value.Origin is not null).Select(job => job.Id));
         (Reading, _hasUnreadMarks, _probes) = (Reading + 1, true, []);
+    }
+
+    public void OnPurged(IReadOnlySet<StreamKey> streams)
+    {
+        streams.ToList().ForEach(stream => _read.Remove(stream));
+        _deletedElsewhere.RemoveWhere(id => streams.Contains(id.Stream));
+        _probes = [];
     }
 
     public void OnMarked(JobId id, Mark mark)

@@ -131,6 +131,8 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         }
     }
 
+    public void RemoveDistant(IReadOnlySet<StreamKey> streams) => _distant.Remove(streams);
+
     /// <summary>Forgets all jobs. Those that are running keep their keys until they end.</summary>
     public void Clear()
     {

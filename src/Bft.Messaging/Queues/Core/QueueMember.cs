@@ -36,6 +36,7 @@ internal sealed class QueueMember : IProgressListener
     private bool _isWhole;
     private bool _needsReview;
     private bool _owesSnapshot;
+    private bool _hasShrunk; // since the last snapshot, which is a reason for a record even without a group
     private bool _awaitsOwnSnapshot; // it is written and not read back yet, so the schedule does not know of it
 
     /// <param name="run">A random number for this process, other than 0.</param>
@@ -59,6 +60,9 @@ internal sealed class QueueMember : IProgressListener
     }
 
     public JobIntake Intake { get; }
+
+    /// <summary>The progress in all topics of the group. Only the member may change it.</summary>
+    public GroupLog Log => _log;
 
     public Dispatcher Dispatcher { get; }
 
@@ -129,6 +133,34 @@ internal sealed class QueueMember : IProgressListener
         (_lastChance, _awaitsOwnSnapshot, _needsReview) = (null, false, true);
     }
 
+    /// <summary>
+    /// The group's own topic was purged. The member records its progress again, so that no job is repeated.
+    /// </summary>
+    public void OnRecordsPurged(IReadOnlyList<StreamKey> streams)
+    {
+        _log.OnPurged(streams);
+        _snapshots.OnPurged(streams);
+        _members.OnGap();
+        _owesSnapshot |= streams.Count > 0 || _awaitsOwnSnapshot;
+        (_lastChance, _awaitsOwnSnapshot, _needsReview) = (null, false, true);
+    }
+
+    /// <summary>Drops the jobs and the progress of purged streams. A running job goes on, and never comes again.</summary>
+    public void OnJobsPurged(string subject, IReadOnlySet<StreamKey> streams, bool isFinal)
+    {
+        _log.ProgressOf(subject).Forget(streams, isFinal);
+        _jobs.RemoveDistant(streams);
+        Intake.OnPurged(streams);
+        (_owesSnapshot, _hasShrunk, _needsReview) = (true, true, true);
+    }
+
+    /// <summary>Another topic of the group was removed with all its jobs.</summary>
+    public void OnTopicRemoved(string subject)
+    {
+        _log.Remove(subject);
+        _owesSnapshot = true;
+    }
+
     /// <summary>All that the group's topic held when this member started was passed on.</summary>
     /// <param name="hasJobs">False if the topic of the jobs has never had one, so that no progress in it can be lost.</param>
     public void OnHistoryRead(bool hasJobs)
@@ -182,7 +214,9 @@ internal sealed class QueueMember : IProgressListener
 #if PLANTED
         isSnapshotDue &= !Crypto.Planted.Is("group-never-snapshots");
 #endif
-        return _changes.HasNews || (_isGroup && (isSnapshotDue || HasMemberNews())) ? Record(isSnapshotDue, isLeaving: false) : null;
+        return _changes.HasNews || (isSnapshotDue && _hasShrunk) || (_isGroup && (isSnapshotDue || HasMemberNews()))
+            ? Record(isSnapshotDue, isLeaving: false)
+            : null;
     }
 
     public void OnStored() => (_stored, _storedAtMs) = (_members.Written, _clock.NowMs);
@@ -303,6 +337,7 @@ internal sealed class QueueMember : IProgressListener
             WantsSnapshot = state.IsRollCall && !_isWhole && !isLeaving,
         };
         (_recordedAtMs, _owesSnapshot, _awaitsOwnSnapshot) = (_clock.NowMs, _owesSnapshot && !isSnapshot, _awaitsOwnSnapshot || isSnapshot);
+        _hasShrunk &= !isSnapshot;
         _lastWithChanges = _changes.HasNews ? state.Number : _lastWithChanges;
         ProgressSection changes = _changes.Take(_subject);
 #if PLANTED

@@ -47,6 +47,20 @@ internal sealed class GroupLog
     /// <summary>Retention has deleted the batches of a stream below <paramref name="floor"/> before they were read.</summary>
     public void OnGap(StreamKey stream, ulong floor) => _floors[stream] = Math.Max(floor, _floors.GetValueOrDefault(stream));
 
+    /// <summary>A purge has deleted these streams of the group's topic. What was read of them still counts.</summary>
+    public void OnPurged(IEnumerable<StreamKey> streams)
+    {
+        foreach (StreamKey stream in streams)
+        {
+            _heard.Remove(stream);
+            _floors.Remove(stream);
+            _covered.Remove(stream);
+        }
+    }
+
+    /// <summary>Forgets a topic that was removed with all its jobs.</summary>
+    public void Remove(string subject) => _topics.Remove(subject);
+
     /// <summary>All that the topic held at the start was read, so every gap in it is known.</summary>
     public void OnHistoryRead()
     {

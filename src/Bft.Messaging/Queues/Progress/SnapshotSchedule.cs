@@ -47,6 +47,15 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
         }
     }
 
+    /// <summary>No snapshot will cover a purged stream, so its records must not call for one.</summary>
+    public void OnPurged(IEnumerable<StreamKey> streams)
+    {
+        foreach (StreamKey key in streams)
+        {
+            _uncoveredBytes -= _streams.Remove(key, out Written? stream) ? stream.Uncovered.Sum(record => record.Bytes) : 0;
+        }
+    }
+
     /// <summary>Retention must hold the last snapshot, the records after it, and the next snapshot.</summary>
     public bool IsDue(long wallMs)
     {

@@ -15,6 +15,9 @@ internal interface IProgressListener
 /// <remarks>Progress merges to the same result in any order, so members need no consensus.</remarks>
 internal sealed class TopicProgress
 {
+    private const int PurgedMax = 4096;
+
+    private readonly HashSet<StreamKey> _purged = []; // bound: PurgedMax, and the streams of one purge
     private readonly Dictionary<StreamKey, RangeSet> _finished = []; // bound: the streams of the topic and of its dead letters
     private readonly HashSet<JobId> _claimed = []; // bound: MaxAckPending for each member
     private JobMap<Mark> _marks = new(); // bound: the members' open jobs
@@ -38,10 +41,43 @@ internal sealed class TopicProgress
     /// <summary>The jobs whose mark has a holder.</summary>
     public IReadOnlyCollection<JobId> Claimed => _claimed;
 
+    /// <summary>
+    /// The streams that have progress. A retried letter stands for its job's stream, and keeps its own in use.
+    /// </summary>
+    public IEnumerable<StreamKey> Streams => _finished.Keys
+        .Concat(Marks.Select(job => job.Value.Origin is { } origin ? StreamKey.Of(origin.Job.Stream) : job.Id.Stream))
+        .Except(Marks.Where(job => job.Value.Origin is not null).Select(job => job.Id.Stream));
+
+    public bool IsPurged(StreamKey stream) => _purged.Contains(stream);
+
+    /// <summary>Drops the progress in some streams, and finishes the retried letters of their jobs.</summary>
+    /// <param name="streams">The streams.</param>
+    /// <param name="isFinal">Whether they are certainly purged, so that later records about them can be ignored.</param>
+    public void Forget(IReadOnlySet<StreamKey> streams, bool isFinal)
+    {
+        foreach ((JobId letter, _) in Marks
+            .Where(job => job.Value.Origin is { } origin && streams.Contains(StreamKey.Of(origin.Job.Stream))).ToArray())
+        {
+            Finish(letter.Range(endsBatch: false));
+        }
+
+        foreach (StreamKey stream in streams)
+        {
+            Finish(new JobRange(stream, default, new Offset(ulong.MaxValue, 0)));
+            _finished.Remove(stream);
+        }
+
+        if (isFinal)
+        {
+            _purged.RemoveWhere(_ => _purged.Count > PurgedMax);
+            _purged.UnionWith(streams);
+        }
+    }
+
     /// <summary>Returns the first offset from this job on that is not known to be finished.</summary>
     public Offset SkipFinished(JobId id) => _finished.TryGetValue(id.Stream, out RangeSet? ranges) ? ranges.Skip(id.At) : id.At;
 
-    public bool IsFinished(JobId id) => SkipFinished(id) != id.At;
+    public bool IsFinished(JobId id) => SkipFinished(id) != id.At || IsPurged(id.Stream);
 
     /// <summary>Also knows the jobs that version 0.2.0 finished, which it recorded for each partition.</summary>
     public bool IsFinished(JobId id, int partition) => IsFinished(id) || Version1?.IsDone(id, partition) == true;
@@ -50,6 +86,11 @@ internal sealed class TopicProgress
 
     public void Finish(JobRange range)
     {
+        if (IsPurged(range.Stream))
+        {
+            return;
+        }
+
         if (!_finished.TryGetValue(range.Stream, out RangeSet? ranges))
         {
             _finished.Add(range.Stream, ranges = new RangeSet());

@@ -1,0 +1,70 @@
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Messaging;
+
+/// <summary>Brings a client's copy of the directory up to date before the bus decides by it.</summary>
+/// <remarks>
+/// Like publishing and reading, the calls wait for unreachable witnesses. Without a directory they do nothing.
+/// </remarks>
+internal static class DirectoryWaits
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan HeadInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>Reads all changes that are complete.</summary>
+    public static ValueTask LearnAsync(this BftClient client, CancellationToken cancellationToken) =>
+        client.LearnUnlessAsync(static _ => false, cancellationToken);
+
+    /// <summary>Reads the directory unless a condition holds. The condition may still be false afterwards.</summary>
+    public static async ValueTask LearnUnlessAsync(
+        this BftClient client, Func<ClusterFile, bool> isKnown, CancellationToken cancellationToken)
+    {
+        while (client.HasDirectory())
+        {
+            try
+            {
+                await client.Directory.CheckAsync(isKnown, cancellationToken).ConfigureAwait(false);
+                return;
+            }
+            catch (BftException error) when (error is TooFewAnswersException or EndNotReachedException)
+            {
+                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>A client must know its name to find what it has stored under a former key.</summary>
+    public static ValueTask LearnOwnNameAsync(this BftClient client, CancellationToken cancellationToken) =>
+        client.LearnUnlessAsync(cluster => cluster.ClientOf(client.Identity) is not null, cancellationToken);
+
+    /// <summary>
+    /// Returns a group's full name. A short name may work by itself, and yet mean a group that was just added.
+    /// </summary>
+    public static async ValueTask<string> FindGroupAsync(this BftClient client, string group, CancellationToken cancellationToken)
+    {
+        await client.LearnAsync(cancellationToken).ConfigureAwait(false);
+        return client.Cluster.GroupNamed(group, client.Identity);
+    }
+
+    /// <summary>Waits until a reader has reached a head, and meanwhile names the streams that a purge took from it.</summary>
+    /// <remarks>A subscription cannot report a stream that was purged before it saw it.</remarks>
+    public static async Task ReachAsync(
+        this BftClient client, Cursor head, Task reached, Action<StreamId> onPurged, CancellationToken cancellationToken)
+    {
+        while (!reached.IsCompleted)
+        {
+            await reached.WaitAsync(HeadInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (!reached.IsCompleted && client.LastPurgeOf(head.Topic) is not null)
+            {
+                Cursor now = await TopicStreams.HeadAsync(client, head.Topic, cancellationToken).ConfigureAwait(false);
+                head.Positions.Keys.Except(now.Positions.Keys).ToList().ForEach(onPurged);
+            }
+        }
+
+        await reached.ConfigureAwait(false);
+    }
+}

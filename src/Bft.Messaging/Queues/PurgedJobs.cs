@@ -1,0 +1,154 @@
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging;
+
+/// <summary>Takes purged streams out of a member's jobs, and out of its progress in all topics of its group.</summary>
+/// <remarks>
+/// A stream that the member has read shows by its counter whether it is purged. Of any other, the progress has only a
+/// key. That is forgotten when two sweeps in a row find it neither among the jobs nor among the dead letters.
+/// </remarks>
+internal sealed class PurgedJobs
+{
+    private const int PauseMinMs = 500, PauseMaxMs = 600_000;
+
+    private readonly TopicStreams _jobs;
+    private readonly SharedMember _shared;
+    private readonly Topic _dead;
+    private readonly Topic _usualDead;
+    private readonly string? _group;
+    private HashSet<StreamKey> _missing = []; // at the last sweep; bound: the streams of the progress
+    private ulong _reported;
+
+    public PurgedJobs(TopicStreams jobs, ConsumeOptions options, SharedMember shared)
+    {
+        (_jobs, _shared, _dead) = (jobs, shared, new Topic(options.DeadLetterTopic!));
+        _usualDead = options.Group is { } group ? new Topic($"dead/{group}") : _dead;
+        _group = options.Group;
+        jobs.Purged = OnPurged;
+    }
+
+    private BftClient Client => _jobs.Client;
+
+    private bool IsGroup => _group is not null;
+
+    /// <summary>
+    /// Looks in the directory, because a busy member does not read on to where its subscription has the purge.
+    /// </summary>
+    public void Check()
+    {
+        if (Client.LastPurgeOf(_jobs.Topic) is { } purge)
+        {
+            _jobs.OnPurged(purge);
+        }
+    }
+
+    /// <summary>
+    /// Sweeps soon after a purge, and then ever more rarely, in case that a late record brings a stream back.
+    /// </summary>
+    public async Task SweepAsync(CancellationToken cancellationToken)
+    {
+        await _shared.UntilAsync(member => member.Log.HasHistory, isChore: true, cancellationToken).ConfigureAwait(false);
+        ClusterDirectory? seen = null;
+        (Topic Topic, ulong? Counter)[] purges = [];
+        for (long pauseMs = 0, dueMs = 0; ; await Task.Delay(PauseMinMs, cancellationToken).ConfigureAwait(false))
+        {
+            if (seen != Client.Cluster.Directory && PurgesIn(seen = Client.Cluster.Directory) is var now
+                && !now.SequenceEqual(purges))
+            {
+                (purges, pauseMs, dueMs) = (now, 0, 0);
+            }
+
+            if (purges.Length > 0 && _shared.NowMs >= dueMs)
+            {
+                await TrySweepAsync(purges.Select(purge => purge.Topic).Union([_jobs.Topic]), cancellationToken)
+                    .ConfigureAwait(false);
+                (dueMs, pauseMs) = (_shared.NowMs + pauseMs, Math.Clamp(2 * pauseMs, PauseMinMs, PauseMaxMs));
+            }
+        }
+    }
+
+    private (Topic, ulong?)[] PurgesIn(ClusterDirectory directory) =>
+        [.. directory.PurgedTopics().Where(topic => topic == _dead || IsKnown(topic))
+            .Select(topic => (topic, Client.LastPurgeOf(topic)?.Counter))];
+
+    private bool IsKnown(Topic topic) => GroupTopic.SubjectOf(topic) is var subject
+        && _shared.Use(member => member.Log.Knows(subject));
+
+    private bool MayRead(Topic topic) => Client.Cluster.MayRead(topic, Client.Identity);
+
+    /// <summary>A removed topic may have a new use under a wider entry, if a member of the group can read it there.</summary>
+    private bool IsUnused(Topic topic) => _shared.Use(member => member.Log.ProgressOf(GroupTopic.SubjectOf(topic)).IsEmpty)
+        || (_group is not null && Client.Cluster.PolicyFor(GroupHistory.TopicOf(_group)) is { } members
+            && !members.Publishers.Any(key => Client.Cluster.MayRead(topic, key)));
+
+    private void RemoveIfUnused(QueueMember member, Topic topic)
+    {
+        if (IsUnused(topic))
+        {
+            member.OnTopicRemoved(GroupTopic.SubjectOf(topic));
+        }
+    }
+
+    private void OnPurged(TopicPurged purge, HashSet<StreamKey> streams)
+    {
+        _shared.Change(member => member.OnJobsPurged(GroupTopic.SubjectOf(_jobs.Topic), streams, isFinal: true));
+        if (Interlocked.Exchange(ref _reported, purge.Counter) < purge.Counter)
+        {
+            Client.Notify(purge);
+        }
+    }
+
+    private async Task TrySweepAsync(IEnumerable<Topic> topics, CancellationToken cancellationToken)
+    {
+        HashSet<StreamKey> missing = [];
+        IReadOnlyList<DirectoryEvent>? log = null;
+        try
+        {
+            foreach (Topic topic in topics.Where(IsKnown))
+            {
+                if (MayRead(topic) && (!IsGroup || MayRead(_dead)))
+                {
+                    missing.UnionWith(await SweepAsync(topic, cancellationToken).ConfigureAwait(false));
+                }
+
+                if (topic != _jobs.Topic && IsUnused(topic)
+                    && (log ??= await Client.Directory.ReadLogAsync(cancellationToken).ConfigureAwait(false))
+                        .EndsWithDeletionOf(topic))
+                {
+                    _shared.Change(member => RemoveIfUnused(member, topic));
+                }
+            }
+        }
+        catch (BftException)
+        {
+            // The next sweep tries again. If the member has lost a right that it needs, its reading ends.
+        }
+
+        _missing = missing;
+    }
+
+    /// <summary>Returns the streams that have progress, and that the witnesses do not show.</summary>
+    private async Task<HashSet<StreamKey>> SweepAsync(Topic topic, CancellationToken cancellationToken)
+    {
+        string subject = GroupTopic.SubjectOf(topic);
+        HashSet<StreamKey> missing = _shared.Use(member => member.Log.ProgressOf(subject).Streams.ToHashSet());
+        missing.RemoveWhere(_jobs.IsAlive);
+        Topic[] sources = !IsGroup ? [topic] : MayRead(_usualDead) ? [topic, _dead, _usualDead] : [topic, _dead];
+        foreach (Topic source in sources.Distinct().TakeWhile(_ => missing.Count > 0))
+        {
+            missing.ExceptWith((await Client.GetHeadAsync(source, cancellationToken).ConfigureAwait(false))
+                .Positions.Keys.Select(StreamKey.Of));
+        }
+
+        _shared.Change(member =>
+        {
+            if (missing.Where(stream => _missing.Contains(stream) && !_jobs.IsAlive(stream)).ToHashSet() is { Count: > 0 } gone)
+            {
+                member.OnJobsPurged(subject, gone, isFinal: false);
+            }
+        });
+        return missing;
+    }
+}
