@@ -17,14 +17,20 @@ internal static class GatewayHost
     /// <exception cref="GatewayException">A port or the data directory is in use, or the state cannot be saved.</exception>
     public static async Task RunAsync(BftClient client, GatewayOptions options, CancellationToken cancellationToken)
     {
-        string folder = Path.Combine(client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{client.Identity.ToString()[..16]}");
-        FileDisk.At(folder);
-        using DirectoryLock directory = DirectoryLock.TryTake(folder)
-            ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key.");
         NodeLog LogTo(TextWriter output) => new(output, null, options.LogFormat, options.LogLevel) { Process = "gateway" };
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
         using Monitoring monitoring = new(LogTo(lines));
         options.OnLogOpened?.Invoke(monitoring.Log);
+        if (!await DirectoryWatch.LearnNameAsync(client, monitoring.Log, cancellationToken))
+        {
+            return;
+        }
+
+        string folder = client.Cluster.FolderOf(client.Identity, key => Path.Combine(
+            client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{key.ToString()[..16]}"));
+        FileDisk.At(folder);
+        using DirectoryLock directory = DirectoryLock.TryTake(folder)
+            ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key.");
         await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using CancellationTokenSource stopped = new(), saved = new();
@@ -34,7 +40,7 @@ internal static class GatewayHost
         Task[] loops =
         [
             hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
-            hub.Run(() => TidyAsync(hub, broker, api)),
+            hub.Run(() => TidyAsync(hub, broker, api)), hub.Run(hub.Directory.RunAsync),
         ];
         try
         {
@@ -66,6 +72,8 @@ internal static class GatewayHost
             hub.Unfinished.Load();
             Broker broker = new(hub);
             HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, new(input, output, address)));
+            hub.OnTopicsChanged += api.Queues.CloseBarred;
+            hub.Directory.Apply();
             hub.Topics.Start();
             return (broker, api);
         }

@@ -88,7 +88,14 @@ internal sealed class CatchUp
 
     private async Task ReadAsync(Cursor from, CancellationToken cancellationToken)
     {
-        SubscriptionOptions options = new() { StartAt = from, Until = Until, KnownEnd = Until, QueueBytesMax = 2 << 20 };
+        SubscriptionOptions options = new()
+        {
+            StartAt = from,
+            Until = Until,
+            KnownEnd = Until,
+            QueueBytesMax = 2 << 20,
+            OnPurged = _hub.Topics.OnPurged,
+        };
         await using Subscription subscription = await _hub.Client.SubscribeAsync(from.Topic, options, cancellationToken);
         List<Entry> part = [];
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))

@@ -25,6 +25,15 @@ internal static class Cursors
         return cursor;
     }
 
+    /// <summary>Forgets the streams that another cursor of the same topic lacks. Returns how many those were.</summary>
+    public static int KeepOnly(this Cursor cursor, Cursor kept)
+    {
+        StreamId[] gone = cursor.Topic == kept.Topic ? [.. cursor.Positions.Keys.Where(stream =>
+            !kept.Positions.ContainsKey(stream))] : [];
+        Array.ForEach(gone, cursor.Forget);
+        return gone.Length;
+    }
+
     /// <exception cref="FormatException">The bytes are no cursor.</exception>
     public static Cursor Parse(byte[] bytes) => Cursor.TryParse(bytes, out Cursor? cursor) ? cursor : throw new FormatException("The cursor is damaged.");
 

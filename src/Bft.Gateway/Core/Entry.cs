@@ -42,6 +42,11 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>Where a reader is in the stream after this message.</summary>
     public CursorPosition After { get; init; }
 
+    /// <summary>The incarnation counter of its stream, or 0 if that was not saved.</summary>
+    public ulong Counter { get; set; }
+
+    public bool IsPurged { get; set; }
+
     public bool IsPossibleRepeat { get; init; }
 
     /// <summary>Why the content cannot be read, if so.</summary>
@@ -69,6 +74,7 @@ internal sealed class Entry : IRetainedMessage
         return new Entry
         {
             Number = number,
+            Counter = delivery.Incarnation.Counter,
             Topic = delivery.Topic,
             Publisher = delivery.Publisher,
             Message = message,

@@ -14,6 +14,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     private const int QuietMs = 15;
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
+    private CancellationTokenSource? _attempt;
     private bool _needsCheck;
     private bool _isFollowing;
     private long _openedAt;
@@ -33,9 +34,18 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         Wake();
     }
 
+    /// <summary>
+    /// Gives up the present reading and the end that it aims at, because the feed's position or right has changed.
+    /// </summary>
+    public void Restart()
+    {
+        _ = _attempt?.CancelAsync();
+        Check();
+    }
+
     public void Wake()
     {
-        if (!IsRunning && !hub.Stopped.IsCancellationRequested)
+        if (!IsRunning && !feed.IsBarred && !hub.Stopped.IsCancellationRequested)
         {
             (IsRunning, Running) = (true, hub.Run(RunAsync));
         }
@@ -46,28 +56,35 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         while (true)
         {
             bool needsCheck;
+            using CancellationTokenSource attempt = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopped);
             using (hub.State.Enter())
             {
                 (needsCheck, _needsCheck) = (_needsCheck, false);
-                if (!(IsRunning = (needsCheck || feed.IsLagging) && !hub.Stopped.IsCancellationRequested))
+                if (!(IsRunning = (needsCheck || feed.IsLagging) && !feed.IsBarred && !hub.Stopped.IsCancellationRequested))
                 {
                     return;
                 }
+
+                _attempt = attempt;
             }
 
             try
             {
-                await TakeTurnAsync(needsCheck ? await FindEndAsync() : null);
+                await TakeTurnAsync(needsCheck ? await FindEndAsync(attempt.Token) : null, attempt.Token);
             }
             catch (Exception error) when (error is BftException or IOException or OperationCanceledException)
             {
-                if (!hub.Stopped.IsCancellationRequested)
+                if (!attempt.IsCancellationRequested)
                 {
                     hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await Task.Delay(RetryDelay, hub.Stopped).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(RetryDelay, attempt.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 NeedCheck();
+            }
+            finally
+            {
+                hub.State.Locked(() => _attempt = null);
             }
         }
     }
@@ -81,24 +98,31 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     }
 
     /// <summary>Returns the topic's end, or null if the feed is there already.</summary>
-    private async Task<Cursor?> FindEndAsync()
+    private async Task<Cursor?> FindEndAsync(CancellationToken cancellationToken)
     {
-        using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, hub.Stopped);
-        Cursor end = await hub.Client.GetHeadAsync(feed.Topic, hub.Stopped);
-        return !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end;
+        using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, cancellationToken);
+        Cursor end = await hub.Client.GetHeadAsync(feed.Topic, cancellationToken);
+        if (!feed.HasPosition && end.Positions.Count > 0)
+        {
+            // The feed must know each purge that is older than its first position, or it would read the topic again.
+            await hub.Directory.CheckAsync(_ => false, cancellationToken);
+        }
+
+        return hub.State.Locked(() => !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end);
     }
 
     private Cursor? Reach(Cursor end)
     {
         using (hub.State.Enter())
         {
+            _attempt!.Token.ThrowIfCancellationRequested();
             feed.MoveTo(end);
             hub.Topics.OnReady(feed);
             return null;
         }
     }
 
-    private async Task TakeTurnAsync(Cursor? end)
+    private async Task TakeTurnAsync(Cursor? end, CancellationToken cancellationToken)
     {
         if (end is null && !StaysOpen && !feed.IsLagging)
         {
@@ -119,7 +143,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
                 await (hub.Topics.Slots.IsShort && !feed.IsLagging ? Task.CompletedTask : FollowAsync(turn));
             },
             MayLeave,
-            hub.Stopped);
+            cancellationToken);
         if (end is not null)
         {
             NeedCheck();
@@ -149,7 +173,8 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
 
     private async Task ReadAsync(SubscriptionOptions options, CancellationTokenSource? idle, CancellationToken cancellationToken)
     {
-        options = options with { StartAt = feed.Head.Copy(), QueueBytesMax = 4 << 20 };
+        Cursor start = hub.State.Locked(feed.Head.Copy);
+        options = options with { StartAt = start, QueueBytesMax = 4 << 20, OnPurged = hub.Topics.OnPurged };
         await using Subscription subscription = await hub.Client.SubscribeAsync(feed.Topic, options, cancellationToken);
         Entry[] entries = new Entry[EntriesPerLock];
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
@@ -163,6 +188,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
 
                 using (hub.State.Enter())
                 {
+                    _attempt!.Token.ThrowIfCancellationRequested();
                     feed.Add(batch, entries.AsSpan(0, count));
                 }
             }

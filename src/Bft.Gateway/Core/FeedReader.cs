@@ -27,6 +27,15 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
         (_catchUp, _last) = (null, null);
     }
 
+    /// <summary>Forgets the purged streams, and what was fetched of them. That is no gap.</summary>
+    public void OnPurged(Cursor kept)
+    {
+        position.KeepOnly(kept);
+        _catchUp?.End();
+        (_catchUp, _last) = (null, null);
+        wake();
+    }
+
     /// <summary>Returns the next message. If there is none for now, the reader is woken later, until it is stopped.</summary>
     public Entry? TryRead()
     {
@@ -68,7 +77,7 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
         {
             feed.Watch(this, wake);
             _last = feed.HasPosition ? feed.Recent.Before(position, feed.Head) : null;
-            _catchUp = _last is null && feed.HasPosition ? feed.CatchUp(position, wake) : null;
+            _catchUp = _last is null && feed is { HasPosition: true, IsBarred: false } ? feed.CatchUp(position, wake) : null;
         }
 
         return _last?.Next is { } next ? (_last = next).Entry : null;

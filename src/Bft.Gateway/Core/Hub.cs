@@ -1,6 +1,8 @@
 using Bft.Client;
+using Bft.Crypto;
 using Bft.Messaging;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
@@ -22,6 +24,7 @@ internal sealed class Hub : IDisposable
     {
         (Bus, Options, Monitoring, Access) = (bus, options, monitoring, new Access(options, monitoring.Log));
         State = new StateStore(folder, monitoring.Log);
+        Directory = new DirectoryWatch(this);
         Names = new NameMap(options.Topics, options.Root);
         CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
         CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
@@ -45,6 +48,8 @@ internal sealed class Hub : IDisposable
     public Access Access { get; }
 
     public StateStore State { get; }
+
+    public DirectoryWatch Directory { get; }
 
     public NameMap Names { get; }
 
@@ -73,7 +78,14 @@ internal sealed class Hub : IDisposable
     /// <summary>Is called under the lock when retention has deleted messages that a feed had not read.</summary>
     public Action<Topic> OnGap { get; set; } = _ => { };
 
-    /// <summary>Is called under the lock when cluster.yaml may have changed which topics the key can read.</summary>
+    /// <summary>
+    /// Is called under the lock with the streams that a purge has left of a topic, and its counter if that is new.
+    /// </summary>
+    public Action<Cursor, ulong?> OnPurged { get; set; } = (_, _) => { };
+
+    /// <summary>
+    /// Is called under the lock when cluster.yaml or the directory may have changed which topics the key can read.
+    /// </summary>
     public Action OnTopicsChanged { get; set; } = () => { };
 
     /// <summary>Is cancelled when clients must leave.</summary>
@@ -98,6 +110,10 @@ internal sealed class Hub : IDisposable
             }
         },
         CancellationToken.None);
+
+    /// <summary>Tells whether a key is the gateway's, or was before a rotation.</summary>
+    public bool IsOwn(PublicKey key) => key == Client.Identity
+        || (Directory.IsUsed && Client.Cluster.NameOf(key) is { } name && name == Client.Cluster.NameOf(Client.Identity));
 
     /// <summary>Counts the bytes of all clients that wait for a certificate, and returns their sum.</summary>
     public long CountPublishBytes(long change) => Interlocked.Add(ref _publishBytes, change);

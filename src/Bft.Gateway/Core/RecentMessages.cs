@@ -30,6 +30,12 @@ internal sealed class RecentMessages
         (_last, _tail) = (_first = new Node(), head.Copy());
     }
 
+    public void Purge(Cursor head)
+    {
+        Reset(head);
+        _budget.Release(this);
+    }
+
     /// <summary>Returns the node after which a reader goes on, or null if it needs older messages.</summary>
     public Node? Before(Cursor position, Cursor head) => position.Covers(head) ? _last : position.Covers(_tail) ? _first : null;
 
@@ -64,6 +70,22 @@ internal sealed class RecentMessages
     {
         private readonly Queue<(RecentMessages Topic, Node Node, int Bytes)> _oldestFirst = new(); // bound: Limits.RecentBytes
         private long _bytes;
+
+        public void Release(RecentMessages topic)
+        {
+            for (int left = _oldestFirst.Count; left > 0; left--)
+            {
+                (RecentMessages Topic, Node, int Bytes) next = _oldestFirst.Dequeue();
+                if (next.Topic == topic)
+                {
+                    _bytes -= next.Bytes;
+                }
+                else
+                {
+                    _oldestFirst.Enqueue(next);
+                }
+            }
+        }
 
         public void Add(RecentMessages topic, Node node)
         {

@@ -86,10 +86,26 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     }
 
     public Entry? Find(string name) =>
-        hub.Names.Resolve(name) is var (topic, _) ? _topics.GetValueOrDefault(topic)?.Find(name) : null;
+        hub.Names.Resolve(name) is var (topic, _) && hub.Topics.Find(topic) is not { IsBarred: true }
+            ? _topics.GetValueOrDefault(topic)?.Find(name)
+            : null;
 
     public DateTimeOffset TimeFor(Topic topic, string name) =>
         _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? DateTimeOffset.UtcNow;
+
+    public void Purge(Topic topic, ulong counter)
+    {
+        if (_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
+        {
+            _bytes -= messages.Bytes;
+            messages.Purge(counter);
+            _bytes += messages.Bytes;
+            if (messages.Bytes == 0)
+            {
+                _topics.Remove(topic);
+            }
+        }
+    }
 
     public void FreeExpired()
     {
@@ -101,13 +117,15 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     {
         foreach ((Topic topic, string name) in Interlocked.Exchange(ref _changed, []))
         {
-            hub.State.Put(name is "" ? LinksKind : Kind, name is "" ? topic.Name : $"{topic}\n{name}", _topics[topic].Snapshot(name));
+            hub.State.Put(
+                name is "" ? LinksKind : Kind, name is "" ? topic.Name : $"{topic}\n{name}",
+                    _topics.GetValueOrDefault(topic)?.Snapshot(name));
         }
     }
 
     private bool Restore(Topic topic, JsonObject saved)
     {
-        if (!hub.Topics.MayRead(topic))
+        if (!hub.Topics.Keeps(topic))
         {
             return false;
         }

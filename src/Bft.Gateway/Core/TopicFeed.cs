@@ -8,11 +8,14 @@ namespace Bft.Gateway;
 internal sealed class TopicFeed : ISaved
 {
     public const string Kind = "topic";
+    public const string PurgeKind = "purged";
 
     private readonly Hub _hub;
     private readonly Dictionary<FeedReader, Action> _readers = []; // bound: the connections
     private readonly TaskCompletionSource _positioned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Signal _advanced = new();
+    private readonly Dictionary<StreamId, ulong> _counters = []; // of the streams that this run has read; bound: the topic's streams
+    private readonly HashSet<StreamId> _gone = []; // which a slow witness may still show; bound: the streams of the last purge
     private CertifiedBatch? _published;
 
     /// <param name="hub">The gateway.</param>
@@ -23,6 +26,7 @@ internal sealed class TopicFeed : ISaved
         (_hub, Head, Recent) = (hub, start ?? new Cursor(topic), new RecentMessages(topic, hub.RecentBudget));
         Recent.Reset(Head);
         Loop = new FeedLoop(hub, this);
+        PurgedUpTo = hub.Directory.PurgeOf(Topic);
         if (start is not null)
         {
             _positioned.SetResult();
@@ -33,7 +37,7 @@ internal sealed class TopicFeed : ISaved
 
     public FeedLoop Loop { get; }
 
-    /// <summary>The position after the newest message. Only the feed's loop changes it.</summary>
+    /// <summary>The position after the newest message. Only the feed's loop and a purge change it.</summary>
     public Cursor Head { get; }
 
     public RecentMessages Recent { get; }
@@ -48,6 +52,15 @@ internal sealed class TopicFeed : ISaved
 
     /// <summary>Whether a client was told of a certificate for a batch that the feed has not read yet.</summary>
     public bool IsLagging => _published is not null;
+
+    /// <summary>The counter of the last purge that the gateway's state reflects, or 0.</summary>
+    public ulong PurgedUpTo { get; set; }
+
+    /// <summary>Whether the feed rests, because the directory does not let the key read or the feed is forgotten.</summary>
+    public bool IsBarred { get; private set; }
+
+    /// <summary>What the witnesses' list said when the feed was last checked, or null if the topic is not in it.</summary>
+    public TopicInfo? Listed { get; set; }
 
     public bool IsUnused => Head.Positions.Count == 0 && _readers.Count == 0 && !IsLagging && !Loop.IsRunning;
 
@@ -87,6 +100,13 @@ internal sealed class TopicFeed : ISaved
     /// <summary>Takes the next messages of a batch.</summary>
     public void Add(DeliveredBatch batch, ReadOnlySpan<Entry> entries)
     {
+        if (IsPurged(batch.Header))
+        {
+            _gone.Add(batch.Header.Id);
+            return;
+        }
+
+        _counters[batch.Header.Id] = batch.Header.Incarnation.Counter;
         if (Head.PositionOf(batch.Header.Id).Next < entries[0].Position.Sequence)
         {
             Cursor start = new(Topic);
@@ -117,6 +137,7 @@ internal sealed class TopicFeed : ISaved
     /// <summary>Moves to the first position, or past what the witnesses no longer have.</summary>
     public void MoveTo(Cursor end)
     {
+        _gone.ToList().ForEach(end.Forget);
         if (HasPosition && Head.Covers(end))
         {
             return;
@@ -134,9 +155,89 @@ internal sealed class TopicFeed : ISaved
         OnAdvanced();
     }
 
-    public void Save() => _hub.State.Put(Kind, Topic.Name, Head.Encode());
+    /// <summary>A barred feed keeps its position, and goes on from there when the right returns.</summary>
+    public void SetBarred(bool isBarred)
+    {
+        if (isBarred == IsBarred)
+        {
+            return;
+        }
 
-    private bool HasPassed(CertifiedBatch batch) => Head.PositionOf(batch.Header.Id).Next > batch.Sequence;
+        IsBarred = isBarred;
+        Loop.Restart();
+        if (isBarred)
+        {
+            _hub.Topics.OnReady(this);
+            IsReady = HasPosition;
+        }
+
+        OnAdvanced();
+    }
+
+    /// <summary>Drops all that the gateway holds of purged streams. It may be told of one purge many times.</summary>
+    /// <remarks>
+    /// A stream that the feed has only a position in is older than a purge that it learns of now. So no witness needs to be
+    /// asked, which the key could not do for a removed topic.
+    /// </remarks>
+    public void Purge(ulong counter, IReadOnlyList<StreamId> streams)
+    {
+        bool isNew = counter > PurgedUpTo;
+        if (isNew)
+        {
+            _gone.Clear();
+        }
+
+        _gone.UnionWith(streams);
+        if ((!isNew && !streams.Any(Head.Positions.ContainsKey)) || _hub.Topics.Find(Topic) != this)
+        {
+            return;
+        }
+
+        foreach (StreamId stream in Head.Positions.Keys.Where(one => isNew && _counters.GetValueOrDefault(one) <= counter)
+            .Union(streams).ToArray())
+        {
+            Head.Forget(stream);
+            _counters.Remove(stream);
+        }
+
+        if (isNew)
+        {
+            (PurgedUpTo, Listed) = (counter, null);
+            _hub.Retained.Purge(Topic, counter);
+            _hub.Monitoring.Log.TopicPurged(Topic.Name);
+        }
+
+        OnAdvanced();
+        Recent.Purge(Head);
+        Cursor kept = Now();
+        _readers.Keys.ToList().ForEach(reader => reader.OnPurged(kept));
+        _hub.OnPurged(kept, isNew ? counter : null);
+        Loop.Restart();
+        if (kept.Positions.Count == 0 && !Loop.StaysOpen && (IsBarred || (HasPosition && _readers.Count == 0)))
+        {
+            _hub.Topics.Forget(this);
+        }
+    }
+
+    public void Save()
+    {
+        if (!HasPosition)
+        {
+            return;
+        }
+
+        _hub.State.Put(Kind, Topic.Name, Head.Encode());
+        if (PurgedUpTo > 0)
+        {
+            _hub.State.Put(PurgeKind, Topic.Name, PurgedUpTo);
+        }
+    }
+
+    private bool IsPurged(StreamHeader stream) => PurgedUpTo > 0 && stream.Incarnation.Counter <= PurgedUpTo;
+
+    /// <summary>Nobody must wait for a batch that the feed cannot read, so that counts as passed.</summary>
+    private bool HasPassed(CertifiedBatch batch) =>
+        Head.PositionOf(batch.Header.Id).Next > batch.Sequence || IsBarred || IsPurged(batch.Header);
 
     private void OnAdvanced()
     {

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading.RateLimiting;
+using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -59,6 +60,20 @@ internal sealed class TopicSet : IDisposable
     public bool MayRead(Topic topic) =>
         _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
 
+    /// <summary>
+    /// With a directory, rights come and go, so a topic's state is loaded even while the key may not read it.
+    /// </summary>
+    public bool Keeps(Topic topic) => _hub.Directory.IsUsed ? _hub.Names.Serves(topic) : MayRead(topic);
+
+    /// <summary>Takes a subscription's news of a purge. The caller need not hold the lock.</summary>
+    public void OnPurged(TopicPurged purge)
+    {
+        using (_hub.State.Enter())
+        {
+            Find(purge.Topic)?.Purge(purge.Counter, purge.Streams);
+        }
+    }
+
     public void Load()
     {
         _hub.State.Load<string[]>(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
@@ -75,9 +90,13 @@ internal sealed class TopicSet : IDisposable
                 }
             },
             isWanted: file => file["topic"]?.GetValue<string>() is not { } name || IsLoaded(new Topic(name)));
-        foreach (Topic topic in _hub.Options.NamedTopics.Where(MayRead))
+        _feeds.Values.ToList().ForEach(feed => feed.PurgedUpTo = 0);
+        _hub.State.Load<ulong>(TopicFeed.PurgeKind, (name, counter) => Find(new Topic(name))?.PurgedUpTo = counter);
+        foreach (Topic topic in _hub.Options.NamedTopics.Where(Keeps))
         {
-            (_feeds.GetValueOrDefault(topic) ?? Add(topic, start: null, isReady: false)).Loop.StaysOpen = true;
+            // All messages of a topic that is added later are news.
+            Cursor? start = _hub.Client.Cluster.HasPolicyFor(topic) ? null : new Cursor(topic);
+            (_feeds.GetValueOrDefault(topic) ?? Add(topic, start, isReady: false)).Loop.StaysOpen = true;
         }
     }
 
@@ -105,7 +124,8 @@ internal sealed class TopicSet : IDisposable
     {
         if (_feeds.TryGetValue(topic, out TopicFeed? feed) || !MayRead(topic))
         {
-            return feed;
+            feed?.SetBarred(feed.IsBarred && !MayRead(topic));
+            return feed is { IsBarred: true } ? null : feed;
         }
 
         if (_feeds.Count >= _hub.Limits.Topics)
@@ -123,12 +143,17 @@ internal sealed class TopicSet : IDisposable
         return feed;
     }
 
-    /// <summary>Forgets a topic that a client has named, but that has no message.</summary>
+    /// <summary>Forgets a topic that has no message, because a client has only named it or an admin has purged it.</summary>
     public void Forget(TopicFeed feed)
     {
+        feed.SetBarred(true);
         _feeds.Remove(feed.Topic);
         _hub.State.CancelSave(feed);
         _hub.State.Put(TopicFeed.Kind, feed.Topic.Name, null);
+        if (feed.PurgedUpTo > 0)
+        {
+            _hub.State.Put(TopicFeed.PurgeKind, feed.Topic.Name, null);
+        }
     }
 
     public void OnListed()
@@ -183,12 +208,12 @@ internal sealed class TopicSet : IDisposable
 
     private bool IsLoaded(Topic topic)
     {
-        if (_hub.Names.Serves(topic) && !MayRead(topic))
+        if (_hub.Names.Serves(topic) && !Keeps(topic))
         {
             Unloaded.Add(topic);
         }
 
-        return MayRead(topic);
+        return Keeps(topic);
     }
 
     private TopicFeed Add(Topic topic, Cursor? start, bool isReady)

@@ -15,7 +15,7 @@ internal sealed class TopicWatch(Hub hub)
     /// <summary>The time of a topic's last batch is rounded, and varies with the witnesses that answer.</summary>
     private static readonly TimeSpan TimeTolerance = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<Topic, TopicInfo> _seen = []; // bound: the limit on topics
+    private readonly HashSet<Topic> _listed = []; // in this round; bound: the limit on topics
     private readonly Dictionary<Topic, long> _unusedSince = []; // bound: the limit on topics
     private int _rounds;
     private long _remindAt;
@@ -60,6 +60,7 @@ internal sealed class TopicWatch(Hub hub)
     private async Task ListAsync(string prefix)
     {
         string? after = null;
+        _listed.Clear();
         do
         {
             TopicPage page = await hub.Client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, hub.Stopping);
@@ -87,9 +88,10 @@ internal sealed class TopicWatch(Hub hub)
     {
         try
         {
-            if (hub.Topics.Open(topic.Topic) is { } feed && (!_seen.TryGetValue(topic.Topic, out TopicInfo? before) || Differ(before, topic)))
+            if (hub.Topics.Open(topic.Topic) is { } feed && _listed.Add(topic.Topic)
+                && (feed.Listed is not { } before || Differ(before, topic)))
             {
-                _seen[topic.Topic] = topic;
+                feed.Listed = topic;
                 feed.Loop.Check();
             }
         }
@@ -107,10 +109,16 @@ internal sealed class TopicWatch(Hub hub)
     private void Sweep()
     {
         TopicFeed[] feeds = [.. hub.Topics.Feeds];
+        _unusedSince.Keys.Where(topic => hub.Topics.Find(topic) is null).ToList().ForEach(topic => _unusedSince.Remove(topic));
         feeds.ElementAtOrDefault(_rounds = (_rounds + 1) % Math.Max(feeds.Length, 120))?.Loop.Check();
         foreach (TopicFeed feed in feeds)
         {
-            if (!feed.IsUnused || !feed.IsReady || feed.Loop.StaysOpen || _seen.ContainsKey(feed.Topic))
+            if (feed.PurgedUpTo > 0 && !_listed.Contains(feed.Topic))
+            {
+                feed.Listed = null;
+            }
+
+            if (!feed.IsUnused || !feed.IsReady || feed.Loop.StaysOpen || feed.Listed is not null)
             {
                 _unusedSince.Remove(feed.Topic);
             }

@@ -113,4 +113,14 @@ internal static partial class GatewayLog
     [LoggerMessage(734, LogLevel.Warning,
         "The TLS certificate is valid only from {From:u} to {Until:u}, so clients will refuse it.")]
     public static partial void CertificateOutOfDate(this ILogger log, DateTime from, DateTime until);
+
+    [LoggerMessage(735, LogLevel.Information, "Applied a change of the directory.")]
+    public static partial void DirectoryChanged(this ILogger log);
+
+    [LoggerMessage(736, LogLevel.Warning, "Topic {Topic} was purged, so its retained and waiting messages were dropped.")]
+    public static partial void TopicPurged(this ILogger log, string topic);
+
+    [LoggerMessage(737, LogLevel.Warning,
+        "Waiting until the directory shows this key. Check the witnesses with `bft status`, or add it with `bft client add NAME`.")]
+    public static partial void WaitingForName(this ILogger log);
 }

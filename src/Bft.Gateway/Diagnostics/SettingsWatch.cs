@@ -33,7 +33,7 @@ internal static class SettingsWatch
 
             if (key.HasChanged())
             {
-                // Another key is another client, with its own rights, journals and saved state.
+                // The connections and journals belong to the key with which the gateway has started.
                 hub.Monitoring.Log.RestartGateway(hub.Client.Options.KeyFile!);
             }
         }
@@ -60,16 +60,19 @@ internal static class SettingsWatch
     private static void ReportUnused(Hub hub)
     {
         ClusterFile cluster = hub.Client.Cluster;
-        string[] patterns = [.. hub.Options.Patterns.Select(pattern => pattern.Name)];
+
+        // With a directory, any right and any client may be added later.
+        string[] patterns = [.. (hub.Directory.IsUsed ? hub.Options.AllTopics : hub.Options.Patterns)
+            .Select(pattern => pattern.Name)];
         string[] written =
         [
             .. patterns, .. hub.Options.NamedTopics.Where(hub.Writer.MayPublish).Select(topic => topic.Name),
-            .. cluster.Clients.Select(client => $"inbox/{client.Name}"),
+            .. hub.Directory.IsUsed ? ["inbox/*"] : cluster.Clients.Select(client => $"inbox/{client.Name}"),
         ];
         string[] read =
         [
             .. patterns, .. hub.Options.NamedTopics.Where(hub.Topics.MayRead).Select(topic => topic.Name),
-            $"inbox/{cluster.ClientOf(hub.Client.Identity)?.Name}", "group/*",
+            $"inbox/{cluster.NameOf(hub.Client.Identity)}", "group/*",
         ];
         foreach (User user in hub.Access.Users?.All ?? [])
         {

@@ -35,7 +35,8 @@ internal sealed class EventIds
     /// <summary>Returns null if the id is malformed, belongs to another topic, or names a snapshot that is gone.</summary>
     /// <param name="id">What a client sent.</param>
     /// <param name="known">A position in each stream of the topic.</param>
-    public Cursor? Resolve(string id, Cursor known)
+    /// <param name="wasPurged">Whether an unknown stream may be a purged one.</param>
+    public Cursor? Resolve(string id, Cursor known, bool wasPurged = false)
     {
         string[] parts = id.Split('~');
         Cursor? cursor = parts[0] == NoSnapshot ? new Cursor(known.Topic) : Find(parts[0])?.Copy();
@@ -46,6 +47,11 @@ internal sealed class EventIds
 
         foreach (string part in parts.Skip(1))
         {
+            if (wasPurged && part.Split('.') is [var gone, _, _] && !known.Positions.Keys.Any(stream => NameOf(stream) == gone))
+            {
+                continue;
+            }
+
             if (part.Split('.') is not [var name, var batch, var message]
                 || known.Positions.Keys.Where(stream => NameOf(stream) == name).ToArray() is not [var found]
                 || !ulong.TryParse(batch, NumberStyles.None, CultureInfo.InvariantCulture, out ulong number) || !Sequence.TryCreate(number, out Sequence next)
@@ -58,6 +64,31 @@ internal sealed class EventIds
         }
 
         return cursor;
+    }
+
+    /// <summary>Takes purged streams out of the snapshots, and deletes those that have nothing else.</summary>
+    public void OnPurged(Cursor kept)
+    {
+        for (int left = _oldestFirst.Count; left > 0; left--)
+        {
+            string name = _oldestFirst.Dequeue();
+            Cursor snapshot = _snapshots[name];
+            _positions -= snapshot.KeepOnly(kept);
+            if (snapshot.Topic != kept.Topic)
+            {
+                _oldestFirst.Enqueue(name);
+            }
+            else if (snapshot.Positions.Count > 0)
+            {
+                _oldestFirst.Enqueue(name);
+                _state.Put(Kind, name, new Saved(snapshot.Encode(), DateTimeOffset.UtcNow));
+            }
+            else
+            {
+                _snapshots.Remove(name);
+                _state.Put(Kind, name, null);
+            }
+        }
     }
 
     private static string NameOf(StreamId stream)
@@ -100,6 +131,14 @@ internal sealed class EventIds
 
         /// <summary>Completes when the first snapshot is on disk. After a crash, all later ids can go back to it.</summary>
         public Task FirstSaved { get; private set; } = Task.CompletedTask;
+
+        /// <summary>Begins again with the streams that a purge has left in the position.</summary>
+        public void OnPurged()
+        {
+            _moved.Clear();
+            _moved.UnionWith(position.Positions.Keys);
+            _snapshot = NoSnapshot;
+        }
 
         public void OnMoved(StreamId stream) => _moved.Add(stream);
 

@@ -22,11 +22,13 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     private readonly Signal _signal = new();
     private readonly List<(Entry? Entry, string? Id, SlotsSkipped? Gap)> _events = []; // bound: StepsPerPass, and the topic's streams
     private bool _hasMovedSinceId;
+    private ulong _purgedUpTo;
 
     /// <summary>Runs until the client leaves or loses its right, or the gateway stops.</summary>
     public async Task RunAsync(Start start, CancellationToken cancellationToken)
     {
         EventIds.Source source = new(ids, start.Position);
+        _purgedUpTo = start.PurgedUpTo;
         FeedReader reader = new(start.Feed, start.Position, _signal.Set, gap =>
         {
             source.OnMoved(gap.Stream);
@@ -44,9 +46,9 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             }
 
             long flushedAt = 0, idAt = 0;
-            while (hub.Access.Renew(user)?.MayRead(start.Feed.Topic) == true)
+            while (!start.Feed.IsBarred && hub.Access.Renew(user)?.MayRead(start.Feed.Topic) == true)
             {
-                Take(reader, source);
+                Take(start.Feed, reader, source);
                 WriteEvents();
 
                 // A reader whose filter hides all messages must move on too, or it would miss a deleted part of them.
@@ -85,10 +87,18 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         }
     }
 
-    private void Take(FeedReader reader, EventIds.Source source)
+    private void Take(TopicFeed feed, FeedReader reader, EventIds.Source source)
     {
         using (hub.State.Enter())
         {
+            if (_purgedUpTo != feed.PurgedUpTo)
+            {
+                (_purgedUpTo, _hasMovedSinceId) = (feed.PurgedUpTo, true);
+                reader.OnPurged(feed.Now());
+                source.OnPurged();
+                WriteEvent("event: purged\n", fields => fields.WriteString("event", "purged"));
+            }
+
             for (int steps = 0, bytes = 0; steps < StepsPerPass && bytes < BytesPerFlush; steps++)
             {
                 if (reader.TryRead() is not { } entry)
@@ -161,7 +171,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         WriteEvent(id is null ? "" : $"id: {id}\n", fields =>
         {
             fields.WriteString("event", "message");
-            MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.ClientOf(entry.Publisher)?.Name);
+            MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.NameOf(entry.Publisher));
             MessageJson.WritePosition(fields, entry.Position);
             fields.WriteBoolean("redelivery", false);
             fields.WriteBoolean("possibleRepeat", entry.IsPossibleRepeat);
@@ -179,5 +189,8 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     /// <param name="Feed">The topic.</param>
     /// <param name="Position">Where the stream begins.</param>
     /// <param name="IsReset">Whether the client's last id is unknown, so that messages may be missed or repeated.</param>
-    internal sealed record Start(TopicFeed Feed, Cursor Position, bool IsReset);
+    internal sealed record Start(TopicFeed Feed, Cursor Position, bool IsReset)
+    {
+        public ulong PurgedUpTo { get; } = Feed.PurgedUpTo;
+    }
 }

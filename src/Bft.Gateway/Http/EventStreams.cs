@@ -9,7 +9,7 @@ namespace Bft.Gateway;
 /// <summary>The routes of Server-Sent Events: where a stream begins, and the commits of its cursor. Thread-safe.</summary>
 internal sealed class EventStreams(Hub hub)
 {
-    private readonly EventIds _ids = new(hub.State);
+    private readonly EventIds _ids = IdsOf(hub);
     private readonly NamedCursors _cursors = new(hub);
 
     public async Task ServeAsync(HttpContext http, User user, Topic topic)
@@ -45,7 +45,8 @@ internal sealed class EventStreams(Hub hub)
             ?? Encoding.UTF8.GetString(body).Trim();
         http.Response.StatusCode = StatusCodes.Status204NoContent;
         return hub.State.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
-            ? _ids.Resolve(id, feed.Now()) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
+            ? _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0) ?? throw new Problem(400,
+                "The event id is unknown, so the cursor has not moved.")
             : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.")));
     }
 
@@ -53,6 +54,13 @@ internal sealed class EventStreams(Hub hub)
     {
         http.Response.StatusCode = StatusCodes.Status204NoContent;
         return hub.State.Locked(() => _cursors.DeleteAsync(user, name));
+    }
+
+    private static EventIds IdsOf(Hub hub)
+    {
+        EventIds ids = new(hub.State);
+        hub.OnPurged += (kept, _) => ids.OnPurged(kept);
+        return ids;
     }
 
     private static bool IsEventSource(HttpRequest request) =>
@@ -97,7 +105,7 @@ internal sealed class EventStreams(Hub hub)
         }
 
         string? id = (string?)request.Headers["Last-Event-ID"] ?? request.Text("lastEventId");
-        Cursor? known = (string.IsNullOrEmpty(id) ? null : _ids.Resolve(id, feed.Now())) ?? named;
+        Cursor? known = (string.IsNullOrEmpty(id) ? null : _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0)) ?? named;
         bool isReset = known is null && !string.IsNullOrEmpty(id);
         return isReset && !IsEventSource(request)
             ? throw new Problem(410, "The event id is unknown. Start again without it, or use a cursor.")

@@ -88,6 +88,12 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         User user = await _guard.AuthenticateAsync(http);
         string[] path = (http.Request.Path.Value ?? "").Split('/', 3);
         (string route, string? name) = (path.ElementAtOrDefault(1) ?? "", path.ElementAtOrDefault(2)?.Replace("%2F", "/", StringComparison.OrdinalIgnoreCase));
+        if (hub.Directory.IsUsed && route is "topics" or "queues" && name is not null)
+        {
+            await LearnRightAsync(http, user, new Topic(name), isPublishing: route is "topics"
+                && HttpMethods.IsPost(http.Request.Method));
+        }
+
         await ((http.Request.Method, route, name) switch
         {
             ("GET", "openapi.json", null) => DescribeAsync(http),
@@ -127,6 +133,16 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         await using (hub.Stopping.Register(() => limit.CancelAfter(HttpMethods.IsGet(http.Request.Method) ? TimeSpan.Zero : StopWait)))
         {
             await call(body, limit.Token);
+        }
+    }
+
+    /// <summary>The key may have got its right a moment ago. Without an answer, the known rights decide.</summary>
+    private async Task LearnRightAsync(HttpContext http, User user, Topic topic, bool isPublishing)
+    {
+        if (hub.Names.Serves(topic) && (isPublishing ? user.MayPublish(topic) : user.MayRead(topic)))
+        {
+            await hub.Directory.TryLearnAsync(
+                () => isPublishing ? hub.Writer.MayPublish(topic) : hub.Topics.MayRead(topic), http.RequestAborted);
         }
     }
 
@@ -171,7 +187,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         await http.AnswerAsync(fields =>
         {
             fields.WriteString("topic", receipt.Header.Topic.Name);
-            MessageJson.WritePublisher(fields, receipt.Header.Publisher, hub.Client.Cluster.ClientOf(receipt.Header.Publisher)?.Name);
+            MessageJson.WritePublisher(fields, receipt.Header.Publisher, hub.Client.Cluster.NameOf(receipt.Header.Publisher));
             fields.WriteNumber("witnesses", receipt.Certificate.WitnessCount);
             fields.WriteStartArray("messages");
             foreach (ProvenMessage proven in receipt.Messages)

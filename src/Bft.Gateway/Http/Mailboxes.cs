@@ -16,11 +16,12 @@ internal sealed class Mailboxes(Hub hub)
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
     private TaskCompletionSource _stopFilling = new();
     private Task _filling = Task.CompletedTask;
+    private ulong _purgedUpTo;
 
     public async Task SendAsync(HttpContext http, User user, string recipient, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "wait", "receipt", "timeout");
-        Demand(user.MayPublish(InboxOf(recipient)), recipient);
+        recipient = await AllowedNameAsync(user, recipient, cancellationToken);
         bool wantsReceipt = http.Request.Flag("receipt");
         SendOptions options = new() { MsgId = http.Request.Id(), WaitForAck = http.Request.Time("wait") };
         SendResult sent = await hub.Bus.SendAsync(recipient, http.Request.Message(body), options, cancellationToken);
@@ -39,7 +40,7 @@ internal sealed class Mailboxes(Hub hub)
         HttpContext http, User user, string responder, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "timeout");
-        Demand(user.MayPublish(InboxOf(responder)), responder);
+        responder = await AllowedNameAsync(user, responder, cancellationToken);
         Message request = http.Request.Message(body);
         SendOptions options = new() { MsgId = http.Request.Id() };
         ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
@@ -114,15 +115,30 @@ internal sealed class Mailboxes(Hub hub)
         }
     }
 
+    /// <summary>
+    /// Returns a client's full name. The user's list must cover that, because it names the inbox that is written.
+    /// </summary>
+    private async Task<string> AllowedNameAsync(User user, string name, CancellationToken cancellationToken)
+    {
+        await hub.Directory.CheckAsync(cluster => cluster.ClientNamed(name, hub.Client.Identity) is not null, cancellationToken);
+        string? full = hub.Client.Cluster.ClientNamed(name, hub.Client.Identity)?.Name;
+        Demand(user.MayPublish(InboxOf(full ?? name)), full ?? name);
+        return full is null && hub.Directory.IsUsed
+            ? throw new Problem(403, $"There is no client named '{name}'. An admin adds it with `bft client add {name}`.")
+            : full ?? name;
+    }
+
     /// <param name="user">Must be allowed to read the inbox.</param>
     /// <param name="outdated">Is read again from the cursor, so that the bus skips what has expired without accepting it.</param>
     private ChannelReader<ReceivedMessage> Open(User user, ChannelReader<ReceivedMessage>? outdated = null)
     {
-        string self = hub.Client.Cluster.ClientOf(hub.Client.Identity)?.Name ?? "";
+        string self = hub.Client.Cluster.NameOf(hub.Client.Identity) ?? "";
         Demand(user.MayRead(InboxOf(self)), self);
         lock (_gate)
         {
-            if (_inbox is null or { Reader.Completion.IsCompleted: true } || _inbox.Reader == outdated)
+            // The message that waits here may have been purged. If not, the next reading brings it again.
+            (ulong before, _purgedUpTo) = (_purgedUpTo, hub.Directory.PurgeOf(InboxOf(self)));
+            if (_inbox is null or { Reader.Completion.IsCompleted: true } || _inbox.Reader == outdated || before != _purgedUpTo)
             {
                 IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync();
                 _inbox?.Writer.TryComplete();

@@ -15,6 +15,8 @@ internal sealed class NamedCursors
         _hub = hub;
         hub.State.Load<Saved>(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
         hub.State.Old.Load<Saved>(Kind, saved => Set(saved.User, saved.Name, Cursors.Parse(saved.Cursor)));
+        hub.OnPurged += (kept, _) => OnPurged(kept);
+        hub.OnTopicsChanged += DeleteRemoved;
     }
 
     /// <summary>Creates a cursor or moves it forward, to the position that a function chooses from its present one.</summary>
@@ -33,6 +35,25 @@ internal sealed class NamedCursors
     {
         _hub.State.Put(Kind, _cursors.Remove((user.Name, name)) ? $"{user.Name}:{name}" : throw new Problem(404, $"There is no cursor '{name}'."), null);
         return _hub.State.SaveAsync();
+    }
+
+    private void OnPurged(Cursor kept)
+    {
+        foreach (((string user, string name), Cursor cursor) in _cursors.Where(one => one.Value.Topic == kept.Topic).ToArray())
+        {
+            cursor.KeepOnly(kept);
+            Set(user, name, cursor);
+        }
+    }
+
+    private void DeleteRemoved()
+    {
+        foreach (((string user, string name), _) in
+            _cursors.Where(one => one.Value.Positions.Count == 0 && _hub.Directory.IsRemoved(one.Value.Topic)).ToArray())
+        {
+            _cursors.Remove((user, name));
+            _hub.State.Put(Kind, $"{user}:{name}", null);
+        }
     }
 
     private void Set(string user, string name, Cursor cursor) =>

@@ -23,6 +23,10 @@ internal sealed class Queues(Hub hub)
         HttpRequest request = http.Request;
         request.Allow("group", "count", "timeout", "ackWait", "maxDeliver");
         string group = request.Text("group") is { Length: > 0 } name ? name : throw new Problem(400, "The parameter 'group' is missing.");
+        await hub.Directory.TryLearnAsync(() => IsMemberOf(FullNameOf(name)), http.RequestAborted);
+
+        // The user's list must cover the full name, because that is the group whose jobs it takes.
+        group = FullNameOf(group);
         if (!user.MayRead(new Topic($"group/{group}")))
         {
             throw new Problem(403, $"The user's list 'read' does not include 'group/{group}'.");
@@ -38,7 +42,8 @@ internal sealed class Queues(Hub hub)
         {
             Consumer consumer = await member.Opened.WaitAsync(limit.Token);
             IReadOnlyList<Job> fetched = await consumer.FetchAsync(count, limit.Token);
-            if (hub.Access.Renew(user) is not { } present || !present.MayRead(topic) || !present.MayRead(new Topic($"group/{group}")))
+            if (hub.Access.Renew(user) is not { } present || !present.MayRead(topic)
+                || !present.MayRead(new Topic($"group/{FullNameOf(group)}")))
             {
                 await Task.WhenAll(fetched.Select(job => job.NakAsync(reason: "The user who fetched the job had lost the right.")));
                 throw Problem.Revoked;
@@ -117,6 +122,19 @@ internal sealed class Queues(Hub hub)
         }
     }
 
+    /// <summary>
+    /// Leaves the groups for which the directory has taken a right away, so that they start anew if it returns.
+    /// </summary>
+    public void CloseBarred()
+    {
+        lock (_lock)
+        {
+            _members.Values.Where(member => hub.Directory.IsUsed
+                && !(hub.Topics.MayRead(member.Key.Topic) && IsMemberOf(member.Key.Group)))
+                .ToList().ForEach(Close);
+        }
+    }
+
     /// <summary>Saves the progress of all groups, and leaves them.</summary>
     public Task CloseAsync()
     {
@@ -126,6 +144,10 @@ internal sealed class Queues(Hub hub)
             return Task.WhenAll([.. _closing.Values]);
         }
     }
+
+    private string FullNameOf(string group) => hub.Client.Cluster.GroupNamed(group, hub.Client.Identity);
+
+    private bool IsMemberOf(string group) => hub.Client.Cluster.MayPublish(new Topic($"group/{group}"), hub.Client.Identity);
 
     private async Task AnswerAsync(HttpContext http, (string Id, Job Job)[] jobs)
     {
@@ -188,7 +210,7 @@ internal sealed class Queues(Hub hub)
     private async Task<Consumer> OpenAsync(Topic topic, ConsumeOptions options, Task room)
     {
         await room.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        return await hub.Bus.OpenConsumerAsync(topic.Name, options);
+        return await hub.Bus.OpenConsumerAsync(topic.Name, options, hub.Stopping);
     }
 
     private void Return(Member member)

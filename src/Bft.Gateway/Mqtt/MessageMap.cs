@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
-using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -24,7 +23,7 @@ internal sealed class MessageMap(Hub hub)
     private const string PublisherProperty = "bft-publisher";
 
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
-    private readonly ConditionalWeakTable<ClientEntry, MqttUserProperty> _publishers = [];
+    private readonly ConditionalWeakTable<string, MqttUserProperty> _publishers = [];
 
     /// <summary>Whether there are MQTT clients to whom a loss would matter.</summary>
     public bool IsInUse { get; set; } = hub.Options.Mqtt is not null;
@@ -156,8 +155,8 @@ internal sealed class MessageMap(Hub hub)
             .Select(header => new MqttUserProperty(header.Name, header.Value))];
         if (mayNamePublisher && hub.Options.HasPublisherProperty)
         {
-            packet.UserProperties.Add(hub.Client.Cluster.ClientOf(entry.Publisher) is { } client
-                ? _publishers.GetValue(client, static client => PublisherOf(client.Name))
+            packet.UserProperties.Add(hub.Client.Cluster.NameOf(entry.Publisher) is { } client
+                ? _publishers.GetValue(client, static client => PublisherOf(client))
                 : PublisherOf(entry.Publisher.ToString()));
         }
 

@@ -27,6 +27,9 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
 
     public BftClient Client => _client;
 
+    /// <summary>The key of a client of the directory, which the gateway then uses instead.</summary>
+    public string? KeyFile { get; init; }
+
     public int MqttPort { get; private set; }
 
     public HttpClient Http { get; private set; } = null!;
@@ -56,7 +59,8 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         IPEndPoint any = new(IPAddress.Loopback, 0);
         GatewayOptions options = change(new() { Topics = [new Topic(name)], Mqtt = any, Http = any, Log = _log });
         int starts = Starts().Count;
-        (_client, _stop) = (cluster.Connect(name), new CancellationTokenSource());
+        _client = KeyFile is null ? cluster.Connect(name) : BftClient.Connect(cluster.ClusterFilePath, KeyFile);
+        _stop = new CancellationTokenSource();
         _client.Reload(settings ?? _client.Cluster);
         _running = GatewayHost.RunAsync(_client, options, _stop.Token);
         await UntilAsync(() => _running.IsCompleted || Starts().Count > starts);

@@ -17,6 +17,7 @@ internal sealed partial class MqttConnection
     private bool _wantsProblemText;
     private int _unacknowledged;
     private long _settleAgainAt;
+    private long _learnAgainAt;
 
     private MqttConnAckPacket ConnAck() => new()
     {
@@ -45,6 +46,8 @@ internal sealed partial class MqttConnection
         silence.CancelAfter(Timeout.InfiniteTimeSpan);
         silence.Token.ThrowIfCancellationRequested();
 
+        await (connect.WillFlag ? LearnPublishRightAsync(connect.WillTopic) : Task.CompletedTask);
+
         // Making the will once checks it.
         Will? will = connect.WillFlag ? Will.Of(connect, _hub.NextNumber(), _clientId, _client.User) : null;
         will?.ToPublication(_broker.Messages, _client.User);
@@ -71,6 +74,7 @@ internal sealed partial class MqttConnection
         switch (packet)
         {
             case MqttPublishPacket publish:
+                await LearnPublishRightAsync(publish.Topic);
                 OnPublish(publish);
                 break;
             case MqttSubscribePacket subscribe:
@@ -93,8 +97,26 @@ internal sealed partial class MqttConnection
         }
     }
 
+    private Task LearnPublishRightAsync(string? name) =>
+        _hub.Directory.IsUsed && name is { Length: > 0 } && _hub.Names.Resolve(name) is var (topic, _)
+            && _client.User.MayPublish(topic) && !_hub.Writer.MayPublish(topic)
+            ? LearnUnlessAsync(() => _hub.Writer.MayPublish(topic))
+            : Task.CompletedTask;
+
+    /// <summary>The key may have got a right a moment ago. A burst of refused packets asks the witnesses only once.</summary>
+    private async Task LearnUnlessAsync(Func<bool> isAllowed)
+    {
+        if (_hub.Directory.IsUsed && Environment.TickCount64 >= _learnAgainAt)
+        {
+            await _hub.Directory.TryLearnAsync(isAllowed, _reading.Token);
+            _learnAgainAt = isAllowed() ? 0 : Environment.TickCount64 + (long)SettleTimeout.TotalMilliseconds;
+        }
+    }
+
     private async Task OnSubscribeAsync(MqttSubscribePacket subscribe)
     {
+        await LearnUnlessAsync(() => subscribe.TopicFilters.Select(filter => Filter.PatternOf(filter.Topic)).OfType<string>()
+            .SelectMany(_hub.Names.SpannedBy).All(topic => topic.EndsWith('*') || _hub.Topics.MayRead(new(topic))));
         await SettleAsync([.. subscribe.TopicFilters.Select(filter => filter.Topic)], needsReady: true);
         MqttSubAckPacket answer = new() { PacketIdentifier = subscribe.PacketIdentifier, ReasonCodes = [] };
         foreach (MqttTopicFilter filter in subscribe.TopicFilters)

@@ -71,6 +71,13 @@ internal sealed class Backlog : ISaved
         : _replaced.GetValueOrDefault(filter.Text) is ({ } old, var until) && until.Covers(entry.Position.Stream, entry.After) ? old
         : filter;
 
+    public void OnPurged(Cursor kept)
+    {
+        Reader.OnPurged(kept);
+        _starts.Values.Concat(_replaced.Values.Select(one => one.Until)).ToList().ForEach(cursor => cursor.KeepOnly(kept));
+        OnChanged();
+    }
+
     public void OnChanged()
     {
         if (_queue.IsSaved)

@@ -1,3 +1,4 @@
+using Bft.Protocol.Receiving;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -32,6 +33,7 @@ internal sealed class Broker
         hub.OnRead += Messages.ReportLosses;
         hub.OnRead += _router.Route;
         hub.OnGap += _router.OnGap;
+        hub.OnPurged += OnPurged;
         hub.Access.Changed += OnUsersChanged;
         hub.OnTopicsChanged += Regroup;
 
@@ -332,6 +334,19 @@ internal sealed class Broker
         foreach (MqttSession member in _subscriptions.Groups.SelectMany(group => group.Members).ToHashSet())
         {
             _subscriptions.Regroup(member);
+        }
+    }
+
+    private void OnPurged(Cursor kept, ulong? counter)
+    {
+        foreach (MqttSession session in _sessions.Values)
+        {
+            session.Queue.OnPurged(kept, counter, session.Unacknowledged);
+        }
+
+        foreach (SharedGroup group in _subscriptions.Groups)
+        {
+            group.Queue.OnPurged(kept, counter, []);
         }
     }
 

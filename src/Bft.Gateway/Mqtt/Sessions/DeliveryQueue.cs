@@ -180,6 +180,31 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         _sweepAt = _sweepAt < soonest ? soonest : _sweepAt;
     }
 
+    /// <summary>
+    /// Drops a topic's purged messages and positions. Those in flight are not sent again. The session goes on.
+    /// </summary>
+    public void OnPurged(Cursor kept, ulong? counter, IEnumerable<Outgoing> inFlight)
+    {
+        foreach (Outgoing purged in Held.Concat(inFlight)
+            .Where(one => one.Entry.Counter <= counter && one.Entry.Topic == kept.Topic))
+        {
+            purged.OnPurged();
+            _sweepAt = DateTimeOffset.MinValue;
+        }
+
+        FreeExpired();
+        _retained?.Values.ToList().ForEach(run => run.OnPurged(kept));
+        if (_backlogs?.GetValueOrDefault(kept.Topic) is { } backlog)
+        {
+            backlog.OnPurged(kept);
+            if (kept.Positions.Count == 0)
+            {
+                _backlogs.Remove(kept.Topic);
+                backlog.Remove();
+            }
+        }
+    }
+
     public void SetOnline(bool isOnline)
     {
         IsOnline = isOnline;
@@ -295,15 +320,17 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         }
     }
 
-    /// <summary>Releases a message that has expired before it was first sent, and returns true for any other.</summary>
+    /// <summary>
+    /// Releases a message that is purged, or has expired before it was first sent, and returns true for any other.
+    /// </summary>
     private bool IsKept(Outgoing outgoing)
     {
-        if (outgoing.Entry.Name is not null && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden))
+        if (outgoing.Entry is { Name: not null, IsPurged: false } && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden))
         {
             return true;
         }
 
-        if (outgoing.Entry.Name is { } name)
+        if (outgoing.Entry is { Name: { } name, IsPurged: false })
         {
             router.Hub.Monitoring.OnExpired(name, key);
         }

@@ -76,7 +76,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
     public void OnChanged()
     {
-        if (Queue.IsSaved)
+        if (Queue.IsSaved && !entry.IsPurged)
         {
             Hub.State.SaveLater(this);
         }
@@ -86,6 +86,18 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     public void Release()
     {
         Count(-1);
+        Unsave();
+    }
+
+    /// <summary>Takes the message off the disk at once, even if it is in flight.</summary>
+    public void OnPurged()
+    {
+        entry.IsPurged = true;
+        Unsave();
+    }
+
+    private void Unsave()
+    {
         if (Queue.IsSaved)
         {
             Hub.State.CancelSave(this);
@@ -93,6 +105,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
         if (_isSaved)
         {
+            _isSaved = false;
             Hub.State.Put(Kind, KeyOf(Number), null);
             if (--entry.SavedHolders == 0)
             {
@@ -108,7 +121,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
             Message message = entry.Message;
             Hub.State.Put(MessageKind, KeyOf(entry.SavedAs = Hub.NextNumber()), new SavedMessage(
                 entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers
-                    ?? [], message.Payload));
+                    ?? [], message.Payload, entry.Counter));
         }
 
         _isSaved = true;
@@ -128,5 +141,6 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         string Queue, long Message, int Qos, bool IsRetained, bool IsRepeat, uint[]? SubscriptionIds, ushort PacketId);
 
     internal sealed record SavedMessage(
-        string Topic, string Publisher, string Subject, string ContentType, IReadOnlyList<MessageHeader> Headers, ReadOnlyMemory<byte> Payload);
+        string Topic, string Publisher, string Subject, string ContentType, IReadOnlyList<MessageHeader> Headers,
+        ReadOnlyMemory<byte> Payload, ulong Counter = 0);
 }

@@ -73,6 +73,14 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
         }
     }
 
+    public void OnPurged(Cursor kept)
+    {
+        if (older.Sum(one => one.End.KeepOnly(kept)) > 0)
+        {
+            OnChanged();
+        }
+    }
+
     public void OnChanged()
     {
         if (queue.IsSaved)

@@ -111,5 +111,5 @@ internal sealed class Router(Hub hub)
     }
 
     private bool IsOwn(DeliveryQueue queue, Entry entry) =>
-        entry.Publisher == hub.Client.Identity && entry.Header(MessageMap.OriginHeader).Span.SequenceEqual(queue.Origin);
+        entry.Header(MessageMap.OriginHeader).Span.SequenceEqual(queue.Origin) && hub.IsOwn(entry.Publisher);
 }

@@ -64,6 +64,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         {
             Message message = new(saved.Payload) { Subject = saved.Subject, ContentType = saved.ContentType, Headers = saved.Headers };
             Entry entry = Entry.Restore(new Topic(saved.Topic), new PublicKey(Convert.FromHexString(saved.Publisher)), message, _hub.Names);
+            entry.Counter = saved.Counter;
             messages[entry.SavedAs = _hub.RestoreNumber(key)] = (key, entry);
         });
         _hub.State.Load<Outgoing.Saved>(Outgoing.Kind, (key, saved) =>

@@ -223,7 +223,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         using (hub.State.Enter())
         {
             return will.IsRetained && hub.Retained.Find(will.Name) is { } status
-                && status.Publisher != hub.Client.Identity && status.Envelope.Time > will.Since;
+                && !hub.IsOwn(status.Publisher) && status.Envelope.Time > will.Since;
         }
     }
 }

@@ -1,0 +1,124 @@
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Gateway;
+
+/// <summary>Keeps the gateway's rights and topics in step with the cluster's directory. Thread-safe.</summary>
+internal sealed class DirectoryWatch(Hub hub)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
+
+    private ClusterFile? _applied; // under the state's lock
+
+    public bool IsUsed => hub.Client.Cluster.Directory.IsUsed;
+
+    /// <summary>
+    /// Reads the directory at the start. A key without a name waits, because its state may be a former key's.
+    /// </summary>
+    /// <returns>False if the gateway was stopped meanwhile.</returns>
+    public static async Task<bool> LearnNameAsync(BftClient client, ILogger log, CancellationToken cancellationToken)
+    {
+        for (bool isFirst = true; client.Cluster.Directory.IsUsed; isFirst = false)
+        {
+            Task reading = TryRefreshAsync(client, cancellationToken);
+            await reading.WaitAsync(ReadTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (cancellationToken.IsCancellationRequested || client.Cluster.ClientOf(client.Identity) is not null)
+            {
+                return !cancellationToken.IsCancellationRequested;
+            }
+
+            if (isFirst)
+            {
+                log.WaitingForName();
+            }
+
+            await Task.WhenAll(reading, Task.Delay(Interval, cancellationToken))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return true;
+    }
+
+    /// <summary>Returns the counter of a topic's last purge, or 0.</summary>
+    public ulong PurgeOf(Topic topic) => hub.Client.Cluster.Directory.PurgeOf(topic)?.Record.Version ?? 0;
+
+    /// <summary>
+    /// Tells whether a topic is purged and out of use. It may have fallen under a wider entry. Hold the lock.
+    /// </summary>
+    public bool IsRemoved(Topic topic) => PurgeOf(topic) > 0 && hub.Client.Cluster is var cluster && (hub.Topics.MayRead(topic)
+        ? hub.Topics.Find(topic) is null
+            && cluster.Directory.EntriesOf(cluster.Directory.OwnerOf(topic)?.Name)?.Find(EntryKind.Topic, topic.Name) is Removal
+        : cluster.PolicyFor(topic)?.Pattern != topic.Name);
+
+    /// <summary>
+    /// The gateway has to ask, because witnesses announce changes only on open calls, and it may have none.
+    /// </summary>
+    public async Task RunAsync()
+    {
+        while (!hub.Stopping.IsCancellationRequested)
+        {
+            await Task.Delay(Interval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await (IsUsed ? TryRefreshAsync(hub.Client, hub.Stopping) : Task.CompletedTask);
+            Apply();
+        }
+    }
+
+    /// <summary>Tells whether a condition holds. It reads the directory before it says no.</summary>
+    public async ValueTask<bool> CheckAsync(Func<ClusterFile, bool> condition, CancellationToken cancellationToken)
+    {
+        bool holds = await hub.Client.Directory.CheckAsync(condition, cancellationToken);
+        Apply();
+        return holds;
+    }
+
+    /// <summary>Reads the directory unless a condition holds, and gives up if the witnesses do not answer soon.</summary>
+    public async Task TryLearnAsync(Func<bool> isKnown, CancellationToken cancellationToken)
+    {
+        if (IsUsed && !isKnown())
+        {
+            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, hub.Stopping);
+            limit.CancelAfter(ReadTimeout);
+            await TryRefreshAsync(hub.Client, limit.Token);
+        }
+
+        Apply();
+    }
+
+    /// <summary>Applies what the client has learned since the last call.</summary>
+    public void Apply()
+    {
+        if (!IsUsed)
+        {
+            return;
+        }
+
+        using (hub.State.Enter())
+        {
+            (ClusterFile? before, _applied) = (_applied, hub.Client.Cluster);
+            if (before == _applied)
+            {
+                return;
+            }
+
+            if (before is not null && before.Directory.Digest != _applied.Directory.Digest)
+            {
+                hub.Monitoring.Log.DirectoryChanged();
+            }
+
+            foreach (TopicFeed feed in hub.Topics.Feeds.ToArray())
+            {
+                feed.SetBarred(!hub.Topics.MayRead(feed.Topic));
+                feed.Purge(PurgeOf(feed.Topic), []);
+            }
+
+            hub.OnTopicsChanged();
+        }
+    }
+
+    /// <summary>A failure is not logged here, because the readiness and the feeds show the same trouble.</summary>
+    private static async Task TryRefreshAsync(BftClient client, CancellationToken cancellationToken) =>
+        await ((Task)client.Directory.RefreshAsync(cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+}
