@@ -112,6 +112,10 @@ internal sealed class DirectoryWatch(Hub hub)
             {
                 feed.SetBarred(!hub.Topics.MayRead(feed.Topic));
                 feed.Purge(PurgeOf(feed.Topic), []);
+                if (feed is { IsBarred: true, PurgedUpTo: > 0, Head.Positions.Count: 0, Loop.StaysOpen: false })
+                {
+                    hub.Topics.Forget(feed);
+                }
             }
 
             hub.OnTopicsChanged();

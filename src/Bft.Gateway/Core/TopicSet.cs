@@ -130,6 +130,11 @@ internal sealed class TopicSet : IDisposable
 
         if (_feeds.Count >= _hub.Limits.Topics)
         {
+            _hub.Directory.Apply(); // A topic may have been removed a moment ago.
+        }
+
+        if (_feeds.Count >= _hub.Limits.Topics)
+        {
             throw new TooManyTopicsException(
                 $"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
         }
