@@ -39,6 +39,12 @@ internal sealed class FrameBender(Committee committee, AckForge forge)
             : (standing with { Originals = [.. standing.Originals.Skip(1)] }, "withholds an original"),
         RecallFrame => (new RecallFrame(default), "recalls nothing"),
         EvidenceFrame evidence when !evidence.Proof.IsEmpty => (new EvidenceFrame(SmallLies.Flipped(evidence.Proof, ref lot)), "shows bent evidence"),
+        PurgeFrame purge => lot.Below(2) == 0
+            ? (purge with { Counter = lot.Of([0UL, purge.Counter ^ 1, Sequence.MaxValue]) }, "names another purge")
+            : (purge with { Question = purge.Question ^ 1 }, "answers another question"),
+        DirectoryFrame directory => directory.Message.IsEmpty
+            ? (directory with { Digest = SmallLies.Bent(directory.Digest) }, "announces another directory")
+            : (directory with { Message = SmallLies.Flipped(directory.Message, ref lot) }, "bends its confirmation"),
         EndFrame => (new EndFrame((EndReason)lot.Below(9), "lie"), "ends for another reason"),
         _ => null,
     };

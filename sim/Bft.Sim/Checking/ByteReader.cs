@@ -11,6 +11,8 @@ internal ref struct ByteReader(ReadOnlySpan<byte> bytes)
 
     public readonly bool IsBroken => _isBroken;
 
+    public readonly int Left => _rest.Length;
+
     /// <summary>Every field fitted, and nothing follows.</summary>
     public readonly bool IsWhole => !_isBroken && _rest.IsEmpty;
 

@@ -252,6 +252,41 @@ internal abstract class Checker
     {
     }
 
+    /// <summary>A correct witness or admin has evaluated the directory.</summary>
+    public virtual void OnRules(int party, AppliedRules applied)
+    {
+    }
+
+    /// <summary>A correct admin begins to ask for the counter of a purge.</summary>
+    public virtual void OnPurgeBegun(int admin, Topic topic)
+    {
+    }
+
+    /// <summary>The command of a correct admin has returned.</summary>
+    public virtual void OnChangeComplete(int admin, Slot change)
+    {
+    }
+
+    /// <summary>The operators begin to remove an admin's key from cluster.yaml.</summary>
+    public virtual void OnAdminRemoved(int admin)
+    {
+    }
+
+    /// <summary>A tenant has signed a batch, and has not sent it yet.</summary>
+    public virtual void OnTenantSigned(int tenant, VerifiedBatch batch)
+    {
+    }
+
+    /// <summary>A correct receiver believes a purge, and takes these streams for gone.</summary>
+    public virtual void OnPurgeLearned(int receiver, ulong counter, IReadOnlyList<StreamId> gone)
+    {
+    }
+
+    /// <summary>A correct receiver's cursor has made a purge durable.</summary>
+    public virtual void OnPurgeSaved(int party, Topic topic, ulong counter)
+    {
+    }
+
     /// <summary>All that this checker waits for after the chaos has happened.</summary>
     public virtual bool IsSettled => true;
 
@@ -328,6 +363,24 @@ internal abstract class RunFacts
     public OwnVerifier Verify => field ??= new OwnVerifier(this);
 
     public virtual AccessRules Access { get; } = new();
+
+    public ChangeLedger Changes => field ??= new ChangeLedger(this);
+
+    public PurgeLedger Purges => field ??= new PurgeLedger(this);
+
+    /// <summary>The organisations with all admins that they ever have.</summary>
+    public virtual IReadOnlyList<Configuration.Organisation> Organisations => [];
+
+    /// <summary>Whether all commands of the correct admins have returned.</summary>
+    public virtual bool AreCommandsDone => true;
+
+    /// <summary>Tells whether only the directory can give a key its rights.</summary>
+    public virtual bool IsTenant(Crypto.PublicKey key) => false;
+
+    public virtual Crypto.PublicKey KeyOfClient(int party) => default;
+
+    /// <summary>Returns the streams in which a receiver's durable cursor has a position.</summary>
+    public virtual IEnumerable<StreamId> SavedStreamsOf(int receiver) => [];
 
     /// <summary>What this run's messages say, read once for all checkers.</summary>
     public Sightings Sightings => field ??= new Sightings(this);

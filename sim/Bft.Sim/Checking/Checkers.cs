@@ -35,6 +35,9 @@ internal static class Checkers
         new FairVote(),
         new Completeness(),
         new OneOwner(),
+        new SameRules(),
+        new Revocation(),
+        new StaysPurged(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

@@ -127,7 +127,7 @@ internal sealed class Durability : Checker
             Fail($"{NameOf(from)} sent {batch.Batch} before its journal held it (P2).", from);
         }
 
-        if (seen.IsEmpty || !Facts.IsWitness(from))
+        if (seen.IsEmpty || !Facts.IsWitness(from) || Facts.Sightings.IsEcho(from, to, frame))
         {
             return;
         }
@@ -161,7 +161,8 @@ internal sealed class Durability : Checker
     {
         foreach (((int witness, StreamId stream), Sequence shown) in _shownTips)
         {
-            if (witness == party && Facts.IsCorrect(party) && (Facts.StoredTip(party, stream) is not { } tip || tip.Sequence < shown))
+            if (witness == party && Facts.IsCorrect(party) && !Facts.Purges.IsPurgedAt(party, stream)
+                && (Facts.StoredTip(party, stream) is not { } tip || tip.Sequence < shown))
             {
                 Fail($"{NameOf(party)} came back without slot {shown} of {stream}, which it had shown as stored.", party);
             }
@@ -241,7 +242,8 @@ internal sealed class Durability : Checker
 
     private void CheckAcksRemembered(int witness, string when)
     {
-        if (LogOf(witness).SureAcks.Where(batch => !Facts.RemembersAck(witness, batch)).Order(BySlot).Cast<BatchRef?>().FirstOrDefault() is { } forgotten)
+        if (LogOf(witness).SureAcks.Where(batch => !Facts.RemembersAck(witness, batch) && !Facts.Purges.IsPurgedAt(witness, batch.Stream))
+            .Order(BySlot).Cast<BatchRef?>().FirstOrDefault() is { } forgotten)
         {
             Fail($"{NameOf(witness)} {when} without its ack of {forgotten}, which was durable (W1, W9, W11).", witness);
         }
@@ -278,7 +280,7 @@ internal sealed class Durability : Checker
 
     private void CheckKept(int witness, StreamId stream, SortedDictionary<ulong, Promised> promised)
     {
-        if (Highest(promised) is not { } highest)
+        if (Highest(promised) is not { } highest || Facts.Purges.IsPurgedAt(witness, stream))
         {
             return;
         }
@@ -302,7 +304,8 @@ internal sealed class Durability : Checker
     /// <summary>E6: a reserved original reveals no ack, so it may be shown at once.</summary>
     private static bool IsBodiless(IFrame frame) => frame is BatchFrame { Batch.Body.IsEmpty: true };
 
-    private bool LacksTip(int witness, StreamId stream, ulong highest) => Facts.StoredTip(witness, stream) is not { } tip || tip.Sequence.Value < highest;
+    private bool LacksTip(int witness, StreamId stream, ulong highest) =>
+        !Facts.Purges.IsPurgedAt(witness, stream) && (Facts.StoredTip(witness, stream) is not { } tip || tip.Sequence.Value < highest);
 
     private void Promise(BatchRef batch, int by)
     {

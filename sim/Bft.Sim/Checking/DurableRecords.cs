@@ -77,13 +77,13 @@ internal sealed class DurableRecords(RunFacts facts)
         WitnessRecord[] remembered = [.. contents.Role.Memory.Remembered()];
         foreach ((ulong mark, WitnessRecord record) in _durable)
         {
-            if (Missing(record, contents, remembered) is { } what)
+            if (Missing(record, contents, remembered) is { } what && !(StreamOf(record) is { } id && IsPurged(id, contents)))
             {
                 return $"lacks {what}, which commit {mark} made durable";
             }
         }
 
-        foreach ((StreamId stream, Sequence floor) in _shownFloors)
+        foreach ((StreamId stream, Sequence floor) in _shownFloors.Where(shown => !IsPurged(shown.Key, contents)))
         {
             if (!contents.Store.TryFind(stream, out StreamLog? log) || log.Floor < floor)
             {
@@ -94,6 +94,23 @@ internal sealed class DurableRecords(RunFacts facts)
         return null;
     }
 
+    private static StreamId? StreamOf(WitnessRecord record) => record switch
+    {
+        BatchRecord batch => batch.Batch.Reference.Stream,
+        CertificateRecord tip => tip.Certificate.Batch.Stream,
+        JumpRecord jump => jump.Certificate.Batch.Stream,
+        RetiredRecord retired => retired.Header.Id,
+        AckRecord ack => ack.Statement.Reference.Stream,
+        KeptRecord kept => kept.Batch.Stream,
+        SetAsideRecord aside => aside.Tip.Stream,
+        ReservedRecord reserved => reserved.Original.Reference.Stream,
+        _ => null,
+    };
+
+    /// <summary>X2: a stream may be missing if the replay has restored a purge in its place.</summary>
+    private bool IsPurged(StreamId stream, WitnessContents contents) =>
+        facts.Purges.IsPurged(stream) && facts.Purges.Covers(stream, contents.Role.Purged.CounterOf);
+
     private string? Missing(WitnessRecord record, WitnessContents contents, WitnessRecord[] remembered) => record switch
     {
         BatchRecord { Batch.Reference: var batch, AckBase: { } from } when !HasAck(contents, batch, from) =>
@@ -103,6 +120,8 @@ internal sealed class DurableRecords(RunFacts facts)
         EvidenceRecord { Evidence: var evidence }
             when contents.Role.Evidence.All(kept => kept.Offender != evidence.Offender) =>
             $"the evidence {evidence}",
+        PurgeRecord purge when purge.Marks.Any(one => contents.Role.Purged.CounterOf(one.Topic) < one.Counter) =>
+            "a purge (X2)",
         RunRecord { Run: var run } when remembered.OfType<RunRecord>().All(kept => kept.Run != run) => $"its run {run}",
         PeerRootRecord { Bundle.Root: var root }
             when facts.HasSameKey(root.Witness.Value, root.Epoch.Value, contents.Epoch)

@@ -174,7 +174,7 @@ internal sealed class FreshAcks : Checker
                 Fail($"{NameOf(party)} came back and forgot that the publisher of {stream} is proven faulty (W10).", party);
             }
 
-            if (memory.IsRetired(stream) && !Facts.KnowsRetired(party, header))
+            if (memory.IsRetired(stream) && !Facts.KnowsRetired(party, header) && !Facts.Purges.IsPurgedAt(party, stream))
             {
                 Fail($"{NameOf(party)} came back and forgot that {stream} is retired (W11).", party);
             }
@@ -247,7 +247,8 @@ internal sealed class FreshAcks : Checker
         memory.Note(new Fact(FactKind.Acked, reference.Stream));
         memory.Headers.TryAdd(reference.Stream, header);
         int live = memory.Headers.Count(known => known.Value.Publisher == header.Publisher && known.Value.Topic == header.Topic
-            && memory.Has(new Fact(FactKind.Acked, known.Key)) && !memory.IsRetired(known.Key));
+            && memory.Has(new Fact(FactKind.Acked, known.Key)) && !memory.IsRetired(known.Key)
+            && !Facts.Purges.IsPurgedAt(witness, known.Key));
         if (Facts.IsCorrect(witness) && live > Facts.Plan.LiveIncarnations)
         {
             Fail($"{NameOf(witness)} acks in {live} incarnations of one publisher and topic; {Facts.Plan.LiveIncarnations} are the most (W11).", witness);
@@ -255,7 +256,8 @@ internal sealed class FreshAcks : Checker
 
         StreamMemory stream = memory.StreamOf(reference.Stream);
         stream.LastAck = (reference.Sequence.Value, Facts.Now);
-        if (batch.Statement.Ancestor is { Kind: AncestorKind.Link } link)
+        if (batch.Statement.Ancestor is { Kind: AncestorKind.Link } link
+            && !Facts.Purges.IsLinkPurgedAt(witness, Facts.Sightings.Statement(batch.Statement.Bytes.Span)!))
         {
             memory.Linked.Add((reference, new StreamHeader(header.Cluster, header.Publisher, header.Topic, link.Incarnation).Id, link));
         }
@@ -283,7 +285,8 @@ internal sealed class FreshAcks : Checker
         bool isLive = memory.Has(new Fact(FactKind.Acked, header.Id)) && !memory.IsRetired(header.Id);
         bool isBelowMark = memory.Headers.Values.Any(other => (other.Publisher, other.Topic) == (header.Publisher, header.Topic)
             && other.Incarnation >= header.Incarnation && memory.Has(new Fact(FactKind.Retired, other.Id)));
-        if (!IsSetAside(witness, header.Id) && (isLive || !isBelowMark || MayBeCertified(witness, batch.Reference)))
+        if (!IsSetAside(witness, header.Id) && !Facts.Purges.IsPurgedAt(witness, header.Id)
+            && (isLive || !isBelowMark || MayBeCertified(witness, batch.Reference)))
         {
             Fail($"{NameOf(witness)} refuses {batch.Reference} as retired without a reason of its own (W11).", witness);
         }

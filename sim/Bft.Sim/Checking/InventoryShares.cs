@@ -39,7 +39,8 @@ internal sealed class InventoryShares : Checker
         // A key that no cluster.yaml lists has no party.
         PublicKey key = original.Statement.Header.Publisher;
         int publisher = Facts.PartyOf(key);
-        bool isListed = publisher >= 0 && Facts.Access.MayPublish(witness, publisher, original.Statement.Header.Topic);
+        bool isListed = publisher >= 0 && Facts.Access.MayPublish(witness, publisher, original.Statement.Header.Topic)
+            && !Facts.Changes.Refuses(witness, original.Statement.Header);
         Share share = new(witness, _runs.GetValueOrDefault(witness), Facts.EpochOf(witness), _taken.Peer, isListed ? publisher : -1);
         int most = Facts.Plan.UncertifiedSlotsMax * (isListed ? Facts.MembersOf(share.Epoch - 1)!.Count : 1);
         int given = _given[share] = _given.GetValueOrDefault(share) + 1;

@@ -81,7 +81,7 @@ internal sealed class Order : Checker
 
     public override void OnBroadcast(int publisher, VerifiedBatch batch)
     {
-        if (batch.Sequence.IsFirst && _ownTips.TryGetValue(publisher, out BatchRef own))
+        if (batch.Sequence.IsFirst && _ownTips.TryGetValue(publisher, out BatchRef own) && !Facts.Purges.IsPurged(own.Stream))
         {
             if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span)?.Link is not { } target
                 || target.Stream != own.Stream || target.Sequence < own.Sequence)
@@ -124,7 +124,8 @@ internal sealed class Order : Checker
             Fail($"{NameOf(receiver)} delivered {batch}, which does not follow what it delivered before (R1).", receiver);
         }
 
-        if (statement?.Link is { } link && Of(receiver, link.Stream).High <= link.Sequence.Value)
+        if (statement?.Link is { } link && Of(receiver, link.Stream).High <= link.Sequence.Value
+            && !Facts.Purges.IsLinkPurgedAt(receiver, statement))
         {
             Fail($"{NameOf(receiver)} delivered {batch} before the target of its link, {link}.", receiver);
         }
@@ -144,7 +145,7 @@ internal sealed class Order : Checker
         foreach (IGrouping<UInt128, (UInt128 Incarnation, int Witness, Sequence Tip)> run in (_known.GetValueOrDefault(publisher) ?? []).GroupBy(known => known.Incarnation).OrderByDescending(run => run.Key))
         {
             Sequence[] tips = [.. run.Where(known => Facts.IsCorrect(known.Witness) && members.Contains(known.Witness)).Select(known => known.Tip).OrderDescending()];
-            if (tips.Length > faulty)
+            if (tips.Length > faulty && !Facts.Purges.IsPurged(_stored[Facts.IdentityOf(publisher)][run.Key].Stream))
             {
                 return (run.Key, tips[faulty]);
             }

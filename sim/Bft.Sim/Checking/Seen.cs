@@ -12,6 +12,9 @@ internal sealed record SeenStatement(BatchRef Batch, PublicKey Publisher, Topic 
     /// <summary>What a linked incarnation follows.</summary>
     public Slot? Link { get; init; }
 
+    /// <summary>The incarnation counter of the link's target.</summary>
+    public ulong LinkCounter { get; init; }
+
     /// <summary>The publisher's run, as one number.</summary>
     public required UInt128 Incarnation { get; init; }
 

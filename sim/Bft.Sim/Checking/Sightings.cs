@@ -13,6 +13,8 @@ internal sealed class Sightings(RunFacts facts)
     private readonly Dictionary<ulong, SeenCertificate?> _certificates = [];
     private readonly Dictionary<ulong, SeenStatement?> _statementsByBytes = [];
     private readonly Dictionary<Digest, SeenStatement> _statements = [];
+    private readonly Dictionary<StreamId, SeenStatement> _streams = [];
+    private readonly HashSet<(int From, int Certificate)> _handedOver = []; // by faulty clients
     private readonly HashSet<SeenRoot> _shown = [];
     private (IFrame? Frame, int From) _last;
     private SeenFrame _lastSeen = SeenFrame.Empty;
@@ -23,6 +25,14 @@ internal sealed class Sightings(RunFacts facts)
 
     /// <summary>A root that its own witness showed to somebody.</summary>
     public bool IsShown(in SeenRoot root) => _shown.Contains(root);
+
+    /// <summary>Returns some statement of a stream, which shows its topic and incarnation.</summary>
+    public SeenStatement? AnyOf(StreamId stream) => _streams.GetValueOrDefault(stream);
+
+    /// <summary>R5: a client that may not read a topic gets its own bytes back, unverified, for a slot that is stored.</summary>
+    public bool IsEcho(int witness, int client, IFrame frame) => _handedOver.Count > 0 && frame is TipFrame tip
+        && Certificate(tip.Certificate.Span) is { } seen && _handedOver.Contains((client, seen.Id))
+        && facts.StoredTip(witness, seen.Batch.Stream)?.Sequence >= seen.Batch.Sequence;
 
     public SeenStatement? Find(Digest digest) => _statements.GetValueOrDefault(digest);
 
@@ -44,6 +54,11 @@ internal sealed class Sightings(RunFacts facts)
 
         foreach (SeenCertificate certificate in seen.Certificates)
         {
+            if (frame is CertifiedFrame && facts.Plan.AdminCommands > 0 && !facts.IsWitness(from) && !facts.IsCorrect(from))
+            {
+                _handedOver.Add((from, certificate.Id));
+            }
+
             // A witness's own ack may leave for the first time inside a certificate.
             foreach (SeenAck ack in certificate.Acks)
             {
@@ -83,6 +98,7 @@ internal sealed class Sightings(RunFacts facts)
             if (seen is not null)
             {
                 _statements.TryAdd(seen.Batch.Digest, seen);
+                _streams.TryAdd(seen.Batch.Stream, seen);
             }
         }
 

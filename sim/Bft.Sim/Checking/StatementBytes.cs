@@ -42,6 +42,7 @@ internal static class StatementBytes
             Previous = follows == 1 && sequence > 0 ? new BatchRef(stream, new Sequence(sequence - 1), ancestor) : null,
             Link = follows == 2 ? new Slot(StreamOf(cluster, publisher, topic, linked), new Sequence(linkedAt)) : null,
             Incarnation = NumberOf(incarnation),
+            LinkCounter = (ulong)(NumberOf(linked) >> 64),
             IsPossibleRepeat = encoding >= 0x80,
             Cluster = new ClusterId(new Digest(cluster)),
             HasLegalAncestor =

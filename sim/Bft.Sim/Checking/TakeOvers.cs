@@ -32,7 +32,7 @@ internal sealed class TakeOvers : Checker
 
     public override void OnSent(int from, int to, IFrame frame, int bytes)
     {
-        if (!IsOn || !Facts.IsWitness(from) || !Facts.IsCorrect(from))
+        if (!IsOn || !Facts.IsWitness(from) || !Facts.IsCorrect(from) || Facts.Sightings.IsEcho(from, to, frame))
         {
             return;
         }
@@ -144,7 +144,7 @@ internal sealed class TakeOvers : Checker
         BatchRef[] tips = _tipsAtLeaving.GetValueOrDefault(witness) ?? [.. _tips.GetValueOrDefault(witness)?.Values.AsEnumerable() ?? []];
         foreach (BatchRef tip in Facts.IsReliable(witness) ? tips : [])
         {
-            int holders = members.Members.Count(member => !Facts.IsCorrect(member)
+            int holders = members.Members.Count(member => !Facts.IsCorrect(member) || Facts.Purges.WasPurgedAt(member, tip.Stream)
                 || (Facts.StoredTip(member, tip.Stream) ?? _tips.GetValueOrDefault(member)?.GetValueOrDefault(tip.Stream))?.Sequence >= tip.Sequence);
 #if PLANTED
             holders = Crypto.Planted.Is("canary-take-over") ? 0 : holders;
@@ -170,7 +170,8 @@ internal sealed class TakeOvers : Checker
     }
 
     private bool IsLacking((int Witness, BatchRef Batch) shown) =>
-        Facts.IsInCore(shown.Witness) && !(Facts.StoredTip(shown.Witness, shown.Batch.Stream)?.Sequence >= shown.Batch.Sequence);
+        Facts.IsInCore(shown.Witness) && !Facts.Purges.IsPurgedAt(shown.Witness, shown.Batch.Stream)
+            && !(Facts.StoredTip(shown.Witness, shown.Batch.Stream)?.Sequence >= shown.Batch.Sequence);
 
     private bool IsStolen(VerifiedCertificate certificate) => certificate.Certificate.Entries.Any(entry => Facts.IsStolen(entry.Run.Value));
 
@@ -219,7 +220,7 @@ internal sealed class TakeOvers : Checker
         {
             bool isHere = role.Find(batch.Stream) is { } stream
                 && ((stream.SetAside ?? stream.RecordedTip)?.Sequence >= batch.Sequence || stream.IsKept(batch) || stream.IsReserved(batch));
-            if (!isHere && MayBeCertified((then, batch)))
+            if (!isHere && !Facts.Purges.IsPurgedAt(witness, batch.Stream) && MayBeCertified((then, batch)))
             {
                 Fail($"{NameOf(witness)} {what} in epoch {epoch} without {batch}, which epoch {then} may have certified (E6).", witness);
                 return;

@@ -105,7 +105,8 @@ internal sealed class Totality : Checker
         for (int receiver = 0; receiver < Facts.Parties.Count; receiver++)
         {
             if (Facts.IsReceiver(receiver) && Facts.IsInCore(receiver) && Facts.TopicOf(receiver) == topic
-                && !_done.Contains((receiver, slot)) && !_skipped.Contains(receiver, slot))
+                && !_done.Contains((receiver, slot)) && !_skipped.Contains(receiver, slot)
+                    && !Facts.Purges.IsPurgedAt(receiver, slot.Stream))
             {
                 return receiver;
             }

@@ -100,6 +100,10 @@ internal sealed class Validity : Checker
             {
                 Excuse("lost with the journal");
             }
+            else if (Facts.Purges.IsPurged(broadcast.Batch.Stream))
+            {
+                Excuse("purged");
+            }
             else if (!IsDelivered(broadcast))
             {
                 return;
@@ -119,7 +123,8 @@ internal sealed class Validity : Checker
     }
 
     private bool IsDue(Broadcast broadcast) => broadcast.IsCommitted && !broadcast.IsLost
-        && Facts.IsCorrect(broadcast.Publisher) && (broadcast.IsCovered || Facts.IsInCore(broadcast.Publisher));
+        && Facts.IsCorrect(broadcast.Publisher) && (broadcast.IsCovered || Facts.IsInCore(broadcast.Publisher))
+        && !Facts.Purges.IsPurged(broadcast.Batch.Stream);
 
     /// <summary>A receiver that should have delivered it, has not, and did not skip it; −1 when there is none.</summary>
     private int FirstLacking(Broadcast broadcast)

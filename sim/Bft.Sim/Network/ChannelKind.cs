@@ -19,4 +19,7 @@ internal enum ChannelKind
 
     /// <summary>A query for topics or streams (R9).</summary>
     Listing,
+
+    /// <summary>An admin's question about the directory (D6, X1).</summary>
+    Directory,
 }

@@ -28,6 +28,9 @@ internal sealed class FrameText(ClusterId cluster)
         StartFrame start => start.WithBodies ? "subscribe" : "subscribe tips",
         EndFrame end => $"end {end.Reason}",
         CommitteeFrame committee => committee.TryParse(cluster, out CommitteeMessage? message) ? Of(message) : "committee ?",
+        PurgeFrame { Question: 0 } purge => $"purge {purge.Topic} up to {purge.Counter}",
+        PurgeFrame purge => $"unknown #{purge.Question} at {purge.Counter}: {string.Join(' ', purge.Streams.Select(Short))}",
+        DirectoryFrame directory => $"directory {directory.Digest.ToString()[..4]}",
         HeartbeatFrame => "heartbeat",
         _ => frame.GetType().Name.Replace("Frame", "", StringComparison.Ordinal).ToLowerInvariant(),
     };

@@ -34,6 +34,8 @@ public enum ChoiceStream
 
     ObjectStore,
     Mixture,
+
+    Directory,
 }
 
 /// <summary>One choice of a run. An entity is a party, a link, or whatever the stream counts by.</summary>

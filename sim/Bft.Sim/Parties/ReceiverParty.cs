@@ -21,6 +21,8 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private readonly Dictionary<(int Witness, SubscriptionChannel Channel), Connection> _calls = [];
     private readonly Queue<(Connection Connection, byte[]? Bytes)> _unread = new(); // null: there it ends
     private readonly SortedDictionary<int, Connection> _handOvers = [];
+    private readonly SortedSet<long> _untaken = []; // the deliveries, by the time at which each is taken
+    private readonly Queue<(long After, Purge Purge)> _purges = new();
     private ReceiverDriver _driver = null!;
     private Committee _known = cluster.Committee;
     private ReceiverValidator _validator = null!;
@@ -33,6 +35,8 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     public Topic Topic { get; } = topic;
 
     public ReceiverDriver Driver => _driver;
+
+    public IEnumerable<StreamId> SavedStreams => _cursor?.Cursor.Positions.Keys ?? [];
 
     /// <summary>Tells whether answers to a witness's requests (R5) go out on this call.</summary>
     public bool HandsOverOn(Connection call) => call.IsOpen && _handOvers.ContainsValue(call);
@@ -63,11 +67,14 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     {
         _calls.Clear();
         _unread.Clear();
+        _untaken.Clear();
+        _purges.Clear();
         _handOvers.Clear();
     }
 
     protected override void OnTick()
     {
+        ForgetPurged();
         ReportInput();
         _driver.OnTick(SteadyMs);
         ReportHandled();
@@ -240,13 +247,23 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             _takeAt += nap.Between(500, 9_000) * 1_000_000L;
         }
 
+        long takeAt = _takeAt;
+        _untaken.Add(takeAt);
         After(_takeAt - Cluster.Simulation.Now, () =>
         {
+            _untaken.Remove(takeAt);
             _cursor.Commit(stream, position);
             Cluster.Checks.ForEach(check => check.OnCommitted(Id, stream, position.Next));
             _driver.OnTaken(cost);
             Read();
         });
+    }
+
+    void IReceiverOutputs.Purged(Purge purge)
+    {
+        Cluster.Simulation.Note(TraceKind.Note, Id, $"purged up to {purge.Counter}: {string.Join(' ', purge.Streams.Select(FrameText.Short))}");
+        Cluster.ChecksOf(this).ForEach(check => check.OnPurgeLearned(Id, purge.Counter, purge.Streams));
+        _purges.Enqueue((_takeAt, purge));
     }
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence)
@@ -286,6 +303,16 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
 
         Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, $"{notice}"));
+    }
+
+    /// <summary>As in a subscription, the cursor learns of a purge after the batches that were delivered before it.</summary>
+    private void ForgetPurged()
+    {
+        while (_purges.TryPeek(out (long After, Purge Purge) next) && (_untaken.Count == 0 || _untaken.Min > next.After))
+        {
+            _cursor.Forget(_purges.Dequeue().Purge);
+            Cluster.ChecksOf(this).ForEach(check => check.OnPurgeSaved(Id, Topic, next.Purge.Counter));
+        }
     }
 
     private void Decode(VerifiedBatch batch)

@@ -68,6 +68,7 @@ internal partial class WitnessParty
     private void Use(Committee committee)
     {
         _file = Cluster.Plan.Changes == 0 ? null : ClusterSetup.FileIn(Cluster.Files[Index.Value], committee, Cluster.Schedule);
+        ReloadOrganisations();
         _peerSet = PeerRules.PeersOf(File, Index, File.StandingOf(Index)).Aggregate(WitnessSet.Empty, (set, peer) => set.With(peer));
     }
 

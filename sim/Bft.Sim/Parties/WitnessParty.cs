@@ -100,7 +100,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         };
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
         return WitnessJournal.Open(
-            disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store, _ => retention);
+            disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
+            topic => topic == Configuration.ClusterDirectory.Topic ? RetentionPolicy.KeepAll : retention);
     }
 
     protected override void OnStart()
@@ -111,6 +112,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _role = NewRole();
         WitnessJournal journal = Replay(Disk, new WitnessContents(_role, _store));
         _journal = journal.Journal;
+        _directory = null;
         Use(_role.Committee);
         Tiering = _journal.Tier is { } tier ? new WitnessTiering(Cluster, this, tier, _store) : null;
         _scrub = Cluster.Plan.StoreRotPpm > 0 ? new StoreScrub(Disk, journal.Journal, _store) : null;
@@ -127,9 +129,11 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
         (Damages, IsDiskLost) = (0, false);
 
+        StartDirectory(journal);
         _driver = new WitnessDriver(_role, journal, _store, this)
         {
             Decided = _testimony.OnDecided,
+            Directory = DirectoryLiar?.KeepsAll == true ? null : _keeper,
             Mended = _testimony.OnMended,
             Performed = commit =>
             {
@@ -168,6 +172,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     protected override void OnTick()
     {
         _testimony.OnClock();
+        ReloadOrganisations();
         ReportInput();
         _driver.Tick(ClockMs);
         ReportHandled();
@@ -190,6 +195,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _listings?.OnTick();
         _fetches.OnTick();
         Liar?.OnTick(OpenCalls);
+        DirectoryLiar?.OnTick(OpenCalls);
         SealSoon();
     }
 
@@ -203,6 +209,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     (frame, _) => Send(connection, IsByzantine ? (_releaseLiar ??= new(Cluster, Id)).Bend(frame) : frame))
                 {
                     Call = new(_users, Cluster.KeyOf(connection.Client)),
+                    Present = () => File,
+                    Directory = _keeper,
                 };
                 _publishers.Add(connection);
                 break;
@@ -264,12 +272,23 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     Cluster.Network.Send(connection, this, lie);
                 }
 
+                if (request is PurgeFrame question && DirectoryLiar is { } denier)
+                {
+                    Send(connection, denier.Answer(question));
+                    break;
+                }
+
                 ReportInput(connection, request);
                 Take(connection, ((PublishValidator)connection.ServerState!).Take(request));
                 ReportHandled();
                 break;
             case ChannelKind.Exchange:
                 IExchangeRequest told = FrameCodec.Decode<IExchangeRequest>(message);
+                if (told is PurgeFrame && DirectoryLiar?.KeepsAll == true)
+                {
+                    break;
+                }
+
                 _testimony.Probes.IsTold = told is EvidenceFrame;
                 if (told is RecallFrame recall)
                 {
@@ -304,6 +323,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 break;
             case ChannelKind.Bodies or ChannelKind.Tips:
                 _readers.Begin(connection, FrameCodec.Decode<ISubscribeRequest>(message));
+                break;
+            case ChannelKind.Directory:
+                Answer(connection, (DirectoryFrame)FrameCodec.Decode<IStatusRequest>(message));
                 break;
             case ChannelKind.Listing:
                 _listings!.Answer(connection, FrameCodec.Decode<IListRequest>(message));
@@ -407,7 +429,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             Cluster.Simulation.Probe("retention cut", Id);
         }
 
-        if (Cluster.Plan.TrespassPpm > 0 && connection.Client is not WitnessParty)
+        if ((Cluster.Plan.TrespassPpm > 0 || connection.Client is Tenant) && connection.Client is not WitnessParty)
         {
             Cluster.ChecksOf(this).ForEach(check => check.OnServed(Id, connection.Client.Identity, connection.Kind, frame));
         }
@@ -491,7 +513,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             Send(connection, new FetchedFrame(padded.Stream, padded.From));
         }
         else if (request is FetchFrame fetch
-            && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index).TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
+            && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index) { Present = () => File }
+                .TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
         {
             try
             {

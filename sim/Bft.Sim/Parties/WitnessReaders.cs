@@ -77,6 +77,12 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
                 return;
             }
 
+            if (feed.IsOver)
+            {
+                Finish(connection, state);
+                return;
+            }
+
             if (!served)
             {
                 return;
@@ -119,6 +125,11 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
     private void End(Connection connection, Reader state, EndFrame end)
     {
         send(connection, end);
+        Finish(connection, state);
+    }
+
+    private void Finish(Connection connection, Reader state)
+    {
         _readers.Remove(connection);
         state.Feed = null;
         cluster.Network.Finish(connection);

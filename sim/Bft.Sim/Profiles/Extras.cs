@@ -8,6 +8,20 @@ internal static class Extras
     public static RunPlan All(PlanLot lot, RunPlan plan) =>
         Storage(lot, Lasting(lot, Attacks(lot, Settings(lot, plan))));
 
+    public static RunPlan Replicas(PlanLot lot, RunPlan plan)
+    {
+        // W11: a key may have as many live incarnations as open calls.
+        int replicas = lot.Of(Knob.Replicas, 1, 2, 3, 3, 4);
+        return plan with { Replicas = replicas, LiveIncarnations = Math.Max(plan.LiveIncarnations, replicas) };
+    }
+
+    /// <summary>The auditor's checker knows nothing of purges, so a run has one or the other.</summary>
+    public static RunPlan Directory(PlanLot lot, RunPlan plan) => plan with
+    {
+        AdminCommands = lot.Of(Knob.AdminCommands, 2, 3, 4, 6),
+        HasPurges = plan.AuditEveryMilliseconds == 0 && lot.Sometimes(Knob.PurgesAreOn, 5, 6),
+    };
+
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.

@@ -121,6 +121,8 @@ internal static class PlanKeys
         new("HasRealTimeouts", 0, 1, 0, "true: the product's default timeouts, which assume a tick of 20 ms; false: shorter ones"),
         new("LocalBytes", 0, int.MaxValue, 0, "bytes of segments that stay on a witness's disk; 0 uses no object store"),
         new("ObjectFaultPpm", 0, Million, 0, "ppm of requests to an object store that fail, arrive late or store other bytes"),
+        new("AdminCommands", 0, 32, 0, "commands of each admin of the directory; with 0 the cluster has no organisations"),
+        new("HasPurges", 0, 1, 0, "true: the admins also purge topics"),
         new("Changes", 0, 8, 0, "changes of committee, which add, remove and replace witnesses and keys"),
         new("Joiners", 0, 12, 0, "further witnesses, which the changes may add"),
         new("ReplacedPerChange", 0, 7, 0, "members that each change replaces; with 0 the seed decides what a change does"),
@@ -137,6 +139,7 @@ internal static class PlanKeys
             : plan.Byzantine.Count > plan.Witnesses ? $"{Byzantine} names {plan.Byzantine.Count} of {plan.Witnesses} witnesses"
             : plan.HasSmallLimits && (plan.MessagesPerBatch > plan.MessageCountMax || plan.PayloadBytes > 2_000)
             ? "hasSmallLimits allows at most 16 for messagesPerBatch and 2000 for payloadBytes"
+        : plan.HasPurges && plan.AuditEveryMilliseconds > 0 ? "hasPurges needs 0 for auditEveryMilliseconds"
         : plan.Changes > 0 && plan.Byzantine.Count > plan.FaultyMax ? $"with changes, {Byzantine} names at most f witnesses"
         : plan.DelayMinMicroseconds > plan.DelayMaxMicroseconds ? "delayMinMicroseconds is above delayMaxMicroseconds"
             : null;

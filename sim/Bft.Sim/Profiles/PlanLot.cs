@@ -128,6 +128,11 @@ internal enum Knob
     SilentBesideHolder,
     Replicas = 900,
     ReplicaSetting,
+    DirectoryIsOn = 1030,
+    ReplicasAreOn,
+    DirectorySetting,
+    AdminCommands,
+    PurgesAreOn,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

@@ -12,6 +12,8 @@ internal static class Profiles
 
     public const string Releases = "releases";
 
+    public const string Directory = "directory";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -27,6 +29,7 @@ internal static class Profiles
         ("committee", "a swarm in which the committee changes, with f Byzantine members in each committee"),
         ("committee-storage", "the committee changes while witnesses crash, lose their disks or never come back"),
         (Releases, "short runs of one key without a journal continue each other's streams, under the faults of other profiles"),
+        (Directory, "admins change rights and purge topics, under the faults of other profiles"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
@@ -42,12 +45,39 @@ internal static class Profiles
         if (name == Releases)
         {
             string setting = lot.Of(Knob.ReplicaSetting, "quick", "swarm", "swarm", "storage", "byzantine", "committee");
-            (RunPlan drawn, int replicas) = (Draw(setting, seed), lot.Of(Knob.Replicas, 1, 2, 3, 3, 4));
-
-            // W11: a key may have as many live incarnations as open calls.
-            return drawn with { Replicas = replicas, LiveIncarnations = Math.Max(drawn.LiveIncarnations, replicas) };
+            return Extras.Replicas(lot, DrawFaults(setting, seed));
         }
 
+        if (name is not (Default or Directory))
+        {
+            return DrawFaults(name, seed);
+        }
+
+        RunPlan plan = name == Default ? DrawFaults(name, seed) : DrawSmall(lot, seed);
+        plan = lot.Sometimes(Knob.ReplicasAreOn, 1, 8) ? Extras.Replicas(lot, plan) : plan;
+        return name == Directory || lot.Sometimes(Knob.DirectoryIsOn, 1, 4) ? Extras.Directory(lot, plan) : plan;
+    }
+
+    /// <summary>Few witnesses, no auditor, and enough batches that some come before a purge and some after it.</summary>
+    private static RunPlan DrawSmall(PlanLot lot, ulong seed)
+    {
+        RunPlan plan = DrawFaults(
+            lot.Of(Knob.DirectorySetting, "quick", "swarm", "storage", "tiering", "byzantine", "committee", "committee-storage"),
+            seed);
+        int broadcasts = Math.Max(plan.Broadcasts, 8);
+        return plan with
+        {
+            Witnesses = Math.Min(plan.Witnesses, 7),
+            Byzantine = [.. plan.Byzantine.Take(2)],
+            AuditEveryMilliseconds = 0,
+            Broadcasts = broadcasts,
+            BroadcastEveryMicroseconds = plan.ChaosMilliseconds * 1_000 / broadcasts * plan.Publishers,
+        };
+    }
+
+    private static RunPlan DrawFaults(string name, ulong seed)
+    {
+        PlanLot lot = new(seed);
         RunPlan plan = DrawBasic(name, seed);
         return name switch
         {

@@ -17,6 +17,14 @@ internal static class ProbeNames
         "witness's waiting tips at their limit (R4)",
     ];
 
+    public static IReadOnlyList<string> OfDirectory { get; } =
+    [
+        "admin key removed (D2)",
+        "removed client publishes (D6)",
+        "topic purged (X2)",
+        "receiver forgets a purged stream (X6)",
+    ];
+
     public static IReadOnlyList<string> All { get; } =
     [
         "certified under partition",
@@ -42,6 +50,7 @@ internal static class ProbeNames
         "history given up by a laggard (S3)",
         "stalled fetch abandoned (W8)",
         .. OfShares,
+        .. OfDirectory,
         "segment evicted (S4)",
         "segment brought back (S4)",
         "proposal dropped (E2)",

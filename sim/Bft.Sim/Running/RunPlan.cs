@@ -263,6 +263,12 @@ public sealed record RunPlan
     /// <summary>The mean pause of a client that lists topics and reads them to their end (R8, R9). With 0 there is none.</summary>
     public int AuditEveryMilliseconds { get; init; }
 
+    /// <summary>The commands of each admin of the directory. With 0 the cluster has no organisations.</summary>
+    public int AdminCommands { get; init; }
+
+    /// <summary>The admins also purge topics.</summary>
+    public bool HasPurges { get; init; }
+
     public int AllWitnesses => Witnesses + Joiners;
 
     /// <summary>f: what the protocol tolerates of n. The simulator's own arithmetic, on purpose.</summary>

@@ -59,7 +59,11 @@ internal sealed record AccessRules
             [.. clients.Where(client => !parties.Contains(client.Party)).Select(client => client.Key)];
     }
 
+    /// <summary>No policy of cluster.yaml decides in these topics. <see cref="Revocation"/> checks them.</summary>
+    private static bool IsOfDirectory(Topic topic) => topic == ClusterDirectory.Topic || DirectoryWorld.Topics.Contains(topic);
+
     private bool Admits(int client, Topic topic, bool hasRight) =>
         client >= 0
-            && (!IsStrict || topic == Open || (topic != Closed && topic != Unknown && client != Trespasser && hasRight));
+            && (!IsStrict || topic == Open || IsOfDirectory(topic)
+                || (topic != Closed && topic != Unknown && client != Trespasser && hasRight));
 }

@@ -13,10 +13,11 @@ internal static class ClusterSetup
     /// <param name="plan">The plan.</param>
     /// <param name="keys">The key of each party, the witnesses first.</param>
     /// <param name="access">The topic policies.</param>
+    /// <param name="unlisted">The parties that only the organisations and the directory name.</param>
     /// <returns>Each witness's own cluster.yaml.</returns>
-    public static ClusterFile[] FilesOf(RunPlan plan, IReadOnlyList<PublicKey> keys, AccessRules access)
+    public static ClusterFile[] FilesOf(RunPlan plan, IReadOnlyList<PublicKey> keys, AccessRules access, IEnumerable<int> unlisted)
     {
-        (int Party, PublicKey Key)[] clients = [.. keys.Index().Skip(plan.AllWitnesses)];
+        (int Party, PublicKey Key)[] clients = [.. keys.Index().Skip(plan.AllWitnesses).ExceptBy(unlisted, key => key.Index)];
         ClusterFile common = NewCluster.Create(
             "simulated",
             new byte[32],
@@ -24,7 +25,7 @@ internal static class ClusterSetup
                 .Select(i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}:1"), keys[i], default))],
             [.. clients.Select(client => new ClientEntry($"c{client.Party}", client.Key))],
             LimitsOf(plan));
-        return [.. Enumerable.Range(0, plan.AllWitnesses).Select(witness => plan.TrespassPpm == 0
+        return [.. Enumerable.Range(0, plan.AllWitnesses).Select(witness => plan.TrespassPpm + plan.AdminCommands == 0
             ? common
             : new ClusterFile(
                 common.Genesis, common.Nonce, common.Witnesses, common.Clients, access.PoliciesOf(witness, clients)))];

@@ -42,8 +42,9 @@ internal sealed partial class SimulatedCluster : RunFacts
         int conspirator = plan.AllWitnesses + plan.Publishers + plan.Receivers;
         int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
         int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 2 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0)
-            + (plan.AuditEveryMilliseconds > 0 ? 1 : 0) + Math.Min(1, plan.Replicas);
-        for (int i = 0; i < usual + extras; i++)
+            + (plan.AuditEveryMilliseconds > 0 ? 1 : 0);
+        int[] ofDirectory = [.. Enumerable.Range(usual + extras, plan.AdminCommands > 0 ? DirectoryWorld.Parties : 0)];
+        for (int i = 0; i < usual + extras + ofDirectory.Length + Math.Min(1, plan.Replicas); i++)
         {
             ISigner signer = NewSigner(i);
             _signers.Add(signer);
@@ -57,7 +58,9 @@ internal sealed partial class SimulatedCluster : RunFacts
             WriteOnly = usual + 2,
             Revoked = plan.ByzantinePublishers > 0 ? (0, conspirator) : (-1, -1),
         };
-        Files = ClusterSetup.FilesOf(plan, [.. _signers.Select(signer => signer.PublicKey)], Access);
+        Files = ClusterSetup.FilesOf(plan, [.. _signers.Select(signer => signer.PublicKey)], Access, ofDirectory.Skip(1));
+        Directory = plan.AdminCommands == 0 ? null : new DirectoryWorld(
+            this, [.. ofDirectory.Select(party => _signers[party])], spare => NewSigner((2 * OutsiderNumber) + spare));
         NodeLimits = ClusterSetup.NodeLimitsOf(plan);
         Overheard = new Overheard(Committee.Cluster);
         SubscriptionOptions = SubscriptionOptions.Default with { QueueBytesMax = plan.QueueBytes };
@@ -161,7 +164,7 @@ internal sealed partial class SimulatedCluster : RunFacts
     public ForgersKeys ForgersKeys => field?.Committee == Operators.Newest ? field : field = new ForgersKeys(
         Operators.Newest,
         MembersOf(Operators.Newest.Epoch.Value)!.Quorum,
-        [.. _signers.Where((_, party) => _parties[party].IsByzantine)],
+        [.. _signers.Where((_, party) => _parties[party] is { IsByzantine: true } and not DirectoryParty)],
         NewSigner(OutsiderNumber),
         [.. _signers.Select(signer => signer.PublicKey)]);
 
@@ -305,7 +308,7 @@ internal sealed partial class SimulatedCluster : RunFacts
                 check.OnSent(from.Id, to.Id, frame, bytes);
             }
 
-            if (Plan.ForgeryPpm > 0 || Plan.TrespassPpm > 0)
+            if (Plan.ForgeryPpm > 0 || Plan.TrespassPpm > 0 || Directory is not null)
             {
                 Overheard.OnSent(from, frame);
             }
@@ -521,6 +524,11 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (Plan.AuditEveryMilliseconds > 0)
         {
             Add(new AuditorParty(this, _parties.Count, "A0"), isByzantine: false);
+        }
+
+        foreach (Party party in Directory?.NewParties(_parties.Count) ?? [])
+        {
+            Add(party, isByzantine: true);
         }
 
         for (int i = 0, first = _parties.Count; i < Plan.Replicas; i++)

@@ -25,6 +25,9 @@ internal sealed class Overheard(ClusterId cluster)
     public QuorumCertificate? Certificate(ref Lot lot) =>
         _certificates.Count == 0 ? null : _certificates[^(1 + lot.Below(Math.Min(3, _certificates.Count)))];
 
+    /// <summary>A certificate of any age, or null.</summary>
+    public QuorumCertificate? AnyCertificate(ref Lot lot) => _certificates.Count == 0 ? null : lot.Of(_certificates);
+
     /// <summary>The latest certificate in a stream of this publisher, or null.</summary>
     public QuorumCertificate? CertificateOf(PublicKey publisher) => _certificates.FindLast(certificate =>
         OriginalOf(certificate.Batch) is { } original && Parse(original)?.Header.Publisher == publisher);

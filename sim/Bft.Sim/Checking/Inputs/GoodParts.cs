@@ -73,7 +73,7 @@ internal sealed partial class GoodParts : InputChecker
 #if PLANTED
         hasCounted &= !Crypto.Planted.Is("canary-good-parts");
 #endif
-        if (!hasCounted)
+        if (!hasCounted && !Facts.Purges.WasPurgedAt(input.Party.Id, batch.Stream))
         {
             Fail($"{input.Party.Name} was sent a good {item} {batch} by {input.Sender.Name}, and it did not count ({rule}).",
                 input.Party.Id, input.Sender.Id);

@@ -113,7 +113,9 @@ internal sealed partial class Shares
     private bool IsNext(StreamWitness stream, VerifiedBatch batch) =>
         stream is { ListedIn: not null, IsPublisherProven: false } && stream.CertifiedEnd == stream.StoredEnd
         && batch.Sequence.Value < stream.StoredEnd.Value + (2 * (ulong)Plan.WindowSlots)
-        && Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { Link: null } seen
+        && Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { } seen
+        && (seen.Link is null || Facts.Purges.IsLinkPurgedAt(_input.Party.Id, seen))
+        && !Facts.Changes.Refuses(_input.Party.Id, batch.Statement.Statement.Header)
         && (seen.Previous is not { } previous || previous == (stream.AckedAt(previous.Sequence)?.Reference ?? stream.StoredTip));
 
     /// <summary>W4: a batch displaces only higher slots of its own stream, unless it is the next one there.</summary>

@@ -131,7 +131,8 @@ internal sealed partial class Shares
 
             foreach ((StreamId stream, (BatchRef tip, long dueTick)) in watched.Tips)
             {
-                if (dueTick <= reader.Ticks && watched.Tips.Remove(stream) && !(role.Find(stream)?.TipOf(witness) >= tip.Sequence))
+                if (dueTick <= reader.Ticks && watched.Tips.Remove(stream) && !(role.Find(stream)?.TipOf(witness) >= tip.Sequence)
+                    && !Facts.Purges.IsPurgedAt(receiver.Id, stream))
                 {
                     Fail($"has not counted the tip {tip} of W{index} in its turn (R4)");
                 }

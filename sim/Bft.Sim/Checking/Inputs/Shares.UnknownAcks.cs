@@ -17,7 +17,7 @@ internal sealed partial class Shares
         WitnessRole role = witness.Role;
         SeenBundle? bundle = frame is AcksFrame acks && _input.Call!.Kind == ChannelKind.Exchange ? ValidBundle(witness, acks.Bundle) : null;
         BatchRef[] sent = bundle?.Root.Epoch == Facts.EpochOf(witness.Id)
-            ? [.. bundle.Acks.Select(ack => ack.Batch).Where(batch => role.Find(batch.Stream) is null)]
+            ? [.. bundle.Acks.Select(ack => ack.Batch).Where(batch => role.Find(batch.Stream) is null && !IsDropped(role, batch))]
             : [];
         if (!_unknownAcks.TryGetValue(witness.Id, out (int Sender, BatchRef Batch)[]? before) || before.Length != role.UnknownAckCount)
         {
@@ -73,7 +73,7 @@ internal sealed partial class Shares
             bool isPresent = role.Find(batch.Stream) is not { } stream ? kept.Contains((sender, batch))
                 : role.AckOf(new WitnessIndex(sender), batch.Slot) is not null || stream.IsCovered(batch.Sequence)
                     || batch.Sequence.Value >= 2 * (ulong)Plan.WindowSlots;
-            if (!isPresent)
+            if (!isPresent && !IsDropped(role, batch))
             {
                 Fail($"lost the ack of W{sender} for {batch}, which came before its stream and was within that witness's share (C3)");
             }
@@ -85,6 +85,10 @@ internal sealed partial class Shares
             Fail($"has {count} acks for {batch}, and still takes its stream for unknown (W6)");
         }
     }
+
+    /// <summary>X2: a witness keeps no acks of a purged stream whose id it remembers.</summary>
+    private bool IsDropped(WitnessRole role, BatchRef batch) =>
+        Facts.Purges.IsPurgedAt(_input.Party.Id, batch.Stream) && role.Purged.WasDropped(batch.Stream);
 
     private static (int Sender, BatchRef Batch)[] KeptBy(WitnessRole role) => [.. role.UnknownAcks.Select(ack => (ack.Witness.Value, ack.Batch))];
 }

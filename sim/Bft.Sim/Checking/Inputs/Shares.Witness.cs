@@ -195,6 +195,7 @@ internal sealed partial class Shares
     {
         if (ValidCertificate(witness, frame.Certificate) is not { Batch: var batch }
             || Facts.StoredTip(witness.Id, batch.Stream)?.Sequence >= batch.Sequence
+            || Facts.Purges.IsPurgedAt(witness.Id, batch.Stream)
             || (witness.Store.TryFind(batch.Stream, out StreamLog? log) && log.Header.Publisher == client.Key))
         {
             return;

@@ -1,0 +1,109 @@
+using System.Text;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Sim;
+
+/// <summary>A record of the directory as the checkers read it. Its signature and its proof are valid.</summary>
+internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisation, int Kind, ulong Version, string Name)
+{
+    public const int Client = 1;
+    public const int Topic = 2;
+    public const int Retired = 4;
+    public const int Purge = 5;
+    public const int Removed = 0x80;
+
+    public PublicKey Key { get; init; }
+
+    public string[] Publishers { get; init; } = [];
+
+    public string[] Readers { get; init; } = [];
+
+    /// <summary>The whole record in hexadecimal, which sorts as its bytes do.</summary>
+    public string Bytes { get; init; } = "";
+}
+
+/// <summary>All that was published to the directory, and how far it has come. <see cref="SameRules"/> keeps it current.</summary>
+internal sealed class ChangeLedger(RunFacts facts)
+{
+    private readonly Dictionary<(int Witness, StreamId Stream), Sequence> _ends = [];
+
+    public List<VerifiedBatch> Batches { get; } = [];
+
+    public List<SeenRecord> Records { get; } = [];
+
+    /// <summary>The changes whose commands have returned, with the epoch of their confirmations.</summary>
+    public List<(Slot Slot, int Admin, uint Epoch)> Completed { get; } = [];
+
+    /// <summary>The rules that follow from what each party has read.</summary>
+    public Dictionary<int, OwnRules> Rules { get; } = [];
+
+    public void OnRecorded(int witness, Slot tip) => _ends[(witness, tip.Stream)] = tip.Sequence.Following;
+
+    public bool IsCertified(Slot slot) => Enumerable.Range(0, facts.Plan.AllWitnesses).Any(witness => Has(witness, slot));
+
+    /// <summary>R5: tells whether f + 1 members of some committee store a batch, so that a client can read it.</summary>
+    public bool IsReadable(VerifiedBatch batch) => Enumerable.Range(0, facts.Plan.Changes + 1)
+        .Select(epoch => facts.MembersOf((uint)epoch)!)
+        .Any(all => all.Members.Count(member => facts.StoredTip(member, batch.Reference.Stream)?.Sequence >= batch.Sequence)
+            > all.FaultyMax);
+
+    /// <summary>Tells whether the directory, as a witness has read it, keeps a tenant from publishing.</summary>
+    public bool Refuses(int witness, StreamHeader stream) => facts.IsTenant(stream.Publisher)
+        ? Rules.GetValueOrDefault(witness)?.RightOf(stream.Publisher, stream.Topic).MayPublish != true
+        : stream.Topic.Name == "$bft/directory" && Rules.GetValueOrDefault(witness) is { Organisations.Count: > 0 } rules
+            && !rules.IsAdmin(stream.Publisher);
+
+    public void Add(VerifiedBatch batch, byte[] message)
+    {
+        Batches.Add(batch);
+        PublicKey signer = batch.Statement.Statement.Header.Publisher;
+        if (!facts.Signatures.Verify(signer, message.AsSpan(..^64), new Signature(message.AsSpan(^64))))
+        {
+            return;
+        }
+
+        ByteReader reader = new(message.AsSpan(48));
+        string organisation = ReadName(ref reader);
+        reader.U64();
+        for (int left = reader.U16(); left > 0; left--)
+        {
+            int before = reader.Left;
+            SeenRecord record = new(batch.Reference.Slot, signer, organisation, reader.U8(), reader.U64(), ReadName(ref reader));
+            bool isProven = true;
+            if (record.Kind is SeenRecord.Client or SeenRecord.Retired)
+            {
+                record = record with { Key = new PublicKey(reader.Take(32)) };
+                byte[] name = Encoding.UTF8.GetBytes(record.Name);
+                byte[] agreed = [.. "bft.name\0\0\0\0\0\0\0\u0001"u8, .. message.AsSpan(16, 32), (byte)name.Length, 0, .. name];
+                isProven = facts.Signatures.Verify(record.Key, agreed, reader.Signature());
+            }
+            else if (record.Kind == SeenRecord.Topic)
+            {
+                record = record with { Publishers = ReadNames(ref reader), Readers = ReadNames(ref reader) };
+            }
+
+            reader.Take(record.Kind is SeenRecord.Client or SeenRecord.Topic ? 3 * 8 : 0);
+            if (isProven)
+            {
+                Records.Add(record with { Bytes = Convert.ToHexString(message.AsSpan(^before..^reader.Left)) });
+            }
+        }
+    }
+
+    private static string ReadName(ref ByteReader reader) => Encoding.UTF8.GetString(reader.Take(reader.U16()));
+
+    private static string[] ReadNames(ref ByteReader reader)
+    {
+        string[] names = new string[reader.U16()];
+        for (int i = 0; i < names.Length; i++)
+        {
+            names[i] = ReadName(ref reader);
+        }
+
+        return names;
+    }
+
+    private bool Has(int witness, Slot slot) => _ends.GetValueOrDefault((witness, slot.Stream)) > slot.Sequence;
+}

@@ -1,0 +1,66 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Sim;
+
+/// <summary>The name of a key, and what it may do in one topic.</summary>
+internal readonly record struct Right(PublicKey Key, Topic Topic, string? Name, bool MayPublish, bool MayRead);
+
+/// <summary>What a party has made of the batches up to some tips, under the organisations of its cluster.yaml.</summary>
+internal sealed record AppliedRules(IReadOnlyList<Organisation> Organisations, Slot[] Tips, Right[] Rights);
+
+/// <summary>D1 to D4 in the checkers' own words.</summary>
+internal sealed class OwnRules
+{
+    private readonly List<SeenRecord> _entries = [];
+    private readonly Slot[] _tips;
+
+    public OwnRules(IReadOnlyList<Organisation> organisations, Slot[] tips, IReadOnlyList<SeenRecord> records)
+    {
+        (Organisations, _tips) = (organisations, tips);
+        foreach (Organisation one in organisations)
+        {
+            ILookup<int, SeenRecord> winners = records.Where(record => HasRead(record.Slot) && Counts(record, one))
+                .OrderByDescending(record => record.Version).ThenByDescending(record => record.Kind > SeenRecord.Removed)
+                .ThenByDescending(record => record.Bytes, StringComparer.Ordinal)
+                .DistinctBy(record =>
+                    (record.Kind % SeenRecord.Removed, record.Name, record.Kind == SeenRecord.Retired ? record.Key : default))
+                .OrderBy(record => record.Version).ThenBy(record => record.Name, StringComparer.Ordinal)
+                .ToLookup(record => record.Kind);
+            _entries.AddRange(winners[SeenRecord.Client].Take(one.ClientsMax));
+            _entries.AddRange(winners[SeenRecord.Topic].Take(one.TopicsMax));
+            _entries.AddRange(winners[SeenRecord.Retired]);
+        }
+    }
+
+    public IReadOnlyList<Organisation> Organisations { get; }
+
+    /// <summary>D2, D3: tells whether an admin of this organisation signed a record, and stayed within its names.</summary>
+    public static bool Counts(SeenRecord record, Organisation one) =>
+        record.Organisation == one.Name && one.Admins.Contains(record.Signer)
+        && (record.Kind % SeenRecord.Removed is SeenRecord.Client or SeenRecord.Retired
+            ? record.Name.EndsWith("@" + one.Name, StringComparison.Ordinal)
+            : one.Topics.Any(owned => Matches(owned, record.Name)));
+
+    public bool IsAdmin(PublicKey key) => Organisations.Any(one => one.Admins.Contains(key));
+
+    public bool HasRead(Slot slot) => Array.Exists(_tips, tip => tip.Stream == slot.Stream && tip.Sequence >= slot.Sequence);
+
+    public Right RightOf(PublicKey key, Topic topic)
+    {
+        if (_entries.FindAll(entry => entry.Key == key) is not [{ Kind: SeenRecord.Client } client])
+        {
+            return new Right(key, topic, null, false, false);
+        }
+
+        SeenRecord? policy = _entries.Where(entry => entry.Kind == SeenRecord.Topic && Matches(entry.Name, topic.Name))
+            .MaxBy(entry => entry.Name == topic.Name ? int.MaxValue : entry.Name.Length);
+        bool IsIn(string[]? names) =>
+            names?.Any(name => name == "*" || name == client.Name || name == "*@" + client.Organisation) == true;
+        return new Right(key, topic, client.Name, IsIn(policy?.Publishers), IsIn(policy?.Readers) || topic.Name == "$bft/directory");
+    }
+
+    private static bool Matches(string pattern, string name) =>
+        pattern.EndsWith('*') ? name.StartsWith(pattern[..^1], StringComparison.Ordinal) : pattern == name;
+}

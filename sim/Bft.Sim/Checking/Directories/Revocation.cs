@@ -1,0 +1,100 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
+using Bft.Wire.Frames;
+
+namespace Bft.Sim;
+
+/// <summary>
+/// D6, E13: a batch that a client signs after its removal is complete gets no certificate. The checker also tests each
+/// reason for that, because a certificate takes several mistakes at once.
+/// </summary>
+internal sealed class Revocation : Checker
+{
+    private readonly List<(PublicKey Key, int Admin)> _retired = [];
+    private readonly Dictionary<BatchRef, int[]> _late = []; // with the admins that had removed the signer
+    private readonly HashSet<int> _formerAdmins = [];
+    private readonly HashSet<(int Witness, BatchRef Batch)> _acked = [];
+
+    public override string Name => "revocation";
+
+    public override bool HoldsBeyondModel => false;
+
+    /// <summary>D2: the removals of this admin stop counting.</summary>
+    public override void OnAdminRemoved(int admin) => _formerAdmins.Add(admin);
+
+    public override void OnChangeComplete(int admin, Slot change)
+    {
+        _retired.AddRange(Facts.Changes.Records.Where(record => record.Slot == change && record.Kind == SeenRecord.Retired)
+            .Select(record => (record.Key, admin)));
+        Membership members = Facts.MembersFor(admin);
+        int applied = members.Members.Count(member => !Facts.IsCorrect(member) || HasRead(member, change));
+        if (applied < members.Responsive)
+        {
+            Fail($"The command of {NameOf(admin)} returned when at most {applied} witnesses had applied it (D6).", admin);
+        }
+    }
+
+    public override void OnTenantSigned(int tenant, VerifiedBatch batch)
+    {
+        int[] admins = [.. _retired.Where(one => one.Key == batch.Statement.Statement.Header.Publisher).Select(one => one.Admin)];
+#if PLANTED
+        admins = Planted.Is("canary-revocation") ? [tenant] : admins;
+#endif
+        if (admins.Length > 0)
+        {
+            _late[batch.Reference] = admins;
+            Facts.Probe("removed client publishes (D6)", tenant);
+        }
+    }
+
+    public override void OnRecord(int witness, WitnessRecord record)
+    {
+        if (Facts.Organisations.Count == 0 || !Facts.IsCorrect(witness))
+        {
+            return;
+        }
+
+        if (RecordLog.AckedBy(record) is { } batch)
+        {
+            OnAck(witness, batch, isFresh: _acked.Add((witness, batch.Reference)) || record is BatchRecord);
+        }
+        else if (record is TakenOverRecord { Epoch.Value: var epoch } && Facts.Changes.Rules[witness].Organisations.Count > 0)
+        {
+            foreach ((Slot slot, int admin, uint then) in Facts.Changes.Completed)
+            {
+                if (then < epoch && !_formerAdmins.Contains(admin) && !HasRead(witness, slot))
+                {
+                    Fail($"{NameOf(witness)} finishes its take-over without the complete change in {slot} (E13).", witness);
+                }
+            }
+        }
+    }
+
+    public override void OnServed(int witness, int client, ChannelKind channel, IFrame frame)
+    {
+        if (frame is BodyFrame body && Facts.KeyOfClient(client) is var key && Facts.IsTenant(key)
+            && Facts.Sightings.AnyOf(body.Slot.Stream) is { Topic: var topic }
+            && !Facts.Changes.Rules[witness].RightOf(key, topic).MayRead)
+        {
+            Fail($"{NameOf(witness)} served '{topic}' to {NameOf(client)} against its own directory (D6).", witness, client);
+        }
+    }
+
+    private void OnAck(int witness, VerifiedStatement batch, bool isFresh)
+    {
+        Membership members = Facts.MembersFor(witness);
+        if (_late.GetValueOrDefault(batch.Reference)?.All(_formerAdmins.Contains) == false && members.Quorum
+            <= members.Members.Count(member => !Facts.IsCorrect(member) || _acked.Contains((member, batch.Reference))))
+        {
+            Fail($"{batch.Reference} can be certified, although it was signed after its client's removal (D6).", witness);
+        }
+        else if (isFresh && Facts.Changes.Refuses(witness, batch.Statement.Header))
+        {
+            Fail($"{NameOf(witness)} acked {batch.Reference} against its own directory (D6).", witness);
+        }
+    }
+
+    private bool HasRead(int witness, Slot change) => Facts.Changes.Rules.GetValueOrDefault(witness)?.HasRead(change) == true;
+}

@@ -1,0 +1,77 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
+
+namespace Bft.Sim;
+
+/// <summary>
+/// D1 to D4: each party's rules are those that follow from the certified changes that it has read. In the end every
+/// command has returned, and every witness of the core has read all that any of them stores.
+/// </summary>
+internal sealed class SameRules : Checker
+{
+    public override string Name => "same-rules";
+
+    public override bool HoldsBeyondModel => false;
+
+    public override bool IsSettled => Facts.AreCommandsDone && !Unread().Any();
+
+    public override void OnRecord(int witness, WitnessRecord record)
+    {
+        if (record is CertificateRecord stored && Facts.Changes.Batches.Count > 0)
+        {
+            Facts.Changes.OnRecorded(witness, stored.Certificate.Batch.Slot);
+        }
+    }
+
+    public override void OnChangeComplete(int admin, Slot change) =>
+        Facts.Changes.Completed.Add((change, admin, Facts.EpochOf(admin)));
+
+    public override void OnRules(int party, AppliedRules applied)
+    {
+        OwnRules rules = Facts.Changes.Rules[party] = new OwnRules(applied.Organisations, applied.Tips, Facts.Changes.Records);
+        foreach (Slot tip in applied.Tips.Where(tip => !Facts.Changes.IsCertified(tip)))
+        {
+            Fail($"{NameOf(party)} has applied the change in {tip}, which is not certified (D6).", party);
+        }
+
+        foreach (Right right in applied.Rights)
+        {
+            Right due = rules.RightOf(right.Key, right.Topic);
+#if PLANTED
+            due = Crypto.Planted.Is("canary-same-rules") ? due with { Name = null } : due;
+#endif
+            if (right != due)
+            {
+                Fail($"{NameOf(party)} takes the key {right.Key.ToString()[..8]} in '{right.Topic}' for {Text(right)}, "
+                    + $"but the changes that it has read make it {Text(due)} (D1 to D4).", party);
+            }
+        }
+    }
+
+    public override void OnEnd()
+    {
+        foreach ((int witness, Slot slot) in Unread())
+        {
+            Fail($"{NameOf(witness)} has never applied the change in {slot} (D6).", witness);
+        }
+
+        if (!Facts.AreCommandsDone)
+        {
+            Fail("The command of a correct admin has never returned (D6).");
+        }
+    }
+
+    private static string Text(Right right) =>
+        $"{right.Name ?? "nobody"} (publish: {right.MayPublish}, read: {right.MayRead})";
+
+    private IEnumerable<(int Witness, Slot Slot)> Unread()
+    {
+        IEnumerable<int> core = Enumerable.Range(0, Facts.Plan.AllWitnesses).Where(Facts.IsInCore);
+        bool Lacks(int witness, VerifiedBatch batch) => Facts.Changes.Rules.GetValueOrDefault(witness) is not { } rules
+            || (rules.IsAdmin(batch.Statement.Statement.Header.Publisher) && !rules.HasRead(batch.Reference.Slot));
+        return Facts.Changes.Batches
+            .Where(batch => core.Any(witness => Facts.StoredTip(witness, batch.Reference.Stream)?.Sequence >= batch.Sequence))
+            .SelectMany(batch => core.Where(witness => Lacks(witness, batch)).Select(witness => (witness, batch.Reference.Slot)));
+    }
+}

@@ -1,0 +1,49 @@
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Wire.Frames;
+
+namespace Bft.Sim;
+
+/// <summary>The lies of a Byzantine witness about the directory and about purges.</summary>
+internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witness)
+{
+    private const int LiePpm = 100_000;
+
+    /// <summary>It applies no change and no purge, so it goes on acking and serving purged streams.</summary>
+    public bool KeepsAll { get; } = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id).Below(2) == 0;
+
+    public void OnTick(IEnumerable<Connection> open)
+    {
+        Choices choices = cluster.Simulation.Choices;
+        if (!choices.Fault(ChoiceStream.Directory, witness.Id, LiePpm, out Lot lot) || open.ToArray() is not [_, ..] calls)
+        {
+            return;
+        }
+
+        choices.Record(lot.Id, $"{witness.Name} lies about a purge");
+        IFrame lie = lot.Below(2) == 0 && cluster.Overheard.AnyCertificate(ref lot) is { } old
+            ? new TipFrame(old.Bytes)
+            : new PurgeFrame(lot.Of(cluster.Topics), FalseCounter(ref lot));
+        for (int left = 3; left > 0; left--)
+        {
+            cluster.Network.Send(lot.Of(calls), witness, lie);
+        }
+    }
+
+    /// <summary>X6: says that it knows none of the streams, or all of them.</summary>
+    public PurgeFrame Answer(PurgeFrame question) => question with
+    {
+        Counter = cluster.Purges.CounterOf(question.Topic),
+        Streams = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id).Below(4) > 0 ? question.Streams : [],
+    };
+
+    /// <summary>D6, X1: confirms at once, and proposes any counter.</summary>
+    public DirectoryFrame Answer(DirectoryQuestion question)
+    {
+        Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id);
+        ulong[] counters = [.. question.Topics.Select(_ => FalseCounter(ref lot))];
+        return new(default, new DirectoryAnswer(true, counters, new Ownership(cluster.Directory!.Organisations)).Encode());
+    }
+
+    private ulong FalseCounter(ref Lot lot) => lot.Of([1UL, (ulong)witness.ClockMs, Sequence.MaxValue]);
+}

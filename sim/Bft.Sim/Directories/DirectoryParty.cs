@@ -1,0 +1,58 @@
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Wire.Frames;
+
+namespace Bft.Sim;
+
+/// <summary>
+/// An admin or a tenant. It signs its batches without the client's driver and ignores refusals, so the checkers of
+/// publishers take it for Byzantine. It remembers everything through a crash.
+/// </summary>
+internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string name) : HostileClient(cluster, id, name)
+{
+    private Branch? _changes;
+
+    protected DirectoryWorld World => Cluster.Directory!;
+
+    protected Lot NextLot() => Cluster.Simulation.Choices.Next(ChoiceStream.Directory, Id);
+
+    /// <summary>Tells whether this tick is one of about so many in the time of the chaos.</summary>
+    protected bool IsTurn(int turns, out Lot lot)
+    {
+        long ppm = 1_000_000L * turns * Cluster.Plan.TickMilliseconds / Math.Max(1, Cluster.Plan.ChaosMilliseconds);
+        return Cluster.Simulation.Choices.Fault(ChoiceStream.Directory, Id, (int)Math.Min(ppm, 1_000_000), out lot);
+    }
+
+    protected void SendToAll(IFrame frame)
+    {
+        for (int witness = 0; witness < Cluster.Plan.AllWitnesses; witness++)
+        {
+            Send(witness, frame);
+        }
+    }
+
+    protected void SendToAll(VerifiedBatch batch) =>
+        SendToAll(new BatchFrame(new SignedBatch(batch.Statement.Statement.Bytes, batch.Statement.Signature, batch.Body)));
+
+    protected Slot Publish(string organisation, IReadOnlyList<DirectoryRecord> records, bool isSigned = true)
+    {
+        Lot lot = NextLot();
+        byte[] message = new DirectoryChange(organisation, ClockMs, records)
+            .Sign(Cluster.Cluster, isSigned ? Cluster.SignerOf(this) : Cluster.Stranger);
+        VerifiedBatch batch = (_changes ??= NewStream(ClusterDirectory.Topic, ref lot)).Extend(Cluster, this, message);
+        Cluster.Changes.Add(batch, message);
+        string text = string.Join("; ", records.Select(record => $"{record.Entry.Describe()} v{record.Version}"));
+        Cluster.Simulation.Note(TraceKind.Broadcast, Id, text);
+        ResendChanges();
+        return batch.Reference.Slot;
+    }
+
+    protected void ResendChanges()
+    {
+        foreach (VerifiedBatch batch in _changes?.Batches.Where(one => !Cluster.Changes.IsReadable(one)).Take(2) ?? [])
+        {
+            SendToAll(batch);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Sim;
+
+/// <summary>
+/// The organisations of a run, and their parties. Organisation a has two correct admins and owns the run's topics.
+/// Organisation b has a faulty admin. Each operator edits its cluster.yaml at a time of its own.
+/// </summary>
+internal sealed class DirectoryWorld
+{
+    /// <summary>The stranger, three admins and four tenants. Only the stranger is listed under clients.</summary>
+    public const int Parties = 8;
+
+    private const int Admins = 3;
+    private const int Tenants = 4;
+    private const long Millisecond = 1_000_000;
+
+    /// <summary>Two keys have the first name, so that one can replace the other. The last keys have no party.</summary>
+    private static readonly string[] Names = ["m0@a", "m0@a", "m1@a", "m0@b", "m2@a", "m3@a", "m1@b", "m2@b"];
+
+    private readonly SimulatedCluster _cluster;
+    private readonly ISigner[] _keys;
+    private readonly Organisation[] _withoutSecond;
+    private readonly long[] _lags;
+    private readonly bool _startsWithout;
+    private long? _removedAt;
+
+    /// <param name="cluster">The run.</param>
+    /// <param name="parties">The keys of the <see cref="Parties"/>.</param>
+    /// <param name="newKey">Makes the key of a client that has no party.</param>
+    public DirectoryWorld(SimulatedCluster cluster, ISigner[] parties, Func<int, ISigner> newKey)
+    {
+        _cluster = cluster;
+        _keys = [.. parties[^Tenants..], .. Enumerable.Range(0, Names.Length - Tenants).Select(newKey)];
+        Clients = [.. Names.Select((name, place) => Sign(place, name))];
+        Organisation first = new("a", [parties[1].PublicKey, parties[2].PublicKey], ["a/*", "topic-*"])
+        {
+            ClientsMax = 3,
+            TopicsMax = 2,
+        };
+        Organisations = [first, new("b", [parties[3].PublicKey], ["b/*"]) { ClientsMax = 2, TopicsMax = 1 }];
+        _withoutSecond = [first with { Admins = [first.Admins[0]] }, Organisations[1]];
+
+        Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, 0);
+        _startsWithout = lot.Below(3) == 0;
+        RemovesAdmin = lot.Below(3) == 0;
+        long lagMax = cluster.Plan.ChaosMilliseconds * Millisecond / 3;
+        _lags = [.. Enumerable.Range(0, cluster.Plan.AllWitnesses).Select(_ => lot.Between(lagMax / 4, lagMax))];
+    }
+
+    /// <summary>The topics in which only the directory gives the tenants rights.</summary>
+    public static IReadOnlyList<Topic> Topics { get; } = [new("a/0"), new("a/1"), new("b/0")];
+
+    /// <summary>The organisations with all admins that they ever have.</summary>
+    public IReadOnlyList<Organisation> Organisations { get; }
+
+    public IReadOnlyList<DirectoryClient> Clients { get; }
+
+    /// <summary>Whether the operators remove the key of the second admin during the run.</summary>
+    public bool RemovesAdmin { get; }
+
+    public DirectoryClient Sign(int client, string name) => DirectoryClient.Sign(name, _keys[client], _cluster.Cluster);
+
+    public IEnumerable<Party> NewParties(int first) =>
+    [
+        new Tenant(_cluster, first, "S0", isStranger: true),
+        new AdminParty(_cluster, first + 1, "D0", isRemoved: false),
+        new AdminParty(_cluster, first + 2, "D1", RemovesAdmin),
+        new FaultyAdmin(_cluster, first + 3, "D2"),
+        .. Enumerable.Range(0, Tenants).Select(i => new Tenant(_cluster, first + 1 + Admins + i, $"M{i}", false)),
+    ];
+
+    /// <summary>Returns what a witness's cluster.yaml says now. The list is the same object until that changes.</summary>
+    public IReadOnlyList<Organisation> OrganisationsAt(int witness) =>
+        _startsWithout && _cluster.Now < _lags[witness] ? Array.Empty<Organisation>()
+        : _cluster.Now >= _removedAt + (_lags[witness] / 4) ? _withoutSecond
+        : Organisations;
+
+    /// <summary>What the operators have agreed on by now.</summary>
+    public IReadOnlyList<Organisation> Agreed => _removedAt is null ? Organisations : _withoutSecond;
+
+    public void RemoveAdmin(Party admin)
+    {
+        _removedAt = _cluster.Now;
+        _cluster.Probe("admin key removed (D2)", admin.Id);
+        _cluster.Checks.ForEach(check => check.OnAdminRemoved(admin.Id));
+    }
+}

@@ -1,0 +1,49 @@
+using Bft.Configuration;
+
+namespace Bft.Sim;
+
+/// <summary>The admin of b. It reaches for the names, keys and topics of a, and ignores versions and limits.</summary>
+internal sealed class FaultyAdmin(SimulatedCluster cluster, int id, string name) : DirectoryParty(cluster, id, name)
+{
+    private const int HourMs = 3_600_000;
+
+    protected override void OnTick()
+    {
+        if (Cluster.IsHealed)
+        {
+            return;
+        }
+
+        base.OnTick();
+        if (IsTurn(Cluster.Plan.AdminCommands, out Lot lot))
+        {
+            Note("changes the directory", lot);
+            DirectoryRecord[] records = [.. Enumerable.Range(0, 1 + lot.Below(8)).Select(_ => NewRecord(ref lot))];
+            Publish(lot.Below(8) == 0 ? "a" : "b", records, isSigned: lot.Below(8) > 0);
+        }
+    }
+
+    private DirectoryRecord NewRecord(ref Lot lot)
+    {
+        DirectoryClient any = lot.Of(World.Clients);
+        DirectoryClient own = World.Clients[lot.Of([3, 3, 6, 7])];
+        string topic = lot.Of(["b/0", "b/0", "b/*", "a/0", "a/*", "*", "topic-0", ClusterDirectory.Topic.Name]);
+        if (Cluster.Plan.HasPurges && lot.Below(6) == 0)
+        {
+            return new DirectoryRecord(new TopicPurge(topic), (ulong)(ClockMs + (lot.Of([0, 0, 0, 20, 70]) * HourMs)));
+        }
+
+        DirectoryEntry entry = lot.Below(12) switch
+        {
+            0 => any,
+            1 => any with { Name = own.Name },
+            2 => new RetiredKey(lot.Of([any.Name, own.Name]), any.Key, any.Proof),
+            3 => new Removal(EntryKind.Client, any.Name),
+            4 => new Removal(EntryKind.Topic, topic),
+            5 => World.Sign(lot.Of([4, 6]), "twice@b"),
+            6 or 7 or 8 => own,
+            _ => new DirectoryTopic(topic, [lot.Of(["*", "*@b"])], [lot.Of(["*", own.Name])]),
+        };
+        return new DirectoryRecord(entry, (ulong)lot.Below(4));
+    }
+}

@@ -1,0 +1,56 @@
+using Bft.Configuration;
+using Bft.Node;
+using Bft.Storage;
+using Bft.Wire.Frames;
+
+namespace Bft.Sim;
+
+// What the node's host does about the directory.
+internal partial class WitnessParty
+{
+    private DirectoryKeeper _keeper = null!;
+    private IReadOnlyList<Organisation> _organisations = [];
+    private ClusterDirectory? _directory;
+
+    private DirectoryLiar? DirectoryLiar => IsByzantine && Cluster.Directory is not null && this is not SilentWitness
+        ? field ??= new DirectoryLiar(Cluster, this)
+        : null;
+
+    private void StartDirectory(WitnessJournal journal)
+    {
+        _keeper = new DirectoryKeeper(journal, _store, Cluster.Scheme, () => File, Use, ((IWitnessOutputs)this).Log);
+        _keeper.Start(ClockMs);
+    }
+
+    private void Use(ClusterDirectory directory)
+    {
+        _file = File.With(_directory = directory);
+        if (Cluster.Directory is not null && !IsByzantine)
+        {
+            Cluster.OnRules(this, _organisations, [.. _keeper.Tips], File);
+        }
+    }
+
+    /// <summary>Reads the organisations from cluster.yaml. The directory stays until the keeper has evaluated them.</summary>
+    private void ReloadOrganisations()
+    {
+        if (Cluster.Directory?.OrganisationsAt(Index.Value) is { } listed && listed != File.Ownership.Organisations)
+        {
+            ClusterFile read = File.WithOrganisations(_organisations = listed);
+            _file = read.With(_directory ?? read.Directory);
+        }
+    }
+
+    private void Answer(Connection connection, DirectoryFrame request)
+    {
+        DirectoryQuestion question = DirectoryQuestion.Parse(request.Message.Span)!;
+        if (DirectoryLiar is { } liar)
+        {
+            Send(connection, liar.Answer(question));
+        }
+        else if (IsServingReaders)
+        {
+            Apply(new DirectoryInput(_keeper, question, connection.Client.Key, answer => Send(connection, answer)));
+        }
+    }
+}

@@ -1,0 +1,34 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Sim;
+
+// What the checkers learn of a run's directory.
+internal sealed partial class SimulatedCluster
+{
+    /// <summary>It is null in a run without organisations.</summary>
+    public DirectoryWorld? Directory { get; }
+
+    public override IReadOnlyList<Organisation> Organisations => Directory?.Organisations ?? [];
+
+    public override bool AreCommandsDone => _parties.OfType<AdminParty>().All(admin => admin.IsDone);
+
+    public override PublicKey KeyOfClient(int party) => _parties[party].Key;
+
+    public override bool IsTenant(PublicKey key) => Directory?.Clients.Any(client => client.Key == key) == true;
+
+    public override IEnumerable<StreamId> SavedStreamsOf(int receiver) => ((ReceiverParty)_parties[receiver]).SavedStreams;
+
+    /// <summary>A party has evaluated the directory. The checkers are told what it now allows each client.</summary>
+    public void OnRules(Party party, IReadOnlyList<Organisation> organisations, Slot[] tips, ClusterFile file)
+    {
+        Right[] rights =
+        [
+            .. from key in Directory!.Clients.Select(client => client.Key)
+               from topic in DirectoryWorld.Topics.Append(Topics[0])
+               select new Right(key, topic, file.ClientOf(key)?.Name, file.MayPublish(topic, key), file.MayRead(topic, key)),
+        ];
+        Checks.ForEach(check => check.OnRules(party.Id, new AppliedRules(organisations, tips, rights)));
+    }
+}
