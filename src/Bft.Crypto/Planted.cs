@@ -120,7 +120,7 @@ public static class Planted
         new("directory-key-without-proof", "an admin can claim a key that has not signed for the name"),
         new("directory-retired-key-returns", "a client's entry wins over the retirement of its key"),
         new("directory-confirmed-early", "a witness confirms a change that it has not applied"),
-        new("removed-client-acked", "an open call keeps the rights with which it began"),
+        new("removed-client-acked", "a removed client keeps its rights on a call that is open"),
         new("take-over-ignores-directory", "an inventory counts before its changes and purges are applied"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),
         new("purge-not-in-checkpoint", "a checkpoint leaves out the purges"),

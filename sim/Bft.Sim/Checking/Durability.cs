@@ -242,7 +242,8 @@ internal sealed class Durability : Checker
 
     private void CheckAcksRemembered(int witness, string when)
     {
-        if (LogOf(witness).SureAcks.Where(batch => !Facts.RemembersAck(witness, batch) && !Facts.Purges.IsPurgedAt(witness, batch.Stream))
+        if (LogOf(witness).SureAcks
+            .Where(batch => !Facts.RemembersAck(witness, batch) && !Facts.Purges.IsPurgedAt(witness, batch.Stream))
             .Order(BySlot).Cast<BatchRef?>().FirstOrDefault() is { } forgotten)
         {
             Fail($"{NameOf(witness)} {when} without its ack of {forgotten}, which was durable (W1, W9, W11).", witness);
@@ -305,7 +306,8 @@ internal sealed class Durability : Checker
     private static bool IsBodiless(IFrame frame) => frame is BatchFrame { Batch.Body.IsEmpty: true };
 
     private bool LacksTip(int witness, StreamId stream, ulong highest) =>
-        !Facts.Purges.IsPurgedAt(witness, stream) && (Facts.StoredTip(witness, stream) is not { } tip || tip.Sequence.Value < highest);
+        !Facts.Purges.IsPurgedAt(witness, stream)
+        && (Facts.StoredTip(witness, stream) is not { } tip || tip.Sequence.Value < highest);
 
     private void Promise(BatchRef batch, int by)
     {

@@ -90,7 +90,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
 
         if (--_left == 0 && isRemoved)
         {
-            // The last change races with the removal of its key. A purge must not, as X2 explains.
+            // The last change races with the removal of its key. A purge must not, as X3 explains.
             Publish(edit.Organisation.Name, records);
             World.RemoveAdmin(this);
         }

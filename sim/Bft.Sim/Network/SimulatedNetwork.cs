@@ -125,7 +125,8 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         bool isLost = lot.Chance(LossPpm) && !simulation.Choices.IsRemoved(lot.Id);
         bool isDoubled = lot.Chance(plan.DuplicatePpm) && mayFail && !connection.IsOrdered;
 
-        // An old answer on a new call would be a witness's lie. TLS rules that out, and only the auditor and the admins rely on it.
+        // An old answer on a new call would be a witness's lie. TLS rules that out, and only the auditor
+        // and the admins rely on it.
         bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail && connection.Client is not (AuditorParty or AdminParty);
         if (IsCut(from.Id, to.Id) || isLost)
         {

@@ -261,7 +261,8 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
     void IReceiverOutputs.Purged(Purge purge)
     {
-        Cluster.Simulation.Note(TraceKind.Note, Id, $"purged up to {purge.Counter}: {string.Join(' ', purge.Streams.Select(FrameText.Short))}");
+        Cluster.Simulation.Note(
+            TraceKind.Note, Id, $"purged up to {purge.Counter}: {string.Join(' ', purge.Streams.Select(FrameText.Short))}");
         Cluster.ChecksOf(this).ForEach(check => check.OnPurgeLearned(Id, purge.Counter, purge.Streams));
         _purges.Enqueue((_takeAt, purge));
     }

@@ -513,8 +513,10 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             Send(connection, new FetchedFrame(padded.Stream, padded.From));
         }
         else if (request is FetchFrame fetch
-            && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index) { Present = () => File }
-                .TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
+            && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index)
+            {
+                Present = () => File,
+            }.TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
         {
             try
             {

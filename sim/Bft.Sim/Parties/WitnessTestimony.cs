@@ -31,13 +31,14 @@ internal sealed class WitnessTestimony(SimulatedCluster cluster, WitnessParty wi
             return; // as most inputs end
         }
 
+        // All checkers see a purge before any of them judges the record that follows it.
+        foreach (WitnessRecord record in effects.Records)
+        {
+            Checks.ForEach(check => check.OnRecord(witness.Id, record));
+        }
+
         foreach (Checker check in Checks)
         {
-            foreach (WitnessRecord record in effects.Records)
-            {
-                check.OnRecord(witness.Id, record);
-            }
-
             foreach (StoredTip tip in effects.StoredTips)
             {
                 check.OnStored(witness.Id, tip);

@@ -20,6 +20,7 @@ internal static class ProbeNames
     public static IReadOnlyList<string> OfDirectory { get; } =
     [
         "admin key removed (D2)",
+        "stranger's change stored (D2)",
         "removed client publishes (D6)",
         "topic purged (X2)",
         "receiver forgets a purged stream (X6)",

@@ -43,7 +43,8 @@ internal sealed class PublishValidator(
 
     private ClusterFile Rules =>
 #if PLANTED
-        Planted.Is("removed-client-acked") ? cluster :
+        Planted.Is("removed-client-acked") && Present?.Invoke() is { } now
+            ? cluster = now.ClientOf(client) is null ? cluster : now :
 #endif
         Present?.Invoke() ?? cluster;
 

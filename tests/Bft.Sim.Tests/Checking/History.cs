@@ -82,6 +82,12 @@ internal sealed class History : RunFacts
 
     public override bool IsBeyondModel => false;
 
+    public List<Configuration.Organisation> Owners { get; } = [];
+
+    public override IReadOnlyList<Configuration.Organisation> Organisations => Owners;
+
+    public override PublicKey KeyOfClient(int party) => _signers[party].PublicKey;
+
     public override bool IsWitness(int party) => party < 4;
 
     public override bool IsPublisher(int party) => party == Publisher;

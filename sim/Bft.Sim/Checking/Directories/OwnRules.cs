@@ -58,7 +58,8 @@ internal sealed class OwnRules
             .MaxBy(entry => entry.Name == topic.Name ? int.MaxValue : entry.Name.Length);
         bool IsIn(string[]? names) =>
             names?.Any(name => name == "*" || name == client.Name || name == "*@" + client.Organisation) == true;
-        return new Right(key, topic, client.Name, IsIn(policy?.Publishers), IsIn(policy?.Readers) || topic.Name == "$bft/directory");
+        bool mayRead = IsIn(policy?.Readers) || topic.Name == "$bft/directory";
+        return new Right(key, topic, client.Name, IsIn(policy?.Publishers), mayRead);
     }
 
     private static bool Matches(string pattern, string name) =>

@@ -21,6 +21,11 @@ internal sealed class SameRules : Checker
         if (record is CertificateRecord stored && Facts.Changes.Batches.Count > 0)
         {
             Facts.Changes.OnRecorded(witness, stored.Certificate.Batch.Slot);
+            if (Facts.Changes.Records.Exists(one => one.Slot == stored.Certificate.Batch.Slot
+                && !Facts.Organisations.Any(owner => owner.Admins.Contains(one.Signer))))
+            {
+                Facts.Probe("stranger's change stored (D2)", witness);
+            }
         }
     }
 
