@@ -60,7 +60,9 @@ internal sealed partial class Completeness
         int enough = (2 * Facts.MembersFor(Auditor).FaultyMax) + 1;
         foreach (Topic topic in History.Streams.Where(stream => EndAtBegin(stream, enough) > 0).Select(stream => stream.Header!.Topic).Distinct())
         {
-            if (IsOnPage(topic) && Facts.Access.MayRead(Auditor, topic) && page.Topics.All(info => info.Topic != topic))
+            // A listing hides the directory, and the admins may take away the right to read their topics at any time.
+            if (IsOnPage(topic) && Facts.Access.MayRead(Auditor, topic) && !AccessRules.IsOfDirectory(topic)
+                && page.Topics.All(info => info.Topic != topic))
             {
                 Fail($"The topics that {NameOf(Auditor)} lists lack '{topic}'.", Auditor);
             }

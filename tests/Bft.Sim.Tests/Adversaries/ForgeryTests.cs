@@ -17,6 +17,9 @@ public sealed class ForgeryTests
     /// <summary><see cref="ReleaseLiar"/> forges what witnesses say of releases. A witness relies on no signature in a claim.</summary>
     private static readonly string[] Releases = ["ClaimFrame.Release", "GrantFrame.Certificate", "GrantFrame.Offer.Releases"];
 
+    /// <summary>Nothing in these is signed. <see cref="DirectoryLiar"/> falsifies them.</summary>
+    private static readonly string[] Unsigned = ["DirectoryFrame.Message"];
+
     private static IEnumerable<(SignedField Field, Flaw Flaw)> AllForgeries =>
         SignedFields.All.SelectMany(one => SignedFields.FlawsOf(one.Credential).Select(flaw => (one, flaw)));
 
@@ -29,7 +32,8 @@ public sealed class ForgeryTests
             .SelectMany(frame => SignedParts(frame, frame.Name, depth: 0));
 
         Assert.Equal(
-            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases], StringComparer.Ordinal).Order(StringComparer.Ordinal),
+            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Unsigned], StringComparer.Ordinal)
+                .Order(StringComparer.Ordinal),
             SignedFields.All.Select(one => one.Name).Order(StringComparer.Ordinal),
             StringComparer.Ordinal);
     }

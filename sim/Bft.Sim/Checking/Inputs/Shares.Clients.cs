@@ -132,13 +132,17 @@ internal sealed partial class Shares
             foreach ((StreamId stream, (BatchRef tip, long dueTick)) in watched.Tips)
             {
                 if (dueTick <= reader.Ticks && watched.Tips.Remove(stream) && !(role.Find(stream)?.TipOf(witness) >= tip.Sequence)
-                    && !Facts.Purges.IsPurgedAt(receiver.Id, stream))
+                    && !MayForget(receiver, stream))
                 {
                     Fail($"has not counted the tip {tip} of W{index} in its turn (R4)");
                 }
             }
         }
     }
+
+    /// <summary>X6: after a purge, the witnesses also deny the streams of other topics that a liar has shown.</summary>
+    private bool MayForget(ReceiverParty receiver, StreamId stream) => Facts.Purges.IsPurgedAt(receiver.Id, stream)
+        || (Facts.Purges.CounterOf(receiver.Topic) > 0 && Facts.Sightings.AnyOf(stream)?.Topic != receiver.Topic);
 
     /// <summary>R5: each witness gets one answer in 200 ms, whoever else asks.</summary>
     private void CheckAnswer(ReceiverParty receiver, Reader reader, ReceivedStream stream, FetchFrame request)
