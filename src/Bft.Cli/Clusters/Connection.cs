@@ -106,7 +106,8 @@ internal sealed class Connection : IAsyncDisposable
         return MayHold(cluster => cluster.HasPolicyFor(topic)) ? topic
             : Cluster.Directory.IsUsed ? throw new CommandException(
                 ExitCode.Invalid,
-                $"topic '{name}' matches no entry in cluster.yaml or in the directory. {Advice($"An admin adds one with `bft topic add {name}`.")}")
+                $"topic '{name}' matches no entry in the directory or in cluster.yaml (entries: {PatternList()}). "
+                + Advice($"An admin adds one with `bft topic add {name}`."))
             : throw new CommandException(
                 ExitCode.Invalid,
                 $"topic '{name}' matches no entry under 'topics' in cluster.yaml (entries: {PatternList()}). "

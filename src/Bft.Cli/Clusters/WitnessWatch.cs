@@ -115,7 +115,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case ClockAhead ahead:
                 _holdingBack[ahead.Witness.Value] = ahead;
                 break;
-            case TopicPurged purge:
+            case TopicPurged purge when Log is null: // The gateway logs purges as events of its own.
                 Warn(purge.Describe());
                 break;
             case SlotsSkipped skipped:

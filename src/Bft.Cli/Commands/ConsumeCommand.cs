@@ -117,7 +117,7 @@ internal static class ConsumeCommand
         options = delay is null ? options : options with { RetryDelay = delay.Value };
         Topic topic = connection.Topic(session.Get(Topic));
         options = options.Group is { } group ? options with { Group = connection.Group(group) } : options;
-        Topic dead = connection.Topic(session.Get(DeadLetters) ?? $"dead/{options.Group ?? options.Name}");
+        Topic dead = connection.Topic(session.Get(DeadLetters) ?? DeadLettersOf(connection, options));
         CommandException.ThrowIfAny(ProblemWith(session, options, dead == topic));
         options = options with { DeadLetterTopic = dead.Name };
         _ = connection.ReadableTopic(topic.Name);
@@ -133,6 +133,15 @@ internal static class ConsumeCommand
 
         using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
         await new ConsumeRun(session, options, session.Get(Exec), session.Get(Drain) ?? TimeSpan.Zero, printer).RunAsync(connection, bus, topic);
+    }
+
+    private static string DeadLettersOf(Connection connection, ConsumeOptions options)
+    {
+        string usual = $"dead/{options.Group ?? options.Name}";
+        return Protocol.Model.Topic.WhyIllegal(usual) is not null
+            || connection.MayHold(cluster => cluster.MayPublish(new Topic(usual), connection.Client.Identity))
+            ? usual
+            : options.DeadLetterTopicFor(connection.Client).Name;
     }
 
     private static string? ProblemWith(Session session, ConsumeOptions options, bool isOwnDeadLetterTopic) =>

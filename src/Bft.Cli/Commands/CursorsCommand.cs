@@ -66,9 +66,17 @@ internal static class CursorsCommand
     public static CommandException Missing(Topic topic, string name) =>
         new(ExitCode.Usage, $"this identity has no cursor '{name}' for topic '{topic}'. `bft cursors` lists its cursors.");
 
+    private static Connection Open(Session session)
+    {
+        // After a rotation, only the directory tells under which former key the cursors are kept.
+        Connection connection = Connection.OpenToAsk(session);
+        connection.LearnNames([connection.Client.Identity]);
+        return connection;
+    }
+
     private static async Task ListAsync(Session session)
     {
-        await using Connection connection = Connection.OpenToAsk(session);
+        await using Connection connection = Open(session);
         TextTable table = new("Topic", "Cursor", "Subjects", ">Last used");
         foreach (SavedCursor cursor in connection.Client.Cursors.List())
         {
@@ -85,7 +93,7 @@ internal static class CursorsCommand
 
     private static async Task ResetAsync(Session session)
     {
-        await using Connection connection = Connection.OpenToAsk(session);
+        await using Connection connection = Open(session);
         (Topic topic, string name) = (connection.ReadableTopic(session.Get(TopicName)), session.Get(Name));
         SubscriptionOptions to = StartOptions.Of(session) with { CursorName = name, Subjects = SubjectsOf(session, connection, topic, name) };
         CommandException.ThrowIf(
@@ -100,7 +108,7 @@ internal static class CursorsCommand
 
     private static async Task DeleteAsync(Session session)
     {
-        await using Connection connection = Connection.OpenToAsk(session);
+        await using Connection connection = Open(session);
         // A cursor can be deleted after its topic has lost its policy.
         Topic topic = Topic.WhyIllegal(session.Get(TopicName)) is { } reason ? throw new CommandException(ExitCode.Usage, reason) : new(session.Get(TopicName));
         SavedCursor cursor = new(topic, session.Get(Name), SubjectsOf(session, connection, topic, session.Get(Name)), DateTimeOffset.UtcNow);

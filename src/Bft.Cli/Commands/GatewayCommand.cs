@@ -119,7 +119,22 @@ internal static class GatewayCommand
         await GatewayHost.RunAsync(connection.Client, options, stop.Token);
     }
 
-    private static Topic Usable(Connection connection, string name) =>
+    private static Topic Usable(Connection connection, string name)
+    {
+        try
+        {
+            return Granted(connection, name);
+        }
+        catch (CommandException refused) when (refused.Code == ExitCode.Invalid && connection.Cluster.Directory.IsUsed
+            && connection.Cluster.ClientOf(connection.Client.Identity) is not null)
+        {
+            // An admin who removes one topic must not keep the gateway from starting again.
+            Session.Warn($"The gateway cannot serve a topic yet: {refused.Message}");
+            return new Topic(name);
+        }
+    }
+
+    private static Topic Granted(Connection connection, string name) =>
         connection.Topic(name) is var topic && connection.MayHold(cluster => cluster.MayPublish(topic, connection.Client.Identity))
             ? topic
             : connection.ReadableTopic(name);

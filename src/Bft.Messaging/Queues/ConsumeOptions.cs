@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
@@ -92,4 +93,19 @@ public sealed record ConsumeOptions
         : RetryDelayMax < TimeSpan.Zero || RetryDelayMax > TimeSpan.FromDays(1) ? "RetryDelayMax must be from 0 to 1 day."
         : RetryBackoff is not (null or (>= 1 and <= 1000)) ? "RetryBackoff must be from 1 to 1,000."
         : null;
+
+    /// <summary>Returns the topic to which a client with these options sends its dead letters.</summary>
+    /// <remarks>
+    /// Without a group, a client that may not use dead/NAME gets dead/NAME@ORGANISATION, which its admin can add.
+    /// </remarks>
+    public Topic DeadLetterTopicFor(BftClient client)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        Topic usual = new(DeadLetterTopic ?? $"dead/{Group ?? Name}");
+        return DeadLetterTopic is null && Group is null && !client.Cluster.MayPublish(usual, client.Identity)
+            && client.Cluster.ClientOf(client.Identity)?.Organisation is { } own
+            && client.Cluster.Directory.OwnerOf(usual)?.Name != own
+            ? new Topic($"{usual}@{own}")
+            : usual;
+    }
 }

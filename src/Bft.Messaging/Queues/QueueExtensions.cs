@@ -87,19 +87,6 @@ public static class QueueExtensions
         GroupTopic Open(string name) => new(bus.Client, publisher.Topic, name, isMember: false);
     }
 
-    /// <summary>
-    /// Without a group, a client that may not use dead/NAME gets dead/NAME@ORGANISATION, which its admin can add.
-    /// </summary>
-    private static Topic DeadLettersOf(BftClient client, ConsumeOptions options)
-    {
-        Topic usual = new(options.DeadLetterTopic ?? $"dead/{options.Group ?? options.Name}");
-        return options is { DeadLetterTopic: null, Group: null } && !client.Cluster.MayPublish(usual, client.Identity)
-            && client.Cluster.ClientOf(client.Identity)?.Organisation is { } own
-                && client.Cluster.Directory.OwnerOf(usual)?.Name != own
-            ? new Topic($"{usual}@{own}")
-            : usual;
-    }
-
     private static async Task<Consumer> OpenAsync(
         MessageBus bus, string topic, ConsumeOptions options, bool awaitsHandlers, CancellationToken cancellationToken)
     {
@@ -110,10 +97,10 @@ public static class QueueExtensions
         }
 
         await bus.Client.LearnUnlessAsync(
-            cluster => cluster.MayPublish(DeadLettersOf(bus.Client, options), bus.Client.Identity), cancellationToken)
+            cluster => cluster.MayPublish(options.DeadLetterTopicFor(bus.Client), bus.Client.Identity), cancellationToken)
                 .ConfigureAwait(false);
         await bus.Encryption.RenewAfterRotationAsync(cancellationToken).ConfigureAwait(false);
-        (Topic jobs, Topic dead) = (new Topic(topic), DeadLettersOf(bus.Client, options));
+        (Topic jobs, Topic dead) = (new Topic(topic), options.DeadLetterTopicFor(bus.Client));
         if ((options.WhyIllegal() ?? (dead == jobs ? "Dead letters need another topic than the jobs." : null)) is { } reason)
         {
             throw new ArgumentException(reason, nameof(options));

@@ -83,7 +83,7 @@ public sealed class HistoryTests(RunningCluster running)
     [Theory]
     [InlineData("bft subs", "subscribe")]
     [InlineData("bft cursors re", "reset")]
-    [InlineData("bft help top", "topics")]
+    [InlineData("bft help top", "topic topics")]
     [InlineData("bft subscribe news --unt", "--until-end")]
     [InlineData("bft node --log-format j", "json")]
     [InlineData("bft verify --payload ", "")]

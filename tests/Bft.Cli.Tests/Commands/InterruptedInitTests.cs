@@ -15,7 +15,7 @@ public sealed class InterruptedInitTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [StraceTheory]
-    [InlineData("init --out out", 14)]
+    [InlineData("init --out out", 15)]
     [InlineData(Witness, 4)]
     [InlineData("identity alice --out out", 1)]
     public async Task A_failed_flush_is_reported_and_leaves_no_file(string command, int files)
@@ -43,7 +43,7 @@ public sealed class InterruptedInitTests : IDisposable
     }
 
     [StraceTheory]
-    [InlineData("init --out out", 14)]
+    [InlineData("init --out out", 15)]
     [InlineData(Witness, 4)]
     [InlineData("identity alice --out out", 1)]
     public async Task After_a_kill_the_same_command_works(string command, int files)

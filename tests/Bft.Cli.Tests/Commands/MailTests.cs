@@ -8,7 +8,7 @@ public sealed class MailTests
     [Fact]
     public async Task The_commands_work_once_the_lines_that_they_ask_for_are_added()
     {
-        using TestCluster cluster = new("alice", "bob");
+        using TestCluster cluster = new(hasDirectory: false, "alice", "bob");
         foreach (string recipient in (string[])["alice", "bob"])
         {
             BftResult refused = await cluster.RunAsync("send", recipient, "-m", "x", "-i", "alice");

@@ -169,8 +169,6 @@ public sealed class PatternTests(RunningCluster running)
     [InlineData("reply --exec ./missing.sh", 1, "./missing.sh does not exist")]
     [InlineData("publish jobs -m x --delay -5s", 1, "not a valid duration")]
     [InlineData("publish jobs --key k --delete --delay 5s", 1, "cannot be used with --delay")]
-    [InlineData("consume jobs --group mill", 10, "\n  \"group/mill\": {publish:")]
-    [InlineData("publish jobs -m x --group mill --capacity 2", 10, "\n  \"group/mill\": {publish:")]
     [InlineData("publish jobs -m x --encrypt-to nobody", 10, "no client named 'nobody'")]
     [InlineData("publish jobs -m x --capacity 2", 1, "need each other")]
     [InlineData("publish jobs --delete", 1, "--delete needs --key")]

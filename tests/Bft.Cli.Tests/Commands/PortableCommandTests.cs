@@ -49,9 +49,10 @@ public sealed class PortableCommandTests(RunningCluster running)
         Assert.All(commands, name => Assert.Null(LinuxOnlyCommands.WhyUnavailable(name, isLinux: true)));
         Assert.Equal(
             [
-                "check", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead", "encryption-key", "evidence", "export",
+                "check", "client", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead",
+                "directory", "encryption-key", "evidence", "export",
                 "gateway", "group", "help", "identity", "inbox", "init", "lag", "publish", "reply", "request", "send", "status", "subscribe",
-                "topics", "verify", "witness",
+                "topic", "topics", "verify", "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }

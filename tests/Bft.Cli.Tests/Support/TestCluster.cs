@@ -10,9 +10,15 @@ public sealed class TestCluster : IDisposable
     private readonly Dictionary<int, BftProcess> _witnesses = [];
 
     public TestCluster(params string[] clients)
+        : this(hasDirectory: true, clients)
+    {
+    }
+
+    public TestCluster(bool hasDirectory, params string[] clients)
     {
         Folder = new ClusterFolder(_directory["cluster/cluster.yaml"]);
-        ClusterMaker.Make(Folder, "test", [.. FreePorts.Take(4).Select(port => new Uri($"https://127.0.0.1:{port}"))], clients.Length == 0 ? ["client"] : clients);
+        Uri[] addresses = [.. FreePorts.Take(4).Select(port => new Uri($"https://127.0.0.1:{port}"))];
+        ClusterMaker.Make(Folder, "test", addresses, clients.Length == 0 ? ["client"] : clients, hasDirectory: hasDirectory);
     }
 
     internal ClusterFolder Folder { get; }
