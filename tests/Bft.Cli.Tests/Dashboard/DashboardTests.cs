@@ -120,6 +120,22 @@ public sealed class DashboardTests : IAsyncLifetime
     }
 
     [ProgramFact("chromium")]
+    public async Task A_change_of_the_directory_shows_as_text_without_a_reload()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await OpenAsync("dashboard", "--cluster", _cluster.Yaml);
+
+        await _cluster.OkAsync("client", "add", "alice");
+        await _cluster.OkAsync("topic", "add", $"t{Html}", "--publish", "alice", "--read", "client");
+
+        await SeeAsync("#client-rows", "alice");
+        await SeeAsync("#right-rows", $"t{Html}");
+        await SeeAsync("#history-rows", $"t{Html}");
+        Assert.True(await _page.EvaluateExpressionAsync<bool>("!window.hacked && !document.querySelector('main img')"));
+        Assert.Empty(_problems);
+    }
+
+    [ProgramFact("chromium")]
     public async Task The_demo_has_load_readers_and_evidence_and_cleans_up()
     {
         await OpenAsync("demo", "--dashboard");
@@ -128,6 +144,7 @@ public sealed class DashboardTests : IAsyncLifetime
         await SeeAsync("#latency", " ms");
         await SeeAsync("#topic-rows", "cursor ledger");
         await SeeAsync("#evidence", "Publisher mallory signed two different batches");
+        await SeeAsync("#tolerance.bad", "publisher mallory");
         Assert.Equal(2, await _page.EvaluateExpressionAsync<int>("document.querySelector('.sides .differs').querySelectorAll('td').length"));
         Assert.Empty(_problems);
 

@@ -147,6 +147,8 @@ public sealed class DirectoryTests : IAsyncLifetime
         }
 
         await gateway.LogsAsync("was purged", 6);
+        // The removal follows the purge, and the gateway reads it before it refuses.
+        Assert.NotEqual(HttpStatusCode.OK, await gateway.PostAsync("/topics/acme/t1", "late"));
         await gateway.StopAsync();
         Assert.Equal(["served"], gateway.SavedKinds());
     }
