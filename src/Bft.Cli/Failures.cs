@@ -31,7 +31,8 @@ internal static class Failures
         EndNotReachedException => (ExitCode.UnderQuorum, error.Message),
         WorkerSetupException => (ExitCode.Machine, error.Message),
         ReplyTimeoutException => (ExitCode.Timeout, error.Message),
-        PublishException or SubscriptionException or MessagingException or DirectoryException => (ExitCode.Invalid, error.Message),
+        PublishException or SubscriptionException or MessagingException or DirectoryException =>
+            (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
         CryptoLibraryException or Gateway.GatewayException => (ExitCode.Machine, error.Message),
         IOException or UnauthorizedAccessException =>

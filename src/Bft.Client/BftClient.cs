@@ -127,7 +127,8 @@ public sealed partial class BftClient : IBftClient
             cancellationToken);
 
         PublishRefusedException Refusal() =>
-            PublishRefusedException.Of(Cluster.HasPolicyFor(topic) ? RefusalReason.NotAllowed : RefusalReason.UnknownTopic, topic);
+            PublishRefusedException.Of(
+                Cluster.HasPolicyFor(topic) ? RefusalReason.NotAllowed : RefusalReason.UnknownTopic, topic);
     }
 
     /// <inheritdoc cref="IBftClient.SubscribeAsync"/>
@@ -144,8 +145,10 @@ public sealed partial class BftClient : IBftClient
         {
             chosen = await History.ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
             // The application has not asked for the directory's calls, so it does not hear of them.
-            Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice => NotifyIf(notice is EvidenceSeen, notice);
-            opened = await SubscriptionFactory.SubscribeAsync(_committees, topic, chosen, cursor, notify, Forget, either.Token).ConfigureAwait(false);
+            Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice =>
+                NotifyIf(notice is EvidenceSeen, notice);
+            opened = await SubscriptionFactory.SubscribeAsync(
+                _committees, topic, chosen, cursor, notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
         {
@@ -243,7 +246,8 @@ public sealed partial class BftClient : IBftClient
     internal async ValueTask RequireReadableAsync(Topic topic, CancellationToken cancellationToken, params Cursor?[] positions)
     {
         ThrowIfIllegal(Array.Exists(positions, at => at is not null && at.Topic != topic) ? "The positions belong to another topic." : null, nameof(topic));
-        if (topic != ClusterDirectory.Topic && !await MayTryAsync(cluster => cluster.MayRead(topic, Identity), cancellationToken).ConfigureAwait(false))
+        if (topic != ClusterDirectory.Topic
+            && !await MayTryAsync(cluster => cluster.MayRead(topic, Identity), cancellationToken).ConfigureAwait(false))
         {
             throw new SubscriptionRefusedException(topic, Cluster.Directory.IsUsed
                 ? "neither cluster.yaml nor the directory lets this key read. An admin grants that with `bft topic`."

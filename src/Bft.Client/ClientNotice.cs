@@ -103,7 +103,8 @@ public sealed record TopicPurged(Topic Topic, ulong Counter, IReadOnlyList<Strea
     public string? Admin { get; init; }
 
     /// <summary>Returns a sentence for a log.</summary>
-    public string Describe() => PlainText.Escape($"{Admin ?? "An admin"} has purged the topic '{Topic}'. Its earlier messages are gone.");
+    public string Describe() =>
+        PlainText.Escape($"{Admin ?? "An admin"} has purged the topic '{Topic}'. Its earlier messages are gone.");
 }
 
 /// <summary>The client has verified a change of the directory.</summary>

@@ -71,7 +71,8 @@ public sealed class Subscription : ISubscription
     /// </summary>
     public IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; internal init; } = [];
 
-    internal TopicEnd? FoundEnd => _loop.Driver.FoundEnd is { } end ? end with { PurgedUpTo = _loop.Driver.Purges.Counter } : null;
+    internal TopicEnd? FoundEnd =>
+        _loop.Driver.FoundEnd is { } end ? end with { PurgedUpTo = _loop.Driver.Purges.Counter } : null;
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>

@@ -48,7 +48,8 @@ public sealed partial class ClusterFile
     }
 
     internal ClientEntry? ClientWithName(string name) =>
-        _names.GetValueOrDefault(name) ?? (Directory.KeyOf(name) is { } key && ClientOf(key) is { } client && client.Name == name ? client : null);
+        _names.GetValueOrDefault(name)
+            ?? (Directory.KeyOf(name) is { } key && ClientOf(key) is { } client && client.Name == name ? client : null);
 
     /// <summary>An admin sees the figures of its organisation's topics, even where it may not read the messages.</summary>
     internal bool MayList(Topic topic, PublicKey key) =>
@@ -74,7 +75,9 @@ public sealed partial class ClusterFile
         DirectoryTopic? published = Directory.EntriesOf(owner?.Name)?.TopicFor(topic.Name);
         DirectoryTopic? wider = published ?? listed;
         DirectoryTopic? entry = published?.Name == topic.Name ? published : BuiltInFor(topic.Name, owner, wider);
-        source = !ReferenceEquals(entry, wider) ? PolicySource.BuiltIn : published is null ? PolicySource.File : PolicySource.Directory;
+        source = !ReferenceEquals(entry, wider) ? PolicySource.BuiltIn : published is null
+            ? PolicySource.File
+            : PolicySource.Directory;
         return entry;
     }
 
@@ -88,7 +91,8 @@ public sealed partial class ClusterFile
         && TopicPatterns.Covers(present.Name, voided.Name);
 
     internal DirectoryTopic EntryOf(TopicPolicy listed) =>
-        new(listed.Pattern, listed.PublisherNames ?? [.. NamesOf(listed.Publishers)], listed.ReaderNames ?? [.. NamesOf(listed.Readers)])
+        new(listed.Pattern, listed.PublisherNames ?? [.. NamesOf(listed.Publishers)],
+            listed.ReaderNames ?? [.. NamesOf(listed.Readers)])
         {
             RetainBytes = listed.RetainBytes,
             RetainAge = listed.RetainAge,
@@ -103,29 +107,32 @@ public sealed partial class ClusterFile
             RetainHistoryAge = entry.RetainHistoryAge,
         };
 
-    private DirectoryTopic? BuiltInFor(string topic, Organisation? owner, DirectoryTopic? wider) => BuiltInTopics.Split(topic) switch
-    {
-        null => topic == BuiltInTopics.Keys.Name ? BuiltInTopics.Keys : wider,
-        (var prefix and (BuiltInTopics.Inbox or BuiltInTopics.Reply), var name) when ClientWithName(name) is not null =>
-            BuiltInTopics.Mailbox(prefix, name),
-        (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when Directory.GroupOf(name) is { } group =>
-            BuiltInTopics.Group(prefix, group, owner!, NamesOf(owner!.Admins)),
+    private DirectoryTopic? BuiltInFor(string topic, Organisation? owner, DirectoryTopic? wider) =>
+        BuiltInTopics.Split(topic) switch
+        {
+            null => topic == BuiltInTopics.Keys.Name ? BuiltInTopics.Keys : wider,
+            (var prefix and (BuiltInTopics.Inbox or BuiltInTopics.Reply), var name) when ClientWithName(name) is not null =>
+                BuiltInTopics.Mailbox(prefix, name),
+            (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when Directory.GroupOf(name) is { } group =>
+                BuiltInTopics.Group(prefix, group, owner!, NamesOf(owner!.Admins)),
 
-        // What a former client or group has left must not become readable under a wider entry.
-        var (_, name) when Directory.Ownership.Named(DirectoryNames.OrganisationOf(name)) is not null => null,
-        (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when wider is { Name: "*" } =>
-            BuiltInTopics.Make(prefix, name, wider.Publishers, wider.Readers),
-        _ => wider,
-    };
+            // What a former client or group has left must not become readable under a wider entry.
+            var (_, name) when Directory.Ownership.Named(DirectoryNames.OrganisationOf(name)) is not null => null,
+            (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when wider is { Name: "*" } =>
+                BuiltInTopics.Make(prefix, name, wider.Publishers, wider.Readers),
+            _ => wider,
+        };
 
     private IEnumerable<string> NamesOf(IEnumerable<PublicKey> keys) => keys.Select(key => ClientOf(key)?.Name).OfType<string>();
 
     /// <summary>Returns the organisation in which a key's short names are meant.</summary>
     internal string? HomeOf(PublicKey key) =>
-        ClientOf(key)?.Organisation ?? Directory.ManagedBy(key)?.Name ?? (Directory.Organisations is [var only] ? only.Name : null);
+        ClientOf(key)?.Organisation ?? Directory.ManagedBy(key)?.Name
+            ?? (Directory.Organisations is [var only] ? only.Name : null);
 
     private ClientEntry? UnlistedClientOf(PublicKey key) =>
-        Directory.ClientOf(key) is { } client && !_names.ContainsKey(client.Name) && !Blocked.Any(name => DirectoryNames.Means(name, client))
+        Directory.ClientOf(key) is { } client && !_names.ContainsKey(client.Name)
+            && !Blocked.Any(name => DirectoryNames.Means(name, client))
             ? client
             : null;
 }

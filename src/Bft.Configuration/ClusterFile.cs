@@ -29,7 +29,8 @@ public sealed partial class ClusterFile
         Clients = clients;
         Topics = topics;
         _clients = clients.ToDictionary(client => client.Key);
-        _names = clients.DistinctBy(client => client.Name, StringComparer.Ordinal).ToDictionary(client => client.Name, StringComparer.Ordinal);
+        _names = clients.DistinctBy(client => client.Name, StringComparer.Ordinal)
+            .ToDictionary(client => client.Name, StringComparer.Ordinal);
     }
 
     /// <summary>The settings that determine the cluster id.</summary>
@@ -103,5 +104,6 @@ public sealed partial class ClusterFile
     public TopicPolicy? PolicyFor(Topic topic) =>
         !Directory.IsUsed ? ListedFor(topic) : EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null;
 
-    private TopicPolicy? ListedFor(Topic topic) => Topics.Where(policy => policy.FitOf(topic) >= 0).MaxBy(policy => policy.FitOf(topic));
+    private TopicPolicy? ListedFor(Topic topic) =>
+        Topics.Where(policy => policy.FitOf(topic) >= 0).MaxBy(policy => policy.FitOf(topic));
 }

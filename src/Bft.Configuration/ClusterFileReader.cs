@@ -7,7 +7,9 @@ namespace Bft.Configuration;
 /// <summary>Reads the sections of cluster.yaml, and checks that they agree with each other.</summary>
 internal sealed class ClusterFileReader(string file)
 {
-    private static readonly string[] RootKeys = ["cluster", "nonce", "limits", "witnesses", "followers", "clients", "topics", "sharing", "edge", "organisations", "blocked"];
+    private static readonly string[] RootKeys =
+        ["cluster", "nonce", "limits", "witnesses", "followers", "clients", "topics", "sharing", "edge", "organisations",
+            "blocked"];
     private static readonly string[] LimitKeys = ["batchBytesMax", "messageBytesMax", "messageCountMax", "tableBytesMax", "windowSlots", "windowBytes"];
 
     private readonly StrictYaml _yaml = new(file);
@@ -45,10 +47,12 @@ internal sealed class ClusterFileReader(string file)
         SharingPolicy sharing = fields["sharing"] is { } sharingNode ? Sharing(sharingNode) : new();
         EdgePolicy edge = fields["edge"] is { } edgeNode ? Edge(edgeNode) : new();
         Organisation[] organisations = new OrganisationsReader(_yaml).Read(fields.Items("organisations"));
-        bool IsOfDirectory(string client) => Array.Exists(organisations, one => one.Name == DirectoryNames.OrganisationOf(client));
+        bool IsOfDirectory(string client) =>
+            Array.Exists(organisations, one => one.Name == DirectoryNames.OrganisationOf(client));
         if (fields.Items("blocked").FirstOrDefault(item => !IsOfDirectory(_yaml.Text(item))) is { } stray)
         {
-            throw _yaml.Fault(stray, "'blocked' takes the full names of clients of the organisations, such as alice@acme or \"*@acme\".");
+            throw _yaml.Fault(stray,
+                "'blocked' takes the full names of clients of the organisations, such as alice@acme or \"*@acme\".");
         }
 
         TopicsReader topicsReader = new(_yaml, clients) { IsOfDirectory = IsOfDirectory };

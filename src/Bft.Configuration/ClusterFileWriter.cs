@@ -45,7 +45,8 @@ internal static class ClusterFileWriter
 
         if (file.Ownership.Organisations is { Count: > 0 } organisations)
         {
-            text.Append("\n# Who manages which topics with `bft client`, `bft topic` and `bft group`, and with which keys.\norganisations:\n");
+            text.Append(
+                "\n# Who manages which topics with `bft client`, `bft topic` and `bft group`, and with which keys.\norganisations:\n");
             text.AppendJoin("", organisations.Select(one => $"  - {DirectoryFileWriter.TextOf(one)}\n"));
             text.Append(file.Blocked.Count == 0 ? "" : $"blocked: {DirectoryFileWriter.List(file.Blocked)}\n");
         }
@@ -76,7 +77,8 @@ internal static class ClusterFileWriter
         text.Append(file.Topics.Count == 0 ? " {}\n" : "\n");
         foreach (TopicPolicy topic in file.Topics)
         {
-            (string publish, string read) = (Names(file, topic.Publishers, topic.PublisherNames), Names(file, topic.Readers, topic.ReaderNames));
+            (string publish, string read) =
+                (Names(file, topic.Publishers, topic.PublisherNames), Names(file, topic.Readers, topic.ReaderNames));
             text.Append(CultureInfo.InvariantCulture, $"  {Quoted(topic.Pattern)}:\n    publish: {publish}\n    read: {read}\n");
             text.Append(Line("retainBytes", Number(topic.RetainBytes)));
             text.Append(Line("retainAge", Duration(topic.RetainAge)));
@@ -120,8 +122,10 @@ internal static class ClusterFileWriter
         : value.Ticks % TimeSpan.TicksPerDay == 0 ? string.Create(CultureInfo.InvariantCulture, $"{value.TotalDays}d")
         : string.Create(CultureInfo.InvariantCulture, $"{value.TotalSeconds}s");
 
-    private static string Names(ClusterFile file, IReadOnlySet<PublicKey> keys, IReadOnlyList<string>? written) => DirectoryFileWriter.List(
-        (file.Directory.IsUsed ? written : null) ?? file.Clients.Where(client => keys.Contains(client.Key)).Select(client => client.Name));
+    private static string Names(ClusterFile file, IReadOnlySet<PublicKey> keys, IReadOnlyList<string>? written) =>
+        DirectoryFileWriter.List(
+        (file.Directory.IsUsed ? written : null)
+            ?? file.Clients.Where(client => keys.Contains(client.Key)).Select(client => client.Name));
 
     /// <summary>In double quotes; what a reader would take for a break, or not see, as its number.</summary>
     public static string Quoted(string text)

@@ -27,7 +27,8 @@ internal static class EntryFile
             throw yaml.Fault(entries[0], "this is a client's entry, not a witness's. Give it with --client-from.");
         }
 
-        organisation = entries[0] is YamlMappingNode entry && entry.Children.Remove(new YamlScalarNode("organisation"), out YamlNode? own)
+        organisation = entries[0] is YamlMappingNode entry
+            && entry.Children.Remove(new YamlScalarNode("organisation"), out YamlNode? own)
             ? new OrganisationsReader(yaml).Read(own)
             : null;
         WitnessEntry witness = new EntryReader(yaml).Witness(entries[0], index);

@@ -13,7 +13,9 @@ internal static class SettingsFile
         {
             // One byte more than is allowed shows what is too large; a pipe or a device has no length to ask for.
             using FileStream file = File.OpenRead(path);
-            byte[] bytes = new byte[file.CanSeek && file.Length > 0 && file.Length < lengthMax ? (int)file.Length + 1 : lengthMax + 1];
+            byte[] bytes = new byte[file.CanSeek && file.Length > 0 && file.Length < lengthMax
+                ? (int)file.Length + 1
+                : lengthMax + 1];
             int length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
             return length <= lengthMax
                 ? Text(bytes, length, path)

@@ -51,11 +51,16 @@ public sealed partial class MessageBus
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
         try
         {
-            return await ResolveAsync(make, either.Token).ConfigureAwait(false) with { Spent = Options.Time.GetElapsedTime(begun) };
+            return await ResolveAsync(make, either.Token)
+                .ConfigureAwait(false) with
+            {
+                Spent = Options.Time.GetElapsedTime(begun),
+            };
         }
         catch (OperationCanceledException) when (late.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
-            throw new ReplyTimeoutException($"The witnesses did not answer within {Requester.Seconds(timeout)}. Nothing was sent.");
+            throw new ReplyTimeoutException(
+                $"The witnesses did not answer within {Requester.Seconds(timeout)}. Nothing was sent.");
         }
     }
 

@@ -167,7 +167,8 @@ public sealed partial class MessageBus : IAsyncDisposable
             return await _requester.SendAndWaitAsync(question, cancellationToken).ConfigureAwait(false);
         }
 
-        (ClientEntry owner, Topic inbox) = await ResolveAsync(() => MailboxOf(recipient), cancellationToken).ConfigureAwait(false);
+        (ClientEntry owner, Topic inbox) =
+            await ResolveAsync(() => MailboxOf(recipient), cancellationToken).ConfigureAwait(false);
         (Envelope envelope, message) = (EnvelopeOf(options), With(message, options));
         Sealer sealer = await SealerAsync(inbox, options, [owner], cancellationToken).ConfigureAwait(false);
         return new SendResult(await Publishers.PublishAsync(inbox, sealer.Wrap(envelope, message), cancellationToken).ConfigureAwait(false), null);
@@ -290,7 +291,8 @@ public sealed partial class MessageBus : IAsyncDisposable
         UnlessSenderIsGoneAsync(request, SendAnswerAsync(request, answer, isFailure, cancellationToken), cancellationToken);
 
     /// <summary>A requester without a key is told so, because the answer to an encrypted request must not be readable.</summary>
-    private async Task SendAnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
+    private async Task SendAnswerAsync(
+        ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
     {
         Topic replies = RepliesTo(request);
         Sealer sealer = Sealer.Plain;

@@ -53,7 +53,8 @@ public sealed class BftTestCluster : IAsyncDisposable
     /// <exception cref="ArgumentException">The cluster has no such client.</exception>
     public string KeyFileOf(string client) => Names.IndexOf(client) is >= 0 and int index
         ? Path.Combine(_root, $"client-{index}", "identity.key")
-        : throw new ArgumentException($"The test cluster has no client '{client}'. It has {string.Join(", ", Names)}.", nameof(client));
+        : throw new ArgumentException(
+            $"The test cluster has no client '{client}'. It has {string.Join(", ", Names)}.", nameof(client));
 
     /// <summary>Returns the folder in which a witness stores messages. The index is from 0 to 3.</summary>
     public string DataDirectoryOf(int witness) => _witnesses[witness].Options.DataDirectory;
@@ -112,7 +113,8 @@ public sealed class BftTestCluster : IAsyncDisposable
             .. _options.Groups.Select(group => Policy($"group/{group}", "*")),
             .. _options.Topics];
         cluster = cluster.WithOrganisations([.. _options.Organisations.Select(name => new Organisation(
-            name, [KeyGenerator.CreateSigningKey(KeyFileOf($"admin@{name}"))], [_options.Organisations.Count == 1 ? "*" : $"{name}/*"]))]);
+            name, [KeyGenerator.CreateSigningKey(KeyFileOf($"admin@{name}"))],
+            [_options.Organisations.Count == 1 ? "*" : $"{name}/*"]))]);
         File.WriteAllText(ClusterFilePath, cluster.ToYaml() + string.Concat(topics.Select(line => $"  {line}\n")));
         _ = ClusterFile.Load(ClusterFilePath);
 

@@ -7,18 +7,23 @@ namespace Bft.Configuration.Tests;
 
 public sealed class DirectoryRulesTests
 {
-    private static readonly Ed25519Signer[] Keys = [.. Enumerable.Range(1, 16).Select(seed => new Ed25519Signer([.. Enumerable.Repeat((byte)seed, 32)]))];
-    private static readonly PublicKey Acme = Keys[4].PublicKey, Second = Keys[5].PublicKey, Globex = Keys[6].PublicKey, Listed = Keys[7].PublicKey;
+    private static readonly Ed25519Signer[] Keys =
+        [.. Enumerable.Range(1, 16).Select(seed => new Ed25519Signer([.. Enumerable.Repeat((byte)seed, 32)]))];
+    private static readonly PublicKey Acme = Keys[4].PublicKey, Second = Keys[5].PublicKey, Globex = Keys[6].PublicKey,
+    Listed = Keys[7].PublicKey;
 
     private readonly List<(PublicKey Admin, DirectoryRecord Record)> _records = [];
 
     private string _yaml = NewCluster.Create(
         "c",
         new byte[32],
-        [.. Enumerable.Range(0, 4).Select(i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}.example:1"), Keys[i].PublicKey, default))],
+        [.. Enumerable.Range(0, 4).Select(
+            i => new WitnessEntry(new WitnessIndex(i), new Uri($"https://w{i}.example:1"), Keys[i].PublicKey, default))],
         [new ClientEntry("listed", Listed)],
         ClusterLimits.Default)
-        .WithOrganisations([new("acme", [Acme, Second], ["acme/*"]) { ClientsMax = 2, TopicsMax = 3 }, new("globex", [Globex], ["globex/*", "inbox/*"])])
+        .WithOrganisations(
+            [new("acme", [Acme, Second], ["acme/*"]) { ClientsMax = 2, TopicsMax = 3 },
+                new("globex", [Globex], ["globex/*", "inbox/*"])])
         .ToYaml();
 
     private ClusterFile Cluster
@@ -28,7 +33,8 @@ public sealed class DirectoryRulesTests
             ClusterFile file = ClusterFile.Parse(_yaml, "cluster.yaml");
             DirectoryState state = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
             Assert.All(_records, one => Assert.True(
-                state.TryRestore(new AdminPart(one.Admin, one.Admin == Globex ? "globex" : "acme", 0, 0, [], [one.Record]).Encode())));
+                state.TryRestore(
+                    new AdminPart(one.Admin, one.Admin == Globex ? "globex" : "acme", 0, 0, [], [one.Record]).Encode())));
             state.Use(file.Ownership);
             return file.With(state.Evaluate());
         }
@@ -45,7 +51,9 @@ public sealed class DirectoryRulesTests
             {
                 DirectoryClient client = Client($"c{random.Next(4)}@acme", 8 + random.Next(8));
                 DirectoryTopic topic = new($"acme/{random.Next(5)}", [client.Name], []);
-                DirectoryEntry[] choices = [client, topic, Retired(client), new Removal(EntryKind.Client, client.Name), new Removal(EntryKind.Topic, topic.Name)];
+                DirectoryEntry[] choices =
+                    [client, topic, Retired(client), new Removal(EntryKind.Client, client.Name),
+                        new Removal(EntryKind.Topic, topic.Name)];
                 Raw(random.Next(2) == 0 ? Acme : Second, (ulong)random.Next(3), choices[random.Next(choices.Length)]);
             }
 
@@ -113,7 +121,8 @@ public sealed class DirectoryRulesTests
         Assert.Equal([Keys[8].PublicKey], Cluster.PolicyFor(new("acme/a"))!.Publishers);
 
         _yaml += "  \"acme/*\": {read: [alice@acme], retainAge: 1h}\n";
-        Assert.Equal((false, true), (Cluster.MayPublish(new("acme/a"), Keys[8].PublicKey), Cluster.MayRead(new("acme/a"), Keys[8].PublicKey)));
+        Assert.Equal((false, true),
+            (Cluster.MayPublish(new("acme/a"), Keys[8].PublicKey), Cluster.MayRead(new("acme/a"), Keys[8].PublicKey)));
 
         _yaml += "blocked: [alice@acme]\n";
         Assert.Null(Cluster.ClientOf(Keys[8].PublicKey));
@@ -146,7 +155,8 @@ public sealed class DirectoryRulesTests
         Refused("exists already", edit => edit.AddClient(Client("alice@acme", 9)));
         Refused("belongs to alice@acme", edit => edit.AddClient(Client("bob@acme", 8)));
         Refused("already lists", edit => edit.AddClient(Client("listed@acme", 9)));
-        Refused("has not signed", edit => edit.AddClient(DirectoryClient.Sign("bob@acme", Keys[9], new ClusterId(Sha256.Hash("other"u8)))));
+        Refused("has not signed", edit =>
+            edit.AddClient(DirectoryClient.Sign("bob@acme", Keys[9], new ClusterId(Sha256.Hash("other"u8)))));
         Refused("only the witnesses' operators", edit => edit.RemoveClient("admin2"));
         Assert.Contains("last admin", Assert.Throws<DirectoryException>(
             () => new DirectoryEdit(Cluster, Globex, Ed25519.Instance).RemoveClient("admin")).Message, StringComparison.Ordinal);
@@ -188,7 +198,8 @@ public sealed class DirectoryRulesTests
         Raw(Acme, 1, new DirectoryTopic("acme/*", [], []) { RetainBytes = 1 });
         Raw(Second, 2, new DirectoryTopic(ledger.Name, ["*"], ["*"]));
         _yaml = _yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal);
-        Assert.Equal((false, true, false), (Cluster.MayRead(ledger, Listed), Cluster.HasLostItsEntry(ledger), Cluster.HasLostItsEntry(new("acme/x"))));
+        Assert.Equal((false, true, false),
+            (Cluster.MayRead(ledger, Listed), Cluster.HasLostItsEntry(ledger), Cluster.HasLostItsEntry(new("acme/x"))));
 
         Change(edit => edit.SetTopic(new(ledger.Name, [], [])));
         Assert.False(Cluster.HasLostItsEntry(ledger));
@@ -202,7 +213,8 @@ public sealed class DirectoryRulesTests
         Change(edit => edit.SetTopic(new("dead/mill@acme", ["x"], ["x", "listed"])));
         Change(edit => edit.SetGroup(new("mill", ["y"])));
 
-        Assert.Equal("Set the topic dead/mill@acme: publish y@acme; read listed, y@acme", Assert.Single(Cluster.Directory.Topics).Describe());
+        Assert.Equal("Set the topic dead/mill@acme: publish y@acme; read listed, y@acme",
+            Assert.Single(Cluster.Directory.Topics).Describe());
     }
 
     [Fact]
@@ -212,7 +224,8 @@ public sealed class DirectoryRulesTests
         DirectoryEdit edit = new(Cluster, Globex, Ed25519.Instance);
         edit.Apply(DirectoryFile.Parse("topics: {'inbox/*': {}, 'globex/*': {}}", "f"), prune: true);
 
-        bool IsPurged(string name) => edit.Purges.Any(purge => TopicPatterns.Covers(purge.Pattern, name) && purge.Includes(new(name)));
+        bool IsPurged(string name) =>
+            edit.Purges.Any(purge => TopicPatterns.Covers(purge.Pattern, name) && purge.Includes(new(name)));
         Assert.Equal((true, false), (IsPurged("inbox/dan@globex"), IsPurged("globex/a")));
         Assert.All(edit.ToSteps().Closing, record => Assert.Equal("dan@globex", record.Entry.Name));
         Assert.Equal("globex/a", Assert.Single(edit.ToSteps().Removing).Entry.Name);

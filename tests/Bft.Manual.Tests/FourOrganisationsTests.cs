@@ -67,7 +67,9 @@ public sealed class FourOrganisationsTests : IDisposable
 
         await LifeOfAClientAsync("third", async () =>
         {
-            await Task.WhenAll(Parties[..3].Select(party => AsAsync(party, "bft committee approve /tmp/bft-public/change.bft --key witness --yes")));
+            await Task.WhenAll(
+                Parties[..3].Select(
+                    party => AsAsync(party, "bft committee approve /tmp/bft-public/change.bft --key witness --yes")));
             await AsAsync("c", "bft committee status --wait 60s --key witness; kill -9 $(cat witness.pid)");
         });
         Assert.Single(notices.OfType<CommitteeChanged>());
@@ -86,7 +88,8 @@ public sealed class FourOrganisationsTests : IDisposable
         _directory.Dispose();
     }
 
-    internal static bool Runs(Block block) => block is { IsRun: true, Page: "docs/getting-started.md", Section: "Four organisations" };
+    internal static bool Runs(Block block) =>
+        block is { IsRun: true, Page: "docs/getting-started.md", Section: "Four organisations" };
 
     private static string[] AsUser(int user) => [$"--reuid={user}", $"--regid={user}", "--clear-groups"];
 
@@ -116,7 +119,8 @@ public sealed class FourOrganisationsTests : IDisposable
         await using Publisher publisher = await client.OpenPublisherAsync("c/load", cancellationToken: CancellationToken.None);
         while (!stop.IsCancellationRequested)
         {
-            await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => publisher.PublishAsync("load", CancellationToken.None).AsTask()));
+            await Task.WhenAll(
+                Enumerable.Range(0, 100).Select(_ => publisher.PublishAsync("load", CancellationToken.None).AsTask()));
             await Task.Delay(50, CancellationToken.None);
         }
     }
@@ -124,8 +128,10 @@ public sealed class FourOrganisationsTests : IDisposable
     private async Task LifeOfAClientAsync(string name, Func<Task>? afterRotation = null)
     {
         string Refused(string key) => $"bft publish a/{name} -i {key} -m late && exit 1 || [ $? = 10 ]";
-        await AsAsync("alice", $"for i in 1 2; do bft identity {name}@a --out {name}$i > entry; install -m 644 entry /tmp/bft-public/{name}$i; done");
-        await AsAsync("a", $"bft client add --from /tmp/bft-public/{name}1; bft topic add a/{name} --publish {name} --read bob@b");
+        await AsAsync(
+            "alice", $"for i in 1 2; do bft identity {name}@a --out {name}$i > entry; install -m 644 entry /tmp/bft-public/{name}$i; done");
+        await AsAsync(
+            "a", $"bft client add --from /tmp/bft-public/{name}1; bft topic add a/{name} --publish {name} --read bob@b");
         await AsAsync("alice", $"bft publish a/{name} -i {name}1 -m one");
         await AsAsync("a", $"bft client rotate --from /tmp/bft-public/{name}2");
         await (afterRotation?.Invoke() ?? Task.CompletedTask);
@@ -133,11 +139,13 @@ public sealed class FourOrganisationsTests : IDisposable
         await AsAsync("a", $"bft client remove {name}");
         await AsAsync("alice", Refused($"{name}2"));
         string read = await AsAsync("b", $"bft subscribe a/{name} -i bob --until-end");
-        Assert.Equal([$"{name}@a 0:0  one", $"{name}@a 0:0  two"], read.Split('\n').Where(line => line.Contains('@', StringComparison.Ordinal)).Order());
+        Assert.Equal([$"{name}@a 0:0  one", $"{name}@a 0:0  two"],
+            read.Split('\n').Where(line => line.Contains('@', StringComparison.Ordinal)).Order());
     }
 
     private Task<string> AsAsync(string party, string commands) => RunAsync(
-        party, new Block(nameof(FourOrganisationsTests), 0, "", "sh", "", $"export BFT_CLUSTER=cluster.yaml BFT_IDENTITY=witness/admin\n{commands}\n"));
+        party, new Block(nameof(FourOrganisationsTests), 0, "", "sh", "",
+            $"export BFT_CLUSTER=cluster.yaml BFT_IDENTITY=witness/admin\n{commands}\n"));
 
     private void CreateFolders()
     {

@@ -61,7 +61,8 @@ internal static class ExitCodes
         ["completeness"] = "a reader got other messages than its filter, start and end select, or a listing was false",
         ["one-owner"] = "two runs owned one stream, or a stream was released, granted or chosen against the rules",
         ["same-rules"] = "a party's rules do not follow from the directory, or a change never took effect",
-        ["revocation"] = "a removed client could get a certificate, or a witness acked, served or confirmed against the directory",
+        ["revocation"] =
+            "a removed client could get a certificate, or a witness acked, served or confirmed against the directory",
         ["stays-purged"] = "a purged stream came back or was acked again, or a purge was not its owner's or never finished",
     };
 

@@ -15,7 +15,8 @@ internal static class ClusterSetup
     /// <param name="access">The topic policies.</param>
     /// <param name="unlisted">The parties that only the organisations and the directory name.</param>
     /// <returns>Each witness's own cluster.yaml.</returns>
-    public static ClusterFile[] FilesOf(RunPlan plan, IReadOnlyList<PublicKey> keys, AccessRules access, IEnumerable<int> unlisted)
+    public static ClusterFile[] FilesOf(
+        RunPlan plan, IReadOnlyList<PublicKey> keys, AccessRules access, IEnumerable<int> unlisted)
     {
         (int Party, PublicKey Key)[] clients = [.. keys.Index().Skip(plan.AllWitnesses).ExceptBy(unlisted, key => key.Index)];
         ClusterFile common = NewCluster.Create(

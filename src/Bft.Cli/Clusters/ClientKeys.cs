@@ -23,7 +23,8 @@ internal static class ClientKeys
         }
 
         KeyDirectory.Create(directory);
-        return NewFiles.Create(directory, files => NewKeys.AddKey(files, path), verify: () => NewKeys.PublicKeyIn(path, permissions));
+        return NewFiles.Create(
+            directory, files => NewKeys.AddKey(files, path), verify: () => NewKeys.PublicKeyIn(path, permissions));
     }
 
     public static DirectoryClient Sign(string path, KeyPermissions permissions, string name, ClusterFile? cluster)

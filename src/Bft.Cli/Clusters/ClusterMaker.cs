@@ -35,7 +35,9 @@ internal static class ClusterMaker
                     NewKeys.AddWitness(files, folder.WitnessDirectory(index), index, address) with { Socket = sockets?.Invoke(index) }),
             ];
             NewFiles.RequireMissing(hasDirectory ? [Path.GetDirectoryName(folder.AdminKey)!] : []);
-            Organisation[] organisations = hasDirectory ? [new(Organisation.DefaultName, [NewKeys.AddKey(files, folder.AdminKey)], ["*"])] : [];
+            Organisation[] organisations = hasDirectory
+                ? [new(Organisation.DefaultName, [NewKeys.AddKey(files, folder.AdminKey)], ["*"])]
+                : [];
             return AddCluster(files, folder, name, witnesses, clients, knownClients ?? [], organisations);
         });
 

@@ -46,7 +46,8 @@ internal sealed class Connection : IAsyncDisposable
     public EvidenceFolder Evidence { get; }
 
     public static Connection Open(
-        Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true, bool prefersAdmin = false)
+        Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true,
+        bool prefersAdmin = false)
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
@@ -116,13 +117,15 @@ internal sealed class Connection : IAsyncDisposable
 
     /// <summary>A topic that this identity may read.</summary>
     /// <exception cref="CommandException">It is not.</exception>
-    public Topic ReadableTopic(string name) => Topic(name) is var topic && MayHold(cluster => cluster.MayRead(topic, Client.Identity))
+    public Topic ReadableTopic(string name) =>
+        Topic(name) is var topic && MayHold(cluster => cluster.MayRead(topic, Client.Identity))
         ? topic
         : throw NotAllowed("read", topic, "read");
 
     /// <summary>A topic to which this identity may publish.</summary>
     /// <exception cref="CommandException">It is not.</exception>
-    public Topic WritableTopic(string name) => Topic(name) is var topic && MayHold(cluster => cluster.MayPublish(topic, Client.Identity))
+    public Topic WritableTopic(string name) =>
+        Topic(name) is var topic && MayHold(cluster => cluster.MayPublish(topic, Client.Identity))
         ? topic
         : throw NotAllowed("publish to", topic, "publish");
 
@@ -134,7 +137,9 @@ internal sealed class Connection : IAsyncDisposable
             && Protocol.Model.Topic.WhyIllegal(topic) is null && cluster.MayRead(new Topic(topic), Client.Identity);
         _ = MayHold(MayRead);
         string full = Cluster.GroupNamed(name, Client.Identity);
-        _ = Cluster.Directory.IsUsed && Protocol.Model.Topic.WhyIllegal($"group/{full}") is null ? default : Topic($"group/{full}");
+        _ = Cluster.Directory.IsUsed && Protocol.Model.Topic.WhyIllegal($"group/{full}") is null
+            ? default
+            : Topic($"group/{full}");
         return full;
     }
 
@@ -181,7 +186,8 @@ internal sealed class Connection : IAsyncDisposable
     {
         string pattern = Cluster.EntryFor(topic, out PolicySource source)?.Name ?? "*";
         string advice = topic == ClusterDirectory.Topic && Cluster.Directory.IsUsed ? Advice("Only admins change the directory.")
-            : !Cluster.Directory.IsUsed || Cluster.Directory.OwnerOf(topic) is null || (source == PolicySource.File && pattern != "*")
+            : !Cluster.Directory.IsUsed || Cluster.Directory.OwnerOf(topic) is null
+                || (source == PolicySource.File && pattern != "*")
             ? $"Use another --identity, or add this client to the topic's '{list}' list in every copy of cluster.yaml."
             : Advice("Use another --identity, or ask an admin for " + (source == PolicySource.Directory
                 ? $"`bft topic edit {Screen.Quoted(pattern)} --add-{list} {IdentityName}`."

@@ -39,7 +39,9 @@ internal sealed class Members
             Witnesses.Add(witness);
             if (organisation is not null)
             {
-                Organisations.Add(OrganisationsReader.WhyNotBeside(Organisations, organisation) is { } problem ? throw Usage($"{path}: {problem}") : organisation);
+                Organisations.Add(OrganisationsReader.WhyNotBeside(Organisations, organisation) is { } problem
+                    ? throw Usage($"{path}: {problem}")
+                    : organisation);
             }
         }
     }

@@ -135,7 +135,8 @@ internal static class GatewayCommand
     }
 
     private static Topic Granted(Connection connection, string name) =>
-        connection.Topic(name) is var topic && connection.MayHold(cluster => cluster.MayPublish(topic, connection.Client.Identity))
+        connection.Topic(name) is var topic
+            && connection.MayHold(cluster => cluster.MayPublish(topic, connection.Client.Identity))
             ? topic
             : connection.ReadableTopic(name);
 

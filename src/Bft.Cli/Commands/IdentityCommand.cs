@@ -10,7 +10,8 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft identity`: a key for one client, before or after its cluster is created.</summary>
 internal static class IdentityCommand
 {
-    private static readonly Argument<string> Name = new("NAME") { Description = "The client's name, such as alice, or alice@acme with its organisation." };
+    private static readonly Argument<string> Name =
+        new("NAME") { Description = "The client's name, such as alice, or alice@acme with its organisation." };
 
     private static readonly Option<string?> Out = new("--out", "-o")
     {
@@ -18,7 +19,8 @@ internal static class IdentityCommand
         Description = "Directory for the new identity.key. Default: clients/NAME next to cluster.yaml.",
     };
 
-    private static readonly Option<bool> Show = new("--show") { Description = "Create no key, and print the entry of the one that exists." };
+    private static readonly Option<bool> Show =
+        new("--show") { Description = "Create no key, and print the entry of the one that exists." };
 
     public static Command Create() => new Subcommand(
         "identity", "Create a key for a new client and print its public entry.", Run)
@@ -53,7 +55,9 @@ internal static class IdentityCommand
         string full = cluster is null ? DirectoryNames.FullOf(given, Organisation.DefaultName)
             : cluster.Directory.Organisations is [var only] ? DirectoryNames.FullOf(given, only.Name)
             : given;
-        string? proof = DirectoryNames.WhyNoClient(full) is null ? DirectoryFileWriter.ProofOf(ClientKeys.Sign(path, permissions, full, cluster)) : null;
+        string? proof = DirectoryNames.WhyNoClient(full) is null
+            ? DirectoryFileWriter.ProofOf(ClientKeys.Sign(path, permissions, full, cluster))
+            : null;
         session.Event("identity", fields =>
         {
             fields.WriteString("name", given);
@@ -67,13 +71,17 @@ internal static class IdentityCommand
             session.Note("The entry on standard output is public. " + NextStep(cluster, name, proof is not null));
         }
 
-        session.Answer(TerminalText.Lines([$"  - name: \"{given}\"", $"    key: \"{key}\"", .. proof is null ? [] : new[] { $"    proof: \"{proof}\"" }]));
+        session.Answer(
+            TerminalText.Lines(
+                [$"  - name: \"{given}\"", $"    key: \"{key}\"",
+                    .. proof is null ? [] : new[] { $"    proof: \"{proof}\"" }]));
     }
 
     private static string NextStep(ClusterFile? cluster, string name, bool hasProof) =>
         cluster is null ? "Give it to an admin for `bft client add --from`, or for a new cluster to `bft init --client-from`."
         : hasProof ? "Give it to an admin for `bft client add --from`."
-        : cluster.Directory.IsUsed ? $"For the directory it must name its organisation: run this again with {name}@ORGANISATION and --show."
+        : cluster.Directory.IsUsed
+            ? $"For the directory it must name its organisation: run this again with {name}@ORGANISATION and --show."
         : $"Add it under 'clients' in every copy of cluster.yaml, add {name} to the lists of its topics, and send SIGHUP to each witness.";
 
     /// <summary>A key can be made before its cluster exists, so settings that cannot be read are no error.</summary>

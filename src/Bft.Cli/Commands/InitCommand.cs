@@ -78,7 +78,8 @@ internal static class InitCommand
 
     private static readonly Option<bool> NoDirectory = new("--no-directory")
     {
-        Description = "Write no organisations. Clients and topics are then managed in cluster.yaml alone, and version 0.2.0 can read it.",
+        Description =
+            "Write no organisations. Clients and topics are then managed in cluster.yaml alone, and version 0.2.0 can read it.",
     };
 
     public static Command Create() => new Subcommand(
@@ -107,7 +108,8 @@ internal static class InitCommand
         Members members = MembersOf(session);
         ClusterFile file = session.Has(From)
             ? ClusterMaker.Assemble(
-                folder, name, members.Witnesses, members.NewClients, members.KnownClients, session.Get(NoDirectory) ? [] : members.Organisations)
+                folder, name, members.Witnesses, members.NewClients, members.KnownClients,
+                session.Get(NoDirectory) ? [] : members.Organisations)
             : ClusterMaker.Make(
                 folder,
                 name,

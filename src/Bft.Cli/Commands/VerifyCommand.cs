@@ -36,7 +36,8 @@ internal static class VerifyCommand
     private static readonly Option<string?> DirectoryExport = new("--directory")
     {
         HelpName = "FILE",
-        Description = "An export of the directory, from `bft export '$bft/directory'`. It names the clients that are not in cluster.yaml.",
+        Description =
+            "An export of the directory, from `bft export '$bft/directory'`. It names the clients that are not in cluster.yaml.",
     };
 
     public static Command Create() => new Subcommand(

@@ -70,7 +70,8 @@ internal static class WitnessCommand
         string directory = session.Get(Out);
         string file = Path.Combine(directory, ClusterFolder.WitnessFileName);
         string? organisation = session.Get(OrganisationName);
-        CommandException.ThrowIf(organisation is not null && !DirectoryNames.IsPart(organisation), $"--organisation: {DirectoryNames.PartAdvice}");
+        CommandException.ThrowIf(organisation is not null && !DirectoryNames.IsPart(organisation),
+            $"--organisation: {DirectoryNames.PartAdvice}");
         WitnessEntry witness = Make(directory, file, address, organisation, HostOptions.KeyPermissionsOf(session));
         session.Event("witness", fields =>
         {
@@ -92,7 +93,8 @@ internal static class WitnessCommand
             """);
         if (organisation is not null)
         {
-            session.Say($"The admin key of {organisation} is in {Path.Combine(directory, ClusterFolder.AdminName)}. Move it to whoever manages the clients.");
+            session.Say(
+                $"The admin key of {organisation} is in {Path.Combine(directory, ClusterFolder.AdminName)}. Move it to whoever manages the clients.");
         }
     }
 
@@ -144,7 +146,9 @@ internal static class WitnessCommand
                 WitnessEntry witness = NewKeys.AddWitness(files, directory, index: 0, address);
                 Organisation? own = organisation is null ? null
                     : new(organisation, [NewKeys.AddKey(files, new ClusterFolder(file).AdminKey)], [$"{organisation}/*"]);
-                files.AddText(file, EntryFile.ToYaml(witness) + (own is null ? "" : $"organisation: {DirectoryFileWriter.TextOf(own)}\n"));
+                files.AddText(
+                    file, EntryFile.ToYaml(witness)
+                        + (own is null ? "" : $"organisation: {DirectoryFileWriter.TextOf(own)}\n"));
                 return witness;
             },
             verify: () => NewKeys.PublicKeyIn(Path.Combine(directory, ClusterFolder.WitnessKeyName), permissions));

@@ -17,36 +17,47 @@ internal sealed class DirectoryViews(BftClient client)
 
     public async Task<object> PageAsync(string filter, CancellationToken cancellationToken)
     {
-        ClusterFile cluster = client.Cluster.Directory.IsUsed ? await client.Directory.RefreshAsync(cancellationToken) : client.Cluster;
+        ClusterFile cluster = client.Cluster.Directory.IsUsed
+            ? await client.Directory.RefreshAsync(cancellationToken)
+            : client.Cluster;
         IReadOnlyList<DirectoryEvent> events = await HistoryAsync(cluster.Directory, cancellationToken);
         return new
         {
             Clients = Page(cluster.AllClients.Select(one => (string[])
-                [one.Name, one.Key.ToString()[..16], Amounts.Number(one.Weight), EntryFields.RatesOf(one), EntryFields.SourceOf(cluster, one)])),
+                [one.Name, one.Key.ToString()[..16], Amounts.Number(one.Weight), EntryFields.RatesOf(one),
+                    EntryFields.SourceOf(cluster, one)])),
             Rights = Page(EntryFields.TopicsOf(cluster).Concat(GroupsOf(cluster)).Select(one => (string[])
             [
-                one.Entry.Name, EntryFields.List(one.Entry.Publishers), EntryFields.List(one.Entry.Readers), EntryFields.RetentionOf(one.Entry),
+                one.Entry.Name, EntryFields.List(one.Entry.Publishers), EntryFields.List(one.Entry.Readers),
+                EntryFields.RetentionOf(one.Entry),
                 EntryFields.NameOf(one.Source),
             ])),
             History = Page(events.Reverse().Select(one => (string[])
             [
-                one.Time?.ToString("O", CultureInfo.InvariantCulture) ?? "", cluster.NameOf(one.Signer) ?? one.Signer.ToString()[..16],
+                one.Time?.ToString("O", CultureInfo.InvariantCulture) ?? "",
+                cluster.NameOf(one.Signer) ?? one.Signer.ToString()[..16],
                 one.Entry?.Describe() ?? "", one.Problem ?? "",
             ])),
         };
 
         object Page(IEnumerable<string[]> rows)
         {
-            string[][] found = [.. rows.Where(row => row.Any(cell => cell.Contains(filter, StringComparison.OrdinalIgnoreCase))).Take(RowsMax + 1)];
+            string[][] found =
+                [.. rows.Where(row => row.Any(cell => cell.Contains(filter, StringComparison.OrdinalIgnoreCase)))
+                    .Take(RowsMax + 1)];
             return new { Rows = found.Take(RowsMax).Select(row => row.Select(PlainText.Escape)), HasMore = found.Length > RowsMax };
         }
     }
 
-    private static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> GroupsOf(ClusterFile cluster) => cluster.Directory.Groups
-        .Select(group => (Entry: cluster.EntryFor(new Topic(BuiltInTopics.Progress + group.Name), out PolicySource source)!, Source: source))
+    private static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> GroupsOf(ClusterFile cluster) =>
+        cluster.Directory.Groups
+        .Select(group =>
+            (Entry: cluster.EntryFor(new Topic(BuiltInTopics.Progress + group.Name), out PolicySource source)!,
+                Source: source))
         .Where(one => one is { Source: PolicySource.BuiltIn, Entry: not null });
 
-    private async Task<IReadOnlyList<DirectoryEvent>> HistoryAsync(ClusterDirectory directory, CancellationToken cancellationToken) =>
+    private async Task<IReadOnlyList<DirectoryEvent>> HistoryAsync(
+        ClusterDirectory directory, CancellationToken cancellationToken) =>
         !directory.IsUsed ? []
         : _history is { } known && known.Digest == directory.Digest ? known.Events
         : (_history = new History(directory.Digest, await client.Directory.ReadLogAsync(cancellationToken))).Events;

@@ -21,7 +21,8 @@ internal sealed class ProofViews(BftClient client)
         return new
         {
             Answering = answers.Count(answer => answer.Problem is null),
-            FaultyClients = answers.SelectMany(answer => answer.Evidence).Select(piece => Cluster.ClientOf(piece.Offender)?.Name).OfType<string>()
+            FaultyClients = answers.SelectMany(answer => answer.Evidence)
+                .Select(piece => Cluster.ClientOf(piece.Offender)?.Name).OfType<string>()
                 .Distinct(StringComparer.Ordinal).Select(PlainText.Escape),
             Evidence = answers.SelectMany(answer => answer.Evidence).DistinctBy(piece => (piece.Offender, piece.Slot)).Select(ViewOf),
         };

@@ -21,9 +21,11 @@ internal static class StoredTimes
         Slot[][][] streams =
         [
             .. batches.Distinct().GroupBy(slot => slot.Stream)
-                .Select(stream => stream.OrderByDescending(slot => slot.Sequence).Chunk(((stream.Count() - 1) / QueriesMax) + 1).ToArray()),
+                .Select(stream => stream.OrderByDescending(slot => slot.Sequence)
+                    .Chunk(((stream.Count() - 1) / QueriesMax) + 1).ToArray()),
         ];
-        for (int rank = 0; streams.Where(stream => rank < stream.Length).Select(stream => stream[rank]).ToArray() is [_, ..] asked; rank++)
+        for (int rank = 0; streams.Where(stream => rank < stream.Length).Select(stream => stream[rank])
+            .ToArray() is [_, ..] asked; rank++)
         {
             Cursor from = new(topic);
             Array.ForEach(asked, part => from.Set(part[0].Stream, new CursorPosition(part[0].Sequence)));

@@ -20,7 +20,8 @@ internal sealed class TopicRates(BftClient client)
     /// <summary>Returns the rate since the last call for this topic, or null if it is not known yet.</summary>
     public async Task<double?> MeasureAsync(TopicInfo topic, CancellationToken cancellationToken)
     {
-        foreach (KeyValuePair<Topic, Sample> old in _samples.Where(sample => Stopwatch.GetElapsedTime(sample.Value.At) > IntervalMax))
+        foreach (KeyValuePair<Topic, Sample> old in _samples.Where(
+            sample => Stopwatch.GetElapsedTime(sample.Value.At) > IntervalMax))
         {
             _samples.TryRemove(old);
         }
@@ -31,7 +32,8 @@ internal sealed class TopicRates(BftClient client)
             return 0;
         }
 
-        if (!client.Cluster.MayRead(topic.Topic, client.Identity) || (last is not null && Stopwatch.GetElapsedTime(last.At) < IntervalMin))
+        if (!client.Cluster.MayRead(topic.Topic, client.Identity)
+            || (last is not null && Stopwatch.GetElapsedTime(last.At) < IntervalMin))
         {
             return last?.Rate;
         }
@@ -40,7 +42,9 @@ internal sealed class TopicRates(BftClient client)
         IReadOnlyList<StreamInfo> streams = await client.GetStreamsAsync(topic.Topic, last?.End, cancellationToken);
         Cursor end = new(topic.Topic);
         streams.ToList().ForEach(stream => end.Set(stream.Stream, new CursorPosition(stream.End)));
-        double? rate = last is null ? null : streams.Sum(stream => stream.Messages) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds;
+        double? rate = last is null
+            ? null
+            : streams.Sum(stream => stream.Messages) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds;
         return (_samples[topic.Topic] = new Sample(now, end, rate)).Rate;
     }
 

@@ -53,11 +53,14 @@ internal sealed class TopicViews(BftClient client)
         await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
-            messages.Add((new Slot(delivery.Stream, delivery.Sequence), MessageView.Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, client.Cluster)));
+            messages.Add(
+                (new Slot(delivery.Stream, delivery.Sequence),
+                    MessageView.Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, client.Cluster)));
         }
 
         messages.Reverse();
-        Dictionary<Slot, StoredTime> times = await StoredTimes.FindAsync(client, topic, messages.Select(one => one.Batch), cancellationToken);
+        Dictionary<Slot, StoredTime> times =
+            await StoredTimes.FindAsync(client, topic, messages.Select(one => one.Batch), cancellationToken);
         return new { Messages = messages.Select(one => one.View), Stored = messages.Select(one => times.GetValueOrDefault(one.Batch)) };
     }
 

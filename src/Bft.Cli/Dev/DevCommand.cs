@@ -21,20 +21,26 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         Description = "The cluster's directory, which is created if it has no cluster.yaml. Default: ~/.local/share/bft/dev.",
     };
 
-    private static readonly Option<int?> Port = PortOption("--port", "The first of a new cluster's four ports. Default: 7400, or the next free ones.");
-    private static readonly Option<int?> Mqtt = PortOption("--mqtt-port", "The gateway's port for MQTT. Default: 1883, or the next free one.");
-    private static readonly Option<int?> Http = PortOption("--http-port", "The gateway's port for HTTP. Default: 8080, or the next free one.");
-    private static readonly Option<int?> Dashboard = PortOption("--dashboard-port", $"The dashboard's port. Default: {DashboardServer.DefaultPort}, or a free one.");
+    private static readonly Option<int?> Port =
+        PortOption("--port", "The first of a new cluster's four ports. Default: 7400, or the next free ones.");
+    private static readonly Option<int?> Mqtt =
+        PortOption("--mqtt-port", "The gateway's port for MQTT. Default: 1883, or the next free one.");
+    private static readonly Option<int?> Http =
+        PortOption("--http-port", "The gateway's port for HTTP. Default: 8080, or the next free one.");
+    private static readonly Option<int?> Dashboard =
+        PortOption("--dashboard-port", $"The dashboard's port. Default: {DashboardServer.DefaultPort}, or a free one.");
     private static readonly Option<bool> NoContext = new("--no-context") { Description = "Leave the current context as it is." };
-    private static readonly Option<bool> Verbose = new("--verbose") { Description = "Show the whole log, and not only its warnings and errors." };
+    private static readonly Option<bool> Verbose =
+        new("--verbose") { Description = "Show the whole log, and not only its warnings and errors." };
 
     private readonly List<DevService> _witnesses = [];
     private volatile bool _isRunning;
 
-    public static Command Create() => new Subcommand("dev", "Run a local cluster with the gateway and the dashboard, for development.", RunAsync)
-    {
-        Takes = [Place, Port, Mqtt, Http, Dashboard, NoContext, Verbose],
-        Examples = """
+    public static Command Create() =>
+        new Subcommand("dev", "Run a local cluster with the gateway and the dashboard, for development.", RunAsync)
+        {
+            Takes = [Place, Port, Mqtt, Http, Dashboard, NoContext, Verbose],
+            Examples = """
             Examples:
               bft dev
               bft dev --cluster ./cluster --http-port 8081
@@ -42,7 +48,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
             The cluster becomes the current context, so other commands need no options. Its data is kept; delete the
             directory to start again. Everything listens on 127.0.0.1 without a password, and one process has all keys.
             """,
-    };
+        };
 
     private static Option<int?> PortOption(string name, string description)
     {
@@ -73,7 +79,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         }
         catch (NodeFailure failure) when (failure.ExitCode == NodeExitCode.DataInUse)
         {
-            throw new CommandException(ExitCode.NodeDataInUse, $"the cluster in {folder.Root} is running already. For a second one, use --cluster DIR.");
+            throw new CommandException(ExitCode.NodeDataInUse,
+                $"the cluster in {folder.Root} is running already. For a second one, use --cluster DIR.");
         }
     }
 
@@ -114,7 +121,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         (IPEndPoint mqtt, IPEndPoint http) = (AddressOf(Mqtt, 1883), AddressOf(Http, 8080));
         DevService gateway = new(
             "ready on",
-            (log, stop) => GatewayHost.RunAsync(forGateway, new GatewayOptions { Mqtt = mqtt, Http = http, Topics = [new Topic("*")], Log = log }, stop),
+            (log, stop) => GatewayHost.RunAsync(
+                forGateway, new GatewayOptions { Mqtt = mqtt, Http = http, Topics = [new Topic("*")], Log = log }, stop),
             Show);
         try
         {
@@ -134,14 +142,17 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
     private async Task WaitAsync(params Task[] tasks) =>
         await await Task.WhenAny([.. tasks, .. _witnesses.Select(witness => witness.Ended)]).WaitAsync(stopping);
 
-    private BftClient Connect(ClusterFile cluster, string preferred, TimeSpan connectTimeout) => BftClient.Connect(new BftClientOptions
-    {
-        Cluster = cluster,
-        WatchedClusterFile = folder.ClusterFilePath,
-        ConnectTimeout = connectTimeout,
-        KeyFile = cluster.Clients.Select(client => client.Name).OrderBy(name => name != preferred).Select(folder.ClientKey).FirstOrDefault(File.Exists)
-            ?? throw new CommandException(ExitCode.Usage, $"{folder.Clients} has no key of a client for the gateway and the dashboard."),
-    });
+    private BftClient Connect(ClusterFile cluster, string preferred, TimeSpan connectTimeout) =>
+        BftClient.Connect(new BftClientOptions
+        {
+            Cluster = cluster,
+            WatchedClusterFile = folder.ClusterFilePath,
+            ConnectTimeout = connectTimeout,
+            KeyFile = cluster.Clients.Select(client => client.Name).OrderBy(name => name != preferred)
+            .Select(folder.ClientKey).FirstOrDefault(File.Exists)
+            ?? throw new CommandException(
+                ExitCode.Usage, $"{folder.Clients} has no key of a client for the gateway and the dashboard."),
+        });
 
     private IPEndPoint AddressOf(Option<int?> option, int usual) =>
         new(IPAddress.Loopback, session.Get(option) ?? Enumerable.Range(usual, 100).FirstOrDefault(DevFolder.IsFree, usual));

@@ -17,7 +17,8 @@ internal static class DevFolder
 
     public static string DefaultPath => Path.Combine(
         ClusterFolder.Variable("XDG_DATA_HOME")
-            ?? Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify),
+            ?? Environment.GetFolderPath(
+                Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify),
         "bft",
         "dev");
 
@@ -31,7 +32,10 @@ internal static class DevFolder
         {
             int first = port ?? Enumerable.Range(0, 100).Select(step => FirstPort + (10 * step))
                 .FirstOrDefault(start => Enumerable.Range(start, Witnesses).All(IsFree), FirstPort);
-            ClusterMaker.Make(folder, "dev", [.. Enumerable.Range(first, Witnesses).Select(one => new Uri($"https://127.0.0.1:{one}"))], [Client, Gateway]);
+            ClusterMaker.Make(
+                folder, "dev",
+                [.. Enumerable.Range(first, Witnesses).Select(one => new Uri($"https://127.0.0.1:{one}"))],
+                [Client, Gateway]);
             File.WriteAllText(folder.DefaultFile, Client + "\n");
             session.Say($"Created a cluster in {folder.Root}.");
         }

@@ -15,7 +15,8 @@ internal static class ClientCommand
     private const string NameHelp = "The client's name, such as alice or alice@acme.";
 
     private static readonly Argument<string> Name = new("NAME") { Description = NameHelp };
-    private static readonly Argument<string?> NameOrFile = new("NAME") { Description = NameHelp, Arity = ArgumentArity.ZeroOrOne };
+    private static readonly Argument<string?> NameOrFile =
+        new("NAME") { Description = NameHelp, Arity = ArgumentArity.ZeroOrOne };
 
     private static readonly Option<string?> From = new("--from")
     {
@@ -29,8 +30,10 @@ internal static class ClientCommand
         Description = "Without --from, the directory of the client's identity.key. Default: clients/NAME next to cluster.yaml.",
     };
 
-    private static readonly LimitOption<long> Weight = new("--weight", "N", "Its part of the organisation's share", "4", Quantity.Count);
-    private static readonly LimitOption<long> Messages = new("--messages-per-second", "N", "Its rate limit", "1000", Quantity.Count);
+    private static readonly LimitOption<long> Weight =
+        new("--weight", "N", "Its part of the organisation's share", "4", Quantity.Count);
+    private static readonly LimitOption<long> Messages =
+        new("--messages-per-second", "N", "Its rate limit", "1000", Quantity.Count);
     private static readonly LimitOption<long> Bytes = new("--bytes-per-second", "SIZE", "Its rate limit", "5MB", Quantity.Bytes);
 
     private static Option[] Rates => [Weight.Option, Messages.Option, Bytes.Option];
@@ -39,7 +42,8 @@ internal static class ClientCommand
     {
         Command command = new("client", "Add, show, rotate or remove the clients of your organisation.")
         {
-            new Subcommand("add", "Add a client. It has a mailbox at once, and `bft topic` gives it rights.", DirectoryRun.Changing(Add))
+            new Subcommand("add", "Add a client. It has a mailbox at once, and `bft topic` gives it rights.",
+                DirectoryRun.Changing(Add))
             {
                 Takes = [NameOrFile, From, Out, .. Rates, .. DirectoryRun.ToChange],
                 Examples = """
@@ -78,7 +82,8 @@ internal static class ClientCommand
                     """,
             },
             new Subcommand(
-                "remove", "Remove a client for ever, and delete its mailbox.", DirectoryRun.Changing((session, edit) => edit.RemoveClient(session.Get(Name))))
+                "remove", "Remove a client for ever, and delete its mailbox.",
+                DirectoryRun.Changing((session, edit) => edit.RemoveClient(session.Get(Name))))
             {
                 Takes = [Name, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft client remove bob\n\nWhat the client has published stays, under its name.",
@@ -106,11 +111,13 @@ internal static class ClientCommand
         AddOne(edit, Known(Local(session, edit, KeyFileOf(session), AddOne)));
 
         // Adding a client again keeps the limits that it has been given since.
-        DirectoryClient Known(DirectoryClient entry) => edit.FindClient(entry.Name) is { } known && known.Key == entry.Key ? known : entry;
+        DirectoryClient Known(DirectoryClient entry) =>
+            edit.FindClient(entry.Name) is { } known && known.Key == entry.Key ? known : entry;
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => edit.AddClient(WithRates(
-        session, edit.FindClient(session.Get(Name)) ?? throw new DirectoryException($"{edit.Organisation.Name} has no client '{session.Get(Name)}'.")));
+        session, edit.FindClient(session.Get(Name))
+            ?? throw new DirectoryException($"{edit.Organisation.Name} has no client '{session.Get(Name)}'.")));
 
     /// <summary>
     /// The new key waits beside the old one until the witnesses have it, so that a command that failed can be repeated.
@@ -118,7 +125,8 @@ internal static class ClientCommand
     private static async Task RotateAsync(Session session)
     {
         string? replaced = null;
-        await DirectoryRun.Changing((_, edit) => Array.ForEach(FromFile(session, edit) ?? [Next(edit)], edit.RotateClient))(session);
+        await DirectoryRun.Changing(
+            (_, edit) => Array.ForEach(FromFile(session, edit) ?? [Next(edit)], edit.RotateClient))(session);
         if (replaced is not null && !session.Get(DirectoryRun.DryRun))
         {
             File.Move(replaced + ClusterFolder.NextKeySuffix, replaced, overwrite: true);
@@ -134,7 +142,10 @@ internal static class ClientCommand
             }
 
             CommandException.ThrowIf(
-                File.Exists(replaced) ? edit.Cluster.NameOf(NewKeys.PublicKeyIn(replaced, HostOptions.KeyPermissionsOf(session))) != client.Name : !session.Has(Out),
+                File.Exists(replaced)
+                    ? edit.Cluster.NameOf(
+                        NewKeys.PublicKeyIn(replaced, HostOptions.KeyPermissionsOf(session))) != client.Name
+                    : !session.Has(Out),
                 $"{replaced} is not a key of {client.Name}. Pass --from with the client's new entry, or --out with a place for its new key.");
             return Local(session, edit, replaced + ClusterFolder.NextKeySuffix, (trial, next) => trial.RotateClient(next));
         }
@@ -142,13 +153,18 @@ internal static class ClientCommand
 
     private static DirectoryClient[]? FromFile(Session session, DirectoryEdit edit)
     {
-        CommandException.ThrowIf(!session.Has(From) && !session.Has(NameOrFile), "give the client's name, or its entry with --from.");
-        CommandException.ThrowIf(session.Has(From) && session.Has(Out), "--out cannot be used with --from, because the key exists already.");
+        CommandException.ThrowIf(
+            !session.Has(From) && !session.Has(NameOrFile), "give the client's name, or its entry with --from.");
+        CommandException.ThrowIf(
+            session.Has(From) && session.Has(Out), "--out cannot be used with --from, because the key exists already.");
         CommandException.ThrowIf(session.Get(From) is "" || session.Get(Out) is "", "--from and --out must not be empty.");
-        DirectoryClient[]? entries = session.Get(From) is { } path ? EntryFile.LoadSignedClients(path == "-" ? "/dev/stdin" : path) : null;
+        DirectoryClient[]? entries = session.Get(From) is { } path
+            ? EntryFile.LoadSignedClients(path == "-" ? "/dev/stdin" : path)
+            : null;
         foreach (DirectoryClient entry in entries ?? [])
         {
-            string wanted = DirectoryNames.FullOf(session.Get(NameOrFile) ?? DirectoryNames.ShortOf(entry.Name), edit.Organisation.Name);
+            string wanted = DirectoryNames.FullOf(
+                session.Get(NameOrFile) ?? DirectoryNames.ShortOf(entry.Name), edit.Organisation.Name);
             CommandException.ThrowIf(
                 entry.Name != wanted,
                 $"the key has signed for the name {entry.Name}, and not for {wanted}. Its owner can do that with "
@@ -167,14 +183,16 @@ internal static class ClientCommand
     /// Returns the entry of a key on this machine. A missing key is made only after the change has passed with a trial
     /// key.
     /// </summary>
-    private static DirectoryClient Local(Session session, DirectoryEdit edit, string path, Action<DirectoryEdit, DirectoryClient> change)
+    private static DirectoryClient Local(
+        Session session, DirectoryEdit edit, string path, Action<DirectoryEdit, DirectoryClient> change)
     {
         string name = DirectoryNames.FullOf(session.Get(NameOrFile)!, edit.Organisation.Name);
         CommandException.ThrowIfAny(DirectoryNames.WhyNoClient(name));
         if (!File.Exists(path))
         {
             using Ed25519Signer key = new(RandomNumberGenerator.GetBytes(Ed25519Signer.SeedLength));
-            (DirectoryEdit trial, DirectoryClient entry) = (new(edit.Cluster, edit.Admin, Ed25519.Instance), DirectoryClient.Sign(name, key, null));
+            (DirectoryEdit trial, DirectoryClient entry) =
+                (new(edit.Cluster, edit.Admin, Ed25519.Instance), DirectoryClient.Sign(name, key, null));
             change(trial, entry);
             _ = trial.ToRecords();
             if (session.Get(DirectoryRun.DryRun))
@@ -202,7 +220,8 @@ internal static class ClientCommand
         foreach (ClientEntry client in cluster.AllClients)
         {
             session.Event("client", fields => Write(fields, cluster, client));
-            table.Add(client.Name, client.Key.ToString()[..16], Amounts.Number(client.Weight), EntryFields.RatesOf(client), EntryFields.SourceOf(cluster, client));
+            table.Add(client.Name, client.Key.ToString()[..16], Amounts.Number(client.Weight),
+                EntryFields.RatesOf(client), EntryFields.SourceOf(cluster, client));
         }
 
         table.Show(session, "There are no clients.");
@@ -230,7 +249,8 @@ internal static class ClientCommand
         session.Answer(TerminalText.Lines(
         [
             $"Client: {client.Name} ({EntryFields.SourceOf(cluster, client)})", $"Key: {client.Key}", $"Weight: {client.Weight}",
-            $"Rates: {EntryFields.RatesOf(client)}", .. lists.Select(list => $"{list.Label}: {EntryFields.List(list.Items, "none")}"),
+            $"Rates: {EntryFields.RatesOf(client)}",
+            .. lists.Select(list => $"{list.Label}: {EntryFields.List(list.Items, "none")}"),
         ]));
     }
 

@@ -12,9 +12,12 @@ namespace Bft.Cli.Directories;
 /// <summary>`bft directory`: shows and applies all entries of an organisation, and shows their history.</summary>
 internal static class DirectoryCommand
 {
-    private static readonly Argument<string> FileName = new("FILE") { Description = "A file as `bft directory show` prints it, or - for standard input." };
-    private static readonly Option<bool> Prune = new("--prune") { Description = "Also remove what the file lacks, and delete its messages." };
-    private static readonly Option<bool> Ignored = new("--ignored") { Description = "Show only the records that count for nothing." };
+    private static readonly Argument<string> FileName =
+        new("FILE") { Description = "A file as `bft directory show` prints it, or - for standard input." };
+    private static readonly Option<bool> Prune =
+        new("--prune") { Description = "Also remove what the file lacks, and delete its messages." };
+    private static readonly Option<bool> Ignored =
+        new("--ignored") { Description = "Show only the records that count for nothing." };
 
     private static readonly Option<string?> Named = new("--organisation")
     {
@@ -47,7 +50,8 @@ internal static class DirectoryCommand
                 Takes = [Ignored, .. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft directory log\n\nEach time is the signer's own claim.",
             },
-            new Subcommand("adopt", "Sign the other admins' entries again, before their keys are removed.", DirectoryRun.Changing((_, edit) => edit.Adopt()))
+            new Subcommand("adopt", "Sign the other admins' entries again, before their keys are removed.",
+                DirectoryRun.Changing((_, edit) => edit.Adopt()))
             {
                 Takes = [.. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft directory adopt --identity new-admin",
@@ -60,7 +64,8 @@ internal static class DirectoryCommand
     private static async Task ShowAsync(Session session)
     {
         PublicKey? former = session.Get(Trust) is not { } digits ? null
-            : new PublicKey(HexText.Parse(digits, PublicKey.Length) ?? throw new CommandException(ExitCode.Usage, "--trust takes 64 hexadecimal digits."));
+            : new PublicKey(HexText.Parse(digits, PublicKey.Length)
+                ?? throw new CommandException(ExitCode.Usage, "--trust takes 64 hexadecimal digits."));
         await using Connection connection = DirectoryRun.Open(session);
         ClientDirectory reader = connection.Client.Directory;
         ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, reader.RefreshAsync);
@@ -69,7 +74,8 @@ internal static class DirectoryCommand
                 $"Name one with --organisation. The cluster has: {EntryFields.List(cluster.Directory.Organisations.Select(one => one.Name), "none")}.");
         ClusterDirectory directory = former is not { } key ? cluster.Directory
             : await DirectoryRun.ReadAsync(session, connection, stop => reader.ReadTrustingAsync(key, shown.Name, stop));
-        foreach (DirectoryEntry entry in directory.EntriesOf(shown.Name)?.Entries.Where(entry => entry is not (Removal or TopicPurge)) ?? [])
+        foreach (DirectoryEntry entry in directory.EntriesOf(shown.Name)?.Entries.Where(
+            entry => entry is not (Removal or TopicPurge)) ?? [])
         {
             session.Event("entry", fields => EntryFields.Write(fields, entry));
         }
@@ -81,13 +87,15 @@ internal static class DirectoryCommand
     {
         CommandException.ThrowIf(session.Get(FileName) is "", "the file's name must not be empty.");
         DirectoryFile file = DirectoryFile.Load(session.Get(FileName) is "-" ? "/dev/stdin" : session.Get(FileName));
-        return DirectoryRun.Changing((_, edit) => edit.Apply(file, session.Get(Prune)), (_, edit) => edit.Organisation.Name)(session);
+        return DirectoryRun.Changing(
+            (_, edit) => edit.Apply(file, session.Get(Prune)), (_, edit) => edit.Organisation.Name)(session);
     }
 
     private static async Task LogAsync(Session session)
     {
         await using Connection connection = DirectoryRun.Open(session);
-        IReadOnlyList<DirectoryEvent> events = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.ReadLogAsync);
+        IReadOnlyList<DirectoryEvent> events =
+            await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.ReadLogAsync);
         TextTable table = new("TIME (UTC)", "SIGNER", "RECORD");
         foreach (DirectoryEvent one in events.Where(one => one.Problem is not null || !session.Get(Ignored)))
         {

@@ -12,9 +12,11 @@ internal static class DirectoryRun
 {
     private const int ShownMax = 50;
 
-    private static readonly Option<TimeSpan?> Timeout = Options.Timeout("Give up after this long without progress. Default: 30s.");
+    private static readonly Option<TimeSpan?> Timeout =
+        Options.Timeout("Give up after this long without progress. Default: 30s.");
 
-    public static Option<bool> DryRun { get; } = new("--dry-run") { Description = "Check the change and show it, but do not make it." };
+    public static Option<bool> DryRun { get; } =
+        new("--dry-run") { Description = "Check the change and show it, but do not make it." };
 
     public static Option<bool> Yes { get; } = new("--yes", "-y") { Description = "Delete messages without asking." };
 
@@ -31,7 +33,8 @@ internal static class DirectoryRun
     /// <summary>
     /// Makes a command of a change. With <paramref name="word"/>, it asks for that word before it deletes messages.
     /// </summary>
-    public static Func<Session, Task> Changing(Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null) =>
+    public static Func<Session, Task> Changing(
+        Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null) =>
         async session =>
         {
             await using Connection connection = Open(session);
@@ -52,22 +55,27 @@ internal static class DirectoryRun
             }
 
             DirectoryResult result = await CallAsync(
-                session, connection, stop => directory.ApplyAsync(edit, stop), "The change may still take effect. It is safe to run the command again.");
+                session, connection, stop => directory.ApplyAsync(edit, stop),
+                "The change may still take effect. It is safe to run the command again.");
             Show(session, connection.Cluster, result);
         };
 
-    public static Connection Open(Session session) => Connection.Open(session, TimeSpan.FromSeconds(10), reloads: false, prefersAdmin: true);
+    public static Connection Open(Session session) =>
+        Connection.Open(session, TimeSpan.FromSeconds(10), reloads: false, prefersAdmin: true);
 
     public static Task<T> ReadAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call) =>
         CallAsync(session, connection, call, outcome: null);
 
-    private static async Task<T> CallAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call, string? outcome)
+    private static async Task<T> CallAsync<T>(
+        Session session, Connection connection, Func<CancellationToken, Task<T>> call, string? outcome)
     {
         TimeSpan timeout = session.Get(Timeout) ?? TimeSpan.FromSeconds(30);
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
-        await using ProgressLine progress = new(session, () => $"The directory: {Counted.Batches(connection.Client.BatchesTransferred)} so far", false);
+        await using ProgressLine progress =
+            new(session, () => $"The directory: {Counted.Batches(connection.Client.BatchesTransferred)} so far", false);
         Task<T> calling = call(stop.Token);
-        if (!await new BusyLine(timeout, connection.Cluster.Committee).WaitAsync(calling, () => Moved.By(connection.Client), TimeProvider.System))
+        if (!await new BusyLine(timeout, connection.Cluster.Committee)
+            .WaitAsync(calling, () => Moved.By(connection.Client), TimeProvider.System))
         {
             await stop.CancelAsync();
         }
@@ -91,9 +99,12 @@ internal static class DirectoryRun
 
     private static async Task ConfirmAsync(Session session, IReadOnlyList<TopicInfo> doomed, string word)
     {
-        Session.Warn(TerminalText.Lines(["This deletes for ever, at all witnesses:", .. Some(doomed, topic => $"  {Describe(topic)}")]));
+        Session.Warn(
+            TerminalText.Lines(
+                ["This deletes for ever, at all witnesses:", .. Some(doomed, topic => $"  {Describe(topic)}")]));
         CommandException.ThrowIf(
-            !await Question.AskForAsync(session, $"Type '{word}' to go on:", word), "that was not confirmed, so nothing was changed. Scripts pass --yes.");
+            !await Question.AskForAsync(session, $"Type '{word}' to go on:", word),
+            "that was not confirmed, so nothing was changed. Scripts pass --yes.");
     }
 
     private static void Show(Session session, ClusterFile cluster, DirectoryResult result)
@@ -121,12 +132,16 @@ internal static class DirectoryRun
         ]));
         if (result.Pending.Count > 0)
         {
-            session.Note($"No confirmation came from witness {string.Join(", ", result.Pending)}. A witness applies the change when it catches up.");
+            session.Note(
+                $"No confirmation came from witness {string.Join(", ", result.Pending)}. A witness applies the change when it catches up.");
         }
     }
 
-    private static string Describe(TopicInfo topic) => $"{topic.Topic}: {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
+    private static string Describe(TopicInfo topic) =>
+        $"{topic.Topic}: {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
 
     private static IEnumerable<string> Some<T>(IReadOnlyList<T> items, Func<T, string> describe, bool all = false) =>
-        all || items.Count <= ShownMax ? items.Select(describe) : items.Take(ShownMax).Select(describe).Append($"… and {items.Count - ShownMax} more");
+        all || items.Count <= ShownMax
+            ? items.Select(describe)
+            : items.Take(ShownMax).Select(describe).Append($"… and {items.Count - ShownMax} more");
 }

@@ -37,7 +37,8 @@ internal static class EntryFields
         }
     }
 
-    public static void WriteClient(Utf8JsonWriter fields, PublicKey key, int weight, long? messagesPerSecond, long? bytesPerSecond)
+    public static void WriteClient(
+        Utf8JsonWriter fields, PublicKey key, int weight, long? messagesPerSecond, long? bytesPerSecond)
     {
         fields.WriteString("key", key.ToString());
         fields.WriteNumber("weight", weight);
@@ -54,9 +55,12 @@ internal static class EntryFields
         source switch { PolicySource.File => "cluster.yaml", PolicySource.Directory => "directory", PolicySource.BuiltIn or _ => "built-in" };
 
     public static string SourceOf(ClusterFile cluster, ClientEntry client) =>
-        NameOf(client.Organisation is null || cluster.Directory.ManagedBy(client.Key) is not null ? PolicySource.File : PolicySource.Directory);
+        NameOf(client.Organisation is null || cluster.Directory.ManagedBy(client.Key) is not null
+            ? PolicySource.File
+            : PolicySource.Directory);
 
-    public static string List(IEnumerable<string> names, string ifEmpty = "nobody") => string.Join(", ", names.DefaultIfEmpty(ifEmpty));
+    public static string List(IEnumerable<string> names, string ifEmpty = "nobody") =>
+        string.Join(", ", names.DefaultIfEmpty(ifEmpty));
 
     public static string RetentionOf(DirectoryTopic topic) => Join(
         "everything",
@@ -70,7 +74,9 @@ internal static class EntryFields
         client.BytesPerSecond is { } bytes ? $"{Amounts.Size(bytes)}/s" : null);
 
     private static string Duration(TimeSpan time) =>
-        time.Ticks % TimeSpan.TicksPerDay != 0 && time.Ticks % TimeSpan.TicksPerHour == 0 ? $"{(long)time.TotalHours}h" : ClusterFileWriter.Duration(time)!;
+        time.Ticks % TimeSpan.TicksPerDay != 0 && time.Ticks % TimeSpan.TicksPerHour == 0
+            ? $"{(long)time.TotalHours}h"
+            : ClusterFileWriter.Duration(time)!;
 
     private static string Join(string ifEmpty, params string?[] parts) => List(parts.OfType<string>(), ifEmpty);
 }

@@ -20,12 +20,17 @@ internal sealed class ListOptions(string name, string who)
         IEnumerable<string> Given(Option<string[]> option) => (session.Has(option) ? session.Get(option) : [])
             .SelectMany(text => text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
             .Select(item => before.Contains(item, StringComparer.Ordinal) ? item : edit.ListName(item));
-        string[] after = [.. (session.Has(Set) ? Given(Set) : before).Concat(Given(_add)).Except(Given(_remove), StringComparer.Ordinal)];
+        string[] after =
+            [.. (session.Has(Set) ? Given(Set) : before).Concat(Given(_add))
+                .Except(Given(_remove), StringComparer.Ordinal)];
         foreach (string removed in Given(_remove))
         {
             ClientEntry? client = edit.Cluster.ClientWithName(removed);
             CommandException.ThrowIfAny(
-                client is null ? (before.Contains(removed, StringComparer.Ordinal) ? null : $"{_remove.Name}: the list has no '{removed}'.")
+                client is null
+                    ? (before.Contains(removed, StringComparer.Ordinal)
+                        ? null
+                        : $"{_remove.Name}: the list has no '{removed}'.")
                 : Array.Find(after, item => DirectoryNames.Means(item, client)) is { } wider
                     ? $"{_remove.Name}: {removed} would keep its right through '{wider}'. Name the others with {Set.Name}."
                 : null,
@@ -35,7 +40,8 @@ internal sealed class ListOptions(string name, string who)
         return after;
     }
 
-    private static Option<string[]> Names(string option, string description) => new(option) { HelpName = "NAMES", Description = description };
+    private static Option<string[]> Names(string option, string description) =>
+        new(option) { HelpName = "NAMES", Description = description };
 }
 
 /// <summary>An option for a limit, which the word "none" removes.</summary>
@@ -48,12 +54,14 @@ internal sealed class LimitOption<T>
     {
         _parse = parse;
         Option = new(name) { HelpName = helpName, Description = $"{description}, such as {example}, or none." };
-        Options.Demand(Option, text => IsNone(text) || parse(text)?.CompareTo(default) > 0, $"{name} takes a value above 0 such as {example}, or none.");
+        Options.Demand(Option, text => IsNone(text) || parse(text)?.CompareTo(default) > 0,
+            $"{name} takes a value above 0 such as {example}, or none.");
     }
 
     public Option<string> Option { get; }
 
-    public T? Apply(Session session, T? before) => !session.Has(Option) ? before : IsNone(session.Get(Option)) ? null : _parse(session.Get(Option));
+    public T? Apply(Session session, T? before) =>
+        !session.Has(Option) ? before : IsNone(session.Get(Option)) ? null : _parse(session.Get(Option));
 
     private static bool IsNone(string text) => string.Equals(text, "none", StringComparison.OrdinalIgnoreCase);
 }

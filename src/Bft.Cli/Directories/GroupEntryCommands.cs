@@ -19,7 +19,8 @@ internal static class GroupEntryCommands
         new Subcommand("add", "Add a group, with the topics for its progress and its dead letters.", DirectoryRun.Changing(Add))
         {
             Takes = [Name, Members.Set, Readers.Set, .. DirectoryRun.ToChange],
-            Examples = "Examples:\n  bft group add mill --members w1,w2\n\nThe members also need the right to read the topic of the jobs.",
+            Examples =
+                "Examples:\n  bft group add mill --members w1,w2\n\nThe members also need the right to read the topic of the jobs.",
         },
         new Subcommand("edit", "Change who may work in a group.", DirectoryRun.Changing(Edit))
         {
@@ -47,14 +48,17 @@ internal static class GroupEntryCommands
         DirectoryGroup? known = edit.FindGroup(session.Get(Name));
         Set(session, edit, known ?? new DirectoryGroup(session.Get(Name), []));
         CommandException.ThrowIf(
-            known is not null && edit.Changes.Count > 0, $"the group '{known?.Name}' exists already. `bft group edit` changes it.", ExitCode.Invalid);
+            known is not null && edit.Changes.Count > 0,
+            $"the group '{known?.Name}' exists already. `bft group edit` changes it.", ExitCode.Invalid);
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindGroup(session.Get(Name))
-        ?? throw new DirectoryException($"{edit.Organisation.Name} has no group '{session.Get(Name)}'. `bft group add` makes one."));
+        ?? throw new DirectoryException(
+            $"{edit.Organisation.Name} has no group '{session.Get(Name)}'. `bft group add` makes one."));
 
     private static void Set(Session session, DirectoryEdit edit, DirectoryGroup before) =>
-        edit.SetGroup(before with { Members = Members.Apply(session, edit, before.Members), Readers = Readers.Apply(session, edit, before.Readers) });
+        edit.SetGroup(
+            before with { Members = Members.Apply(session, edit, before.Members), Readers = Readers.Apply(session, edit, before.Readers) });
 
     private static void List(Session session, ClusterFile cluster, PublicKey self)
     {

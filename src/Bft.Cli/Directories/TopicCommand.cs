@@ -13,8 +13,10 @@ internal static class TopicCommand
     private static readonly Argument<string> Name = new("TOPIC") { Description = "A topic's name, or a prefix followed by *." };
     private static readonly ListOptions Publishers = new("publish", "may publish");
     private static readonly ListOptions Readers = new("read", "may read");
-    private static readonly LimitOption<long> Bytes = new("--retain-bytes", "SIZE", "How much of each topic is kept", "10GB", Quantity.Bytes);
-    private static readonly LimitOption<TimeSpan> Age = new("--retain-age", "TIME", "How long messages are kept", "30d", Quantity.Duration);
+    private static readonly LimitOption<long> Bytes =
+        new("--retain-bytes", "SIZE", "How much of each topic is kept", "10GB", Quantity.Bytes);
+    private static readonly LimitOption<TimeSpan> Age =
+        new("--retain-age", "TIME", "How long messages are kept", "30d", Quantity.Duration);
 
     private static readonly LimitOption<TimeSpan> History =
         new("--retain-history-age", "TIME", "How long the signatures of deleted messages are kept", "1y", Quantity.Duration);
@@ -47,7 +49,8 @@ internal static class TopicCommand
                 Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft topic edit acme/orders --add-read carol --retain-age none",
             },
-            new Subcommand("list", "List the entries for topics. `bft topics` lists the topics that have messages.", DirectoryRun.Reading(List))
+            new Subcommand("list", "List the entries for topics. `bft topics` lists the topics that have messages.",
+                DirectoryRun.Reading(List))
             {
                 Takes = [.. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft topic list --json",
@@ -57,7 +60,8 @@ internal static class TopicCommand
                 Takes = [Name, .. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft topic show acme/orders",
             },
-            new Subcommand("purge", "Delete all messages of a topic for ever. Its rights stay.", DirectoryRun.Changing(Purge, WordOf))
+            new Subcommand(
+                "purge", "Delete all messages of a topic for ever. Its rights stay.", DirectoryRun.Changing(Purge, WordOf))
             {
                 Takes = [Name, DirectoryRun.Yes, .. DirectoryRun.ToChange],
                 Examples = """
@@ -68,7 +72,8 @@ internal static class TopicCommand
                     Publishers and readers go on. Receipts and exports stay valid, and a faulty witness may keep a copy.
                     """,
             },
-            new Subcommand("remove", "Remove an entry, and delete the messages of its topics for ever.", DirectoryRun.Changing(Remove, WordOf))
+            new Subcommand("remove", "Remove an entry, and delete the messages of its topics for ever.",
+                DirectoryRun.Changing(Remove, WordOf))
             {
                 Takes = [Name, Keep, DirectoryRun.Yes, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft topic remove acme/orders",
@@ -89,17 +94,24 @@ internal static class TopicCommand
     private static void Add(Session session, DirectoryEdit edit)
     {
         (string name, DirectoryTopic? known) = (session.Get(Name), edit.FindTopic(session.Get(Name)));
-        Set(session, edit, (known ?? edit.Cluster.EntryFor(TopicOf(session), out _) ?? new DirectoryTopic(name, [], [])) with { Name = name });
+        Set(session, edit, (known ?? edit.Cluster.EntryFor(TopicOf(session), out _)
+            ?? new DirectoryTopic(name, [], [])) with
+        {
+            Name = name,
+        });
         CommandException.ThrowIf(
-            known is not null && edit.Changes.Count > 0, $"the entry '{name}' exists already. `bft topic edit` changes it.", ExitCode.Invalid);
+            known is not null && edit.Changes.Count > 0,
+            $"the entry '{name}' exists already. `bft topic edit` changes it.", ExitCode.Invalid);
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindTopic(session.Get(Name))
-        ?? throw new DirectoryException($"{edit.Organisation.Name} has no entry '{session.Get(Name)}'. `bft topic add` makes one."));
+        ?? throw new DirectoryException(
+            $"{edit.Organisation.Name} has no entry '{session.Get(Name)}'. `bft topic add` makes one."));
 
     private static void Set(Session session, DirectoryEdit edit, DirectoryTopic before)
     {
-        DirectoryTopic after = new(before.Name, Publishers.Apply(session, edit, before.Publishers), Readers.Apply(session, edit, before.Readers))
+        DirectoryTopic after = new(
+            before.Name, Publishers.Apply(session, edit, before.Publishers), Readers.Apply(session, edit, before.Readers))
         {
             RetainBytes = Bytes.Apply(session, before.RetainBytes),
             RetainAge = Age.Apply(session, before.RetainAge),
@@ -122,7 +134,8 @@ internal static class TopicCommand
         foreach ((DirectoryTopic topic, PolicySource source) in EntryFields.TopicsOf(cluster))
         {
             Write(session, topic, source);
-            table.Add(topic.Name, EntryFields.List(topic.Publishers), EntryFields.List(topic.Readers), EntryFields.RetentionOf(topic), EntryFields.NameOf(source));
+            table.Add(topic.Name, EntryFields.List(topic.Publishers), EntryFields.List(topic.Readers),
+                EntryFields.RetentionOf(topic), EntryFields.NameOf(source));
         }
 
         table.Show(session, "There are no entries for topics.");
@@ -137,7 +150,8 @@ internal static class TopicCommand
         session.Answer(TerminalText.Lines(
         [
             $"Entry: {topic.Name} ({EntryFields.NameOf(source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
-            $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}", $"Keeps: {EntryFields.RetentionOf(topic)}",
+            $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}",
+            $"Keeps: {EntryFields.RetentionOf(topic)}",
         ]));
     }
 

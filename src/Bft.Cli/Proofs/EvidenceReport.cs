@@ -33,7 +33,8 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
             WitnessEquivocation witness => (ClaimOf(witness.First, cluster), ClaimOf(witness.Second, cluster), null),
             _ => throw new InvalidOperationException($"Evidence of kind {verified.Evidence.Kind} has no report."),
         };
-        return new EvidenceReport(verified.Offender, verified.Witness?.Value, cluster.NameOf(verified.Offender), verified.Slot, topic, first, second)
+        return new EvidenceReport(verified.Offender, verified.Witness?.Value, cluster.NameOf(verified.Offender),
+            verified.Slot, topic, first, second)
         {
             IsKeyRetired = cluster.Committee.IndexOf(verified.Offender) is null && cluster.Committee.IndexEverOf(verified.Offender) is not null,
         };

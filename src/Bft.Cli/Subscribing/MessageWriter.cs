@@ -170,7 +170,8 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         output.WritePieces(pieces.Where(_ => format == MessageFormat.Raw && !_isTerminal), message.Length);
     }
 
-    private string? FindName(PublicKey key) => (_named = _named is { Name: not null } && _named.Key == key ? _named : (key, Cluster().NameOf(key))).Name;
+    private string? FindName(PublicKey key) =>
+        (_named = _named is { Name: not null } && _named.Key == key ? _named : (key, Cluster().NameOf(key))).Name;
 
     private string NameOf(PublicKey key) => FindName(key) is { } name ? PlainText.Escape(name) : key.ToString()[..8];
 

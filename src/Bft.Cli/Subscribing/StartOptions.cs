@@ -70,7 +70,9 @@ internal static class StartOptions
         foreach ((string name, CursorPosition at) in positions)
         {
             connection.LearnNames(streams.Select(stream => stream.Publisher));
-            StreamInfo[] named = [.. streams.Where(stream => string.Equals(connection.Cluster.NameOf(stream.Publisher), name, StringComparison.Ordinal))];
+            StreamInfo[] named =
+                [.. streams.Where(
+                    stream => string.Equals(connection.Cluster.NameOf(stream.Publisher), name, StringComparison.Ordinal))];
             named = named.Length > 0 ? named : [.. streams.Where(stream => stream.Stream.ToString().StartsWith(name, StringComparison.OrdinalIgnoreCase))];
             string? problem = named switch
             {

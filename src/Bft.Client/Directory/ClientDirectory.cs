@@ -11,7 +11,8 @@ namespace Bft.Client;
 /// <param name="Changes">The entries that were published. There are none if everything was as asked already.</param>
 /// <param name="Purged">The topics whose messages were deleted, with their figures from just before.</param>
 /// <param name="Pending">The witnesses, at most f, that have not confirmed the change. They apply it when they catch up.</param>
-public sealed record DirectoryResult(IReadOnlyList<DirectoryEntry> Changes, IReadOnlyList<TopicInfo> Purged, IReadOnlyList<WitnessIndex> Pending);
+public sealed record DirectoryResult(
+    IReadOnlyList<DirectoryEntry> Changes, IReadOnlyList<TopicInfo> Purged, IReadOnlyList<WitnessIndex> Pending);
 
 /// <summary>Reads and changes the cluster's directory. <c>BftClient.Cluster</c> shows what the client knows of it.</summary>
 public sealed class ClientDirectory
@@ -36,7 +37,8 @@ public sealed class ClientDirectory
     public static ClusterFile ReadExport(ClusterFile cluster, Stream export)
     {
         ArgumentNullException.ThrowIfNull(cluster);
-        (DirectoryState state, ExportReader reader) = (new DirectoryCopy(cluster.Committee, cluster.Ownership).State, new(export, cluster.Committee));
+        (DirectoryState state, ExportReader reader) =
+            (new DirectoryCopy(cluster.Committee, cluster.Ownership).State, new(export, cluster.Committee));
         while (reader.ReadNext() is { } batch && batch.Header.Topic == ClusterDirectory.Topic)
         {
             state.Read(batch.Covered.Batch.Statement.Statement, batch.Covered.Batch.Body, out _);
@@ -48,7 +50,9 @@ public sealed class ClientDirectory
     }
 
     /// <summary>Reads all changes that were complete before this call, and returns the client's settings with them.</summary>
-    /// <remarks>A client follows the directory by itself while it publishes or reads, and whenever it seems to lack a right.</remarks>
+    /// <remarks>
+    /// A client follows the directory by itself while it publishes or reads, and whenever it seems to lack a right.
+    /// </remarks>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public async Task<ClusterFile> RefreshAsync(CancellationToken cancellationToken = default)
     {
@@ -66,7 +70,8 @@ public sealed class ClientDirectory
         ArgumentNullException.ThrowIfNull(condition);
         try
         {
-            return condition(_client.Cluster) || (Follower.IsUsed && condition(await RefreshAsync(cancellationToken).ConfigureAwait(false)));
+            return condition(_client.Cluster)
+                || (Follower.IsUsed && condition(await RefreshAsync(cancellationToken).ConfigureAwait(false)));
         }
         catch (TooFewAnswersException refused) when (refused.IsRefusal)
         {
@@ -82,7 +87,8 @@ public sealed class ClientDirectory
     {
         List<DirectoryEvent> events = [];
         ClusterFile cluster = await RefreshAsync(cancellationToken).ConfigureAwait(false);
-        ClusterDirectory now = await ReadAsync(cluster.Directory.Ownership, events.AddRange, cancellationToken).ConfigureAwait(false);
+        ClusterDirectory now =
+            await ReadAsync(cluster.Directory.Ownership, events.AddRange, cancellationToken).ConfigureAwait(false);
         return [.. events.Select(now.Judge).OrderBy(one => one.Time)];
     }
 
@@ -91,10 +97,13 @@ public sealed class ClientDirectory
     /// again.
     /// </summary>
     /// <inheritdoc cref="RefreshAsync" path="/exception"/>
-    public async Task<ClusterDirectory> ReadTrustingAsync(PublicKey formerAdmin, string organisation, CancellationToken cancellationToken = default)
+    public async Task<ClusterDirectory> ReadTrustingAsync(
+        PublicKey formerAdmin, string organisation, CancellationToken cancellationToken = default)
     {
         IEnumerable<Organisation> all = (await RefreshAsync(cancellationToken).ConfigureAwait(false)).Directory.Organisations;
-        Ownership trusting = new([.. all.Select(one => one.Name == organisation ? one with { Admins = [.. one.Admins.Union([formerAdmin])] } : one)]);
+        Ownership trusting =
+            new([.. all.Select(
+                one => one.Name == organisation ? one with { Admins = [.. one.Admins.Union([formerAdmin])] } : one)]);
         return await ReadAsync(trusting, null, cancellationToken).ConfigureAwait(false);
     }
 
@@ -116,7 +125,8 @@ public sealed class ClientDirectory
         return await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task<TopicInfo[]> FindAsync(DirectoryEdit edit, IEnumerable<PurgeRequest> purges, CancellationToken cancellationToken)
+    private async Task<TopicInfo[]> FindAsync(
+        DirectoryEdit edit, IEnumerable<PurgeRequest> purges, CancellationToken cancellationToken)
     {
         List<TopicInfo> topics = [];
         foreach (PurgeRequest purge in purges)
@@ -126,7 +136,8 @@ public sealed class ClientDirectory
             do
             {
                 TopicPage page = await _client
-                    .GetTopicsAsync(purge.Pattern.TrimEnd('*'), after, isPrefix ? BftClient.TopicsPerPageMax : 1, cancellationToken).ConfigureAwait(false);
+                    .GetTopicsAsync(purge.Pattern.TrimEnd('*'), after, isPrefix ? BftClient.TopicsPerPageMax : 1,
+                        cancellationToken).ConfigureAwait(false);
                 topics.AddRange(page.Topics.Where(one => TopicPatterns.Covers(purge.Pattern, one.Topic.Name)
                     && edit.Cluster.Directory.OwnerOf(one.Topic) == edit.Organisation && purge.Includes(one.Topic)));
                 after = isPrefix ? page.Next : null;
@@ -168,7 +179,8 @@ public sealed class ClientDirectory
         await PurgeAsync(isFirst: false).ConfigureAwait(false);
         await StepAsync(removing).ConfigureAwait(false);
         RequireWon(null);
-        return new DirectoryResult([.. edit.Changes], purged, pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false));
+        return new DirectoryResult(
+            [.. edit.Changes], purged, pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false));
 
         void RequireWon(IEnumerable<DirectoryEntry>? published)
         {
@@ -182,7 +194,9 @@ public sealed class ClientDirectory
         {
             try
             {
-                pending = records.Length == 0 ? pending : await PublishAsync(edit, records, cancellationToken).ConfigureAwait(false);
+                pending = records.Length == 0
+                    ? pending
+                    : await PublishAsync(edit, records, cancellationToken).ConfigureAwait(false);
             }
             catch (PublishRefusedException refused) when (refused.Reason == RefusalReason.OverLimit)
             {
@@ -194,51 +208,60 @@ public sealed class ClientDirectory
 
         async Task PurgeAsync(bool isFirst)
         {
-            TopicInfo[] found = await FindAsync(edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
+            TopicInfo[] found = await FindAsync(
+                edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
             purged.AddRange(found);
             IEnumerable<Topic> topics = found.Select(one => one.Topic).Union(isFirst ? [] : edit.NamedPurges);
             await StepAsync(await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
         }
     }
 
-    private async Task<DirectoryRecord[]> PurgesOfAsync(DirectoryEdit edit, IEnumerable<Topic> all, CancellationToken cancellationToken)
+    private async Task<DirectoryRecord[]> PurgesOfAsync(
+        DirectoryEdit edit, IEnumerable<Topic> all, CancellationToken cancellationToken)
     {
         List<DirectoryRecord> purges = [];
         foreach (Topic[] topics in all.Chunk(DirectoryQuestion.TopicsMax))
         {
-            List<WitnessAnswer<DirectoryReport>> reports = await AskAsync(edit, new([], topics), [], cancellationToken).ConfigureAwait(false);
+            List<WitnessAnswer<DirectoryReport>> reports =
+                await AskAsync(edit, new([], topics), [], cancellationToken).ConfigureAwait(false);
             purges.AddRange(topics.Select((topic, place) => new DirectoryRecord(
-                new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(place, reports.Select(one => one.Value!.Answer), _client.Cluster.Committee.Size))));
+                new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(
+                    place, reports.Select(one => one.Value!.Answer), _client.Cluster.Committee.Size))));
         }
 
         return [.. purges];
     }
 
-    private async Task<ClusterDirectory> ReadAsync(Ownership ownership, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
+    private async Task<ClusterDirectory> ReadAsync(
+        Ownership ownership, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
     {
         DirectoryCopy copy = new(_client.Cluster.Committee, ownership);
-        _ = ownership.Organisations.Count == 0 || await Follower.ReadAsync(copy, onEvents, cancellationToken).ConfigureAwait(false);
+        _ = ownership.Organisations.Count == 0
+            || await Follower.ReadAsync(copy, onEvents, cancellationToken).ConfigureAwait(false);
         return copy.State.Evaluate();
     }
 
     /// <summary>
     /// D6: waits for all that the admin has read, because a change that seemed needless may rest on an unfinished one.
     /// </summary>
-    private async Task<WitnessIndex[]> PublishAsync(DirectoryEdit edit, DirectoryRecord[] records, CancellationToken cancellationToken)
+    private async Task<WitnessIndex[]> PublishAsync(
+        DirectoryEdit edit, DirectoryRecord[] records, CancellationToken cancellationToken)
     {
         List<Slot> own = [];
         if (records.Length > 0)
         {
             // A journal would publish an abandoned change at the next command, whenever that is.
             Publisher publisher = await _client
-                .OpenPublisherAsync(ClusterDirectory.Topic, new PublisherOptions { KeepJournal = false }, cancellationToken).ConfigureAwait(false);
+                .OpenPublisherAsync(ClusterDirectory.Topic, new PublisherOptions { KeepJournal = false },
+                    cancellationToken).ConfigureAwait(false);
             await using (((IAsyncDisposable)publisher).ConfigureAwait(false))
             {
                 foreach (List<DirectoryRecord> part in edit.Pack(records))
                 {
                     DirectoryChange change = new(edit.Organisation.Name, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), part);
                     Message message = new(change.Sign(edit.Cluster.Committee.Cluster, _client.Committees.Current.Session.Signer));
-                    MessagePosition at = (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
+                    MessagePosition at =
+                        (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
                     own.Add(new Slot(at.Stream, at.Sequence));
                 }
             }
@@ -247,11 +270,13 @@ public sealed class ClientDirectory
         IEnumerable<WitnessIndex> pending = [];
         foreach (Slot[] tips in own.Concat(Follower.Tips).Chunk(DirectoryQuestion.TipsMax))
         {
-            List<WitnessAnswer<DirectoryReport>> confirmed = await AskAsync(edit, new(tips, []), records, cancellationToken).ConfigureAwait(false);
+            List<WitnessAnswer<DirectoryReport>> confirmed =
+                await AskAsync(edit, new(tips, []), records, cancellationToken).ConfigureAwait(false);
             pending = pending.Union(_client.Cluster.Committee.Members.Except(confirmed.Select(one => one.Witness)));
         }
 
-        await (own.Count == 0 ? Task.CompletedTask : Follower.RefreshAsync(cancellationToken, hasPublished: true)).ConfigureAwait(false);
+        await (own.Count == 0 ? Task.CompletedTask : Follower.RefreshAsync(cancellationToken, hasPublished: true))
+            .ConfigureAwait(false);
         return [.. pending];
     }
 
@@ -268,7 +293,8 @@ public sealed class ClientDirectory
         {
             try
             {
-                return await DirectoryCalls.AskAsync(_client.Committees, question, Grace, cancellationToken, WhyNot).ConfigureAwait(false);
+                return await DirectoryCalls.AskAsync(_client.Committees, question, Grace, cancellationToken, WhyNot)
+                    .ConfigureAwait(false);
             }
             catch (TooFewAnswersException failure) when (!failure.IsRefusal && !IsLate())
             {

@@ -27,7 +27,8 @@ internal static class DirectoryCalls
             {
                 while (true)
                 {
-                    WitnessAnswer<DirectoryReport> answer = await AskAsync(connection, view.Session, question, enough).ConfigureAwait(false);
+                    WitnessAnswer<DirectoryReport> answer =
+                        await AskAsync(connection, view.Session, question, enough).ConfigureAwait(false);
                     string? problem = answer.Value is null ? null : whyNot?.Invoke(answer.Value.Answer);
                     if (whyNot is null || problem is not null || answer.Value is not { Answer.HasApplied: false })
                     {
@@ -63,13 +64,16 @@ internal static class DirectoryCalls
         return new WitnessAnswer<DirectoryReport>(connection.Witness, report, problem, isRefusal);
     }
 
-    private static async Task<DirectoryReport?> ReadAsync(Route route, SessionOpener session, DirectoryQuestion question, CancellationToken limit)
+    private static async Task<DirectoryReport?> ReadAsync(
+        Route route, SessionOpener session, DirectoryQuestion question, CancellationToken limit)
     {
-        using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Directory(new CallOptions(cancellationToken: limit));
+        using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call =
+            route.Client.Directory(new CallOptions(cancellationToken: limit));
         await session.OpenAsync(call, route, limit).ConfigureAwait(false);
         await call.RequestStream.WriteAsync(new DirectoryFrame(default, question.Encode()), limit).ConfigureAwait(false);
         await call.RequestStream.CompleteAsync().ConfigureAwait(false);
-        return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) && call.ResponseStream.Current is DirectoryFrame frame
+        return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false)
+            && call.ResponseStream.Current is DirectoryFrame frame
             && DirectoryAnswer.Parse(frame.Message.Span) is { } answer
             ? new DirectoryReport(frame.Digest, answer)
             : null;

@@ -82,12 +82,15 @@ internal sealed class DirectoryFollower
     }
 
     /// <summary>Completes when a key has a name, or when the announced changes have been read.</summary>
-    public Task WhenNamed(PublicKey key) => _caughtUp is { IsCompleted: false } reading && _client.Cluster.NameOf(key) is null ? reading : Task.CompletedTask;
+    public Task WhenNamed(PublicKey key) =>
+        _caughtUp is { IsCompleted: false } reading && _client.Cluster.NameOf(key) is null ? reading : Task.CompletedTask;
 
     public async Task<string?> FindPurgerAsync(Topic topic, ulong counter)
     {
         await _caughtUp.ConfigureAwait(false);
-        return _client.Cluster.Directory.PurgeOf(topic) is { } purge && purge.Record.Version >= counter ? _client.Cluster.NameOf(purge.Admin) : null;
+        return _client.Cluster.Directory.PurgeOf(topic) is { } purge && purge.Record.Version >= counter
+            ? _client.Cluster.NameOf(purge.Admin)
+            : null;
     }
 
     /// <summary>
@@ -118,10 +121,12 @@ internal sealed class DirectoryFollower
     /// <summary>
     /// Reads the topic from a copy's position to its end. Returns false if the witnesses have less than the copy.
     /// </summary>
-    public async Task<bool> ReadAsync(DirectoryCopy copy, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
+    public async Task<bool> ReadAsync(
+        DirectoryCopy copy, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
     {
         SubscriptionOptions options = new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
-        Subscription subscription = await _client.SubscribeAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
+        Subscription subscription =
+            await _client.SubscribeAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             if (copy.Cursor.Positions.Keys.Any(stream => !subscription.End!.Positions.ContainsKey(stream)))
@@ -145,9 +150,11 @@ internal sealed class DirectoryFollower
     private async Task UpdateAsync(bool hasPublished, CancellationToken cancellationToken)
     {
         List<WitnessAnswer<DirectoryReport>> reports = hasPublished ? []
-            : await DirectoryCalls.AskAsync(_client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+            : await DirectoryCalls.AskAsync(
+                _client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
         (Committee committee, ClusterDirectory known) = (_client.Cluster.Committee, _client.Cluster.Directory);
-        Ownership ownership = DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);
+        Ownership ownership =
+            DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);
         bool isSame = ownership.IsSame(known.Ownership);
         if (isSame && !hasPublished && reports.TrueForAll(report => report.Value!.Digest == known.Digest))
         {
@@ -190,7 +197,8 @@ internal sealed class DirectoryFollower
             {
                 foreach ((Announcer witness, Digest shown) in due)
                 {
-                    witness.OnRead(shown, wasUseful: _client.Cluster.Directory.Digest != before, hasFailed: !reading.IsCompletedSuccessfully);
+                    witness.OnRead(shown, wasUseful: _client.Cluster.Directory.Digest != before,
+                        hasFailed: !reading.IsCompletedSuccessfully);
                 }
             }
 
@@ -210,9 +218,11 @@ internal sealed class DirectoryFollower
                 witness.Digest = null;
             }
 
-            due = [.. _announcers.Values.Where(witness => witness is { Digest: not null, IsDue: true }).Select(witness => (witness, witness.Digest!.Value))];
+            due = [.. _announcers.Values.Where(witness => witness is { Digest: not null, IsDue: true })
+                .Select(witness => (witness, witness.Digest!.Value))];
             (waiting, _next) = (_next, null);
-            return _isFollowing = !_disposed.IsCancellationRequested && (waiting is not null || _announcers.Values.Any(witness => witness.Digest is not null));
+            return _isFollowing = !_disposed.IsCancellationRequested
+                && (waiting is not null || _announcers.Values.Any(witness => witness.Digest is not null));
         }
     }
 

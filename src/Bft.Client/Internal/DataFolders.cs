@@ -10,7 +10,8 @@ internal static class DataFolders
 {
     public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) => Path.Combine(folder, "journal", NameOf(cluster, identity, topic.Name));
 
-    public static string DirectoryOf(string folder, ClusterId cluster) => Path.Combine(folder, $"directory-{NameOf(cluster)}.bft");
+    public static string DirectoryOf(string folder, ClusterId cluster) =>
+        Path.Combine(folder, $"directory-{NameOf(cluster)}.bft");
 
     public static string ChainOf(string folder, ClusterId cluster) => Path.Combine(folder, $"committee-{NameOf(cluster)}.bft");
 

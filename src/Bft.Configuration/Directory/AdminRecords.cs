@@ -38,7 +38,8 @@ internal sealed class AdminRecords(string organisation)
             _tips[tip.Stream] = tip.Sequence;
         }
 
-        foreach (DirectoryRecord record in part.Records.Where(record => record.Beats(_records.GetValueOrDefault(record.Entry.Id)?.Record)))
+        foreach (DirectoryRecord record in part.Records.Where(
+            record => record.Beats(_records.GetValueOrDefault(record.Entry.Id)?.Record)))
         {
             _records[record.Entry.Id] = new Judged(record);
         }
@@ -51,7 +52,9 @@ internal sealed class AdminRecords(string organisation)
     public AdminRecords OnlyTopics()
     {
         AdminRecords kept = new(organisation);
-        kept.Add(new AdminPart(default, organisation, 0, 0, [], [.. _records.Values.Select(one => one.Record).Where(one => one.Entry is DirectoryTopic)]));
+        kept.Add(
+            new AdminPart(default, organisation, 0, 0, [],
+                [.. _records.Values.Select(one => one.Record).Where(one => one.Entry is DirectoryTopic)]));
         return kept;
     }
 
@@ -80,7 +83,8 @@ internal sealed class AdminRecords(string organisation)
 
 /// <summary>Verified records of one admin, as a witness's journal and a client's copy hold them.</summary>
 internal sealed record AdminPart(
-    PublicKey Admin, string Organisation, long Bytes, long Ignored, IReadOnlyList<Slot> Tips, IReadOnlyList<DirectoryRecord> Records)
+    PublicKey Admin, string Organisation, long Bytes, long Ignored, IReadOnlyList<Slot> Tips,
+    IReadOnlyList<DirectoryRecord> Records)
 {
     public static AdminPart? Parse(ReadOnlySpan<byte> bytes)
     {

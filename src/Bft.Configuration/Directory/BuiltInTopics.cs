@@ -52,7 +52,8 @@ internal static class BuiltInTopics
     /// </summary>
     public static DirectoryTopic Make(string prefix, string name, IReadOnlyList<string> publishers, IReadOnlyList<string> readers)
     {
-        TimeSpan age = prefix switch { Inbox => TimeSpan.FromDays(30), Dead => TimeSpan.FromDays(90), _ => TimeSpan.FromHours(1) };
+        TimeSpan age =
+            prefix switch { Inbox => TimeSpan.FromDays(30), Dead => TimeSpan.FromDays(90), _ => TimeSpan.FromHours(1) };
         return new DirectoryTopic(prefix + name, publishers, readers)
         {
             RetainBytes = prefix == Progress ? 4_000_000 : null,

@@ -11,11 +11,14 @@ internal sealed class ClientSet(ClusterFile cluster, IReadOnlyList<string> names
 
     private HashSet<PublicKey> Keys => field ??=
     [
-        .. (names.Any(name => name.StartsWith('*')) ? cluster.AllClients : names.Select(cluster.ClientWithName).OfType<ClientEntry>())
+        .. (names.Any(name => name.StartsWith('*'))
+            ? cluster.AllClients
+            : names.Select(cluster.ClientWithName).OfType<ClientEntry>())
             .Select(client => client.Key).Where(Contains),
     ];
 
-    public bool Contains(PublicKey item) => cluster.ClientOf(item) is { } client && names.Any(name => DirectoryNames.Means(name, client));
+    public bool Contains(PublicKey item) =>
+        cluster.ClientOf(item) is { } client && names.Any(name => DirectoryNames.Means(name, client));
 
     public bool IsProperSubsetOf(IEnumerable<PublicKey> other) => Keys.IsProperSubsetOf(other);
 

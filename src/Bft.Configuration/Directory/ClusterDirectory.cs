@@ -9,7 +9,8 @@ public sealed class ClusterDirectory
 {
     private readonly Dictionary<string, OrganisationEntries> _entries;
 
-    internal ClusterDirectory(Ownership ownership, Dictionary<string, OrganisationEntries>? entries = null, Digest digest = default) =>
+    internal ClusterDirectory(
+        Ownership ownership, Dictionary<string, OrganisationEntries>? entries = null, Digest digest = default) =>
         (Ownership, _entries, Digest) = (ownership, entries ?? [], digest);
 
     /// <summary>The topic that holds the records. Only admins may publish there, and every client may read it.</summary>
@@ -19,7 +20,8 @@ public sealed class ClusterDirectory
     public IReadOnlyList<Organisation> Organisations => Ownership.Organisations;
 
     /// <summary>The clients whose keys count, by name.</summary>
-    public IEnumerable<DirectoryClient> Clients => All<DirectoryClient>().Where(client => ClaimOf(client.Key)?.Client is not null);
+    public IEnumerable<DirectoryClient> Clients =>
+        All<DirectoryClient>().Where(client => ClaimOf(client.Key)?.Client is not null);
 
     /// <summary>The entries for topics, by name.</summary>
     public IEnumerable<DirectoryTopic> Topics => All<DirectoryTopic>();
@@ -45,7 +47,8 @@ public sealed class ClusterDirectory
     /// <summary>Returns the organisation of which a key is an admin, or null if it is none.</summary>
     public Organisation? ManagedBy(PublicKey key) => Ownership.ManagedBy(key);
 
-    internal OrganisationEntries? EntriesOf(string? organisation) => organisation is null ? null : _entries.GetValueOrDefault(organisation);
+    internal OrganisationEntries? EntriesOf(string? organisation) =>
+        organisation is null ? null : _entries.GetValueOrDefault(organisation);
 
     internal KeyClaim? ClaimOf(PublicKey key)
     {
@@ -58,7 +61,8 @@ public sealed class ClusterDirectory
         return claim;
     }
 
-    internal ClientEntry? ClientOf(PublicKey key) => Ownership.Admins.GetValueOrDefault(key) ?? (ClaimOf(key)?.Client is not { } client ? null
+    internal ClientEntry? ClientOf(PublicKey key) =>
+        Ownership.Admins.GetValueOrDefault(key) ?? (ClaimOf(key)?.Client is not { } client ? null
         : new ClientEntry(client.Name, key)
         {
             Organisation = DirectoryNames.OrganisationOf(client.Name),
@@ -75,13 +79,16 @@ public sealed class ClusterDirectory
         EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;
 
     internal SignedRecord? PurgeOf(Topic topic) =>
-        EntriesOf(OwnerOf(topic)?.Name)?.Records.TryGetValue(new(EntryKind.Purge, topic.Name), out SignedRecord found) == true ? found : null;
+        EntriesOf(OwnerOf(topic)?.Name)?.Records.TryGetValue(
+            new(EntryKind.Purge, topic.Name), out SignedRecord found) == true ? found : null;
 
     /// <summary>Adds the problems to an event that only the other records show.</summary>
     internal DirectoryEvent Judge(DirectoryEvent read) =>
         read is not { Problem: null, Entry: { } entry and not Removal } ? read
-        : EntriesOf(ManagedBy(read.Signer)?.Name)?.Excess.Contains(entry.Id) == true ? read with { Problem = "The organisation has too many entries." }
-        : entry is DirectoryClient client && ClaimOf(client.Key) is { Name: null } ? read with { Problem = "The key has signed for several names." }
+        : EntriesOf(ManagedBy(read.Signer)?.Name)?.Excess.Contains(entry.Id) == true
+            ? read with { Problem = "The organisation has too many entries." }
+        : entry is DirectoryClient client && ClaimOf(client.Key) is { Name: null }
+            ? read with { Problem = "The key has signed for several names." }
         : read;
 
     private IEnumerable<T> All<T>()

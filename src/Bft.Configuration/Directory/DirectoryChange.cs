@@ -29,7 +29,9 @@ internal sealed record DirectoryChange(string Organisation, long TimeMs, IReadOn
         BatchStatement statement, ReadOnlyMemory<byte> body, ClusterLimits limits, out ReadOnlyMemory<byte> message)
     {
         message = statement.Body is { MessageCount: 1, Length: <= BodyBytesMax, Encoding: BodyEncoding.Identity }
-            && DecodedBody.Read(statement.Body, body, limits) is [{ Error: DecodeError.None } only] ? only.Message.Payload : default;
+            && DecodedBody.Read(statement.Body, body, limits) is [{ Error: DecodeError.None } only]
+                ? only.Message.Payload
+                : default;
         return Parse(statement.Header.Cluster, message.Span);
     }
 
@@ -40,7 +42,9 @@ internal sealed record DirectoryChange(string Organisation, long TimeMs, IReadOn
         (Digest id, string organisation, ulong time) = (reader.Digest(), DirectoryCodec.ReadName(ref reader), reader.U64());
         List<DirectoryRecord> records = DirectoryCodec.ReadList(ref reader, RecordsMax, DirectoryCodec.ReadRecord);
         _ = reader.Signature();
-        return reader.IsComplete && id == cluster.Digest && time <= TimeMax ? new DirectoryChange(organisation, (long)time, records) : null;
+        return reader.IsComplete && id == cluster.Digest && time <= TimeMax
+            ? new DirectoryChange(organisation, (long)time, records)
+            : null;
     }
 
     /// <summary>Verifies a message that has been parsed.</summary>

@@ -19,7 +19,8 @@ public sealed partial class DirectoryEdit
         RequireRoom(Organisation.TopicsMax, "topics and groups", "topicsMax", entry => entry is DirectoryTopic or DirectoryGroup);
         Refuse(_before.Version < Sequence.MaxValue - 2 ? null
             : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
-        return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal)).Select(entry => new DirectoryRecord(entry, _before.Version + 1))];
+        return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal))
+            .Select(entry => new DirectoryRecord(entry, _before.Version + 1))];
     }
 
     /// <summary>
@@ -42,7 +43,8 @@ public sealed partial class DirectoryEdit
 
         // A client's removal has the version of a change that is made at the same time, and so wins over it.
         DirectoryRecord[] RecordsOf(IEnumerable<DirectoryEntry> entries, ulong step) =>
-            [.. entries.Select(entry => new DirectoryRecord(entry, _before.Version + (entry is Removal ? Math.Max(step, 2) : step)))];
+            [.. entries.Select(
+                entry => new DirectoryRecord(entry, _before.Version + (entry is Removal ? Math.Max(step, 2) : step)))];
     }
 
     /// <summary>Divides records into the changes that carry them.</summary>
@@ -73,8 +75,10 @@ public sealed partial class DirectoryEdit
     {
         OrganisationEntries? entries = after.EntriesOf(Organisation.Name);
         DirectoryEntry? lost = (published ?? Changes).FirstOrDefault(entry =>
-            !DirectoryCodec.AreEqual(entry, entries?.Records.GetValueOrDefault(entry.Id).Record?.Entry) || (published is null && entries!.Excess.Contains(entry.Id))
-            || (entry is DirectoryClient client && _newKeys.ContainsKey(client.Key) && after.ClaimOf(client.Key)?.Client is null));
+            !DirectoryCodec.AreEqual(entry, entries?.Records.GetValueOrDefault(entry.Id).Record?.Entry)
+                || (published is null && entries!.Excess.Contains(entry.Id))
+            || (entry is DirectoryClient client && _newKeys.ContainsKey(client.Key)
+                && after.ClaimOf(client.Key)?.Client is null));
         return lost is null ? null
             : $"Another change was made at the same time, and this one does not count: {lost.Describe()}. Check the entry, and try again.";
     }
@@ -82,7 +86,8 @@ public sealed partial class DirectoryEdit
     /// <summary>
     /// Returns the name under which a list of the directory means the client or clients that the admin has named.
     /// </summary>
-    internal string ListName(string name) => name == EntryReader.AllClients || Cluster.Clients.Any(client => client.Name == name) ? name : Full(name);
+    internal string ListName(string name) =>
+        name == EntryReader.AllClients || Cluster.Clients.Any(client => client.Name == name) ? name : Full(name);
 
     private int RecordBytesMax => Math.Min(DirectoryChange.RecordBytesMax, Cluster.Limits.MessageBytesMax - ChangeOverhead);
 
@@ -115,7 +120,8 @@ public sealed partial class DirectoryEdit
     /// keeps its progress.
     /// </summary>
     private string GroupName(string name) =>
-        Find(new(EntryKind.Group, Full(name))) is not DirectoryGroup && WhyNot(new Removal(EntryKind.Group, name)) is null ? name : Full(name);
+        Find(new(EntryKind.Group, Full(name))) is not DirectoryGroup
+            && WhyNot(new Removal(EntryKind.Group, name)) is null ? name : Full(name);
 
     private string? WhyNot(DirectoryEntry entry) => Cluster.Directory.Ownership.WhyNot(Organisation, entry);
 
@@ -144,12 +150,14 @@ public sealed partial class DirectoryEdit
         Refuse(Find(new(EntryKind.RetiredKey, client.Name, client.Key)) is null ? null
             : $"This key of {client.Name} was removed or replaced, and never counts again. Make a new one with `bft identity`.");
         DirectoryClient? old = FindClient(client.Name);
-        Refuse(old is not null || Cluster.ClientWithName(client.Name) is null && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
+        Refuse(old is not null || Cluster.ClientWithName(client.Name) is null
+            && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
             ? null
             : $"cluster.yaml already lists a client named {DirectoryNames.ShortOf(client.Name)}. Choose another name.");
         if (Before(client.Id) is Removal)
         {
-            _purges.AddRange(BuiltInTopics.OfClient(client.Name).Select(name => new PurgeRequest(name, IsLeftMail) { IsFirst = true }));
+            _purges.AddRange(
+                BuiltInTopics.OfClient(client.Name).Select(name => new PurgeRequest(name, IsLeftMail) { IsFirst = true }));
         }
 
         Retire(old?.Key == client.Key ? null : old);
@@ -157,7 +165,8 @@ public sealed partial class DirectoryEdit
         _newKeys[client.Key] = client.Name;
     }
 
-    private bool IsLeftMail(Topic topic) => BuiltInTopics.Split(topic.Name) is var (_, name) && Before(new(EntryKind.Client, name)) is Removal;
+    private bool IsLeftMail(Topic topic) =>
+        BuiltInTopics.Split(topic.Name) is var (_, name) && Before(new(EntryKind.Client, name)) is Removal;
 
     private void SetRetired(RetiredKey retired)
     {
@@ -169,7 +178,8 @@ public sealed partial class DirectoryEdit
     private string? WhyNotItsKey(DirectoryEntry entry, PublicKey key) =>
         (_newKeys.GetValueOrDefault(key) ?? Cluster.NameOf(key)) is { } other && other != entry.Name
             ? $"The key of {entry.Name} belongs to {other}. Each client needs a key of its own."
-        : Cluster.Directory.ClaimOf(key) is { Name: null } ? $"The key of {entry.Name} has signed for several names, so it counts for none."
+        : Cluster.Directory.ClaimOf(key) is { Name: null }
+            ? $"The key of {entry.Name} has signed for several names, so it counts for none."
         : DirectoryCodec.AreEqual(entry, Before(entry.Id)) || NameProof.Holds(entry, Cluster.Committee.Cluster, _scheme) ? null
         : $"The key has not signed for the name {entry.Name} in this cluster. Its owner makes the entry with "
             + $"`bft identity {entry.Name} --cluster FILE --out DIR --show`.";
@@ -192,7 +202,8 @@ public sealed partial class DirectoryEdit
         {
             _closed.Add(known.Id);
             _purges.Add(new PurgeRequest(pattern, topic =>
-                Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory && !IsSpared(topic.Name)));
+                Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory
+                    && !IsSpared(topic.Name)));
         }
 
         bool IsSpared(string name) => spared.Any(other => TopicPatterns.Covers(other, name));
@@ -206,7 +217,8 @@ public sealed partial class DirectoryEdit
     {
         foreach (DirectoryTopic topic in BuiltInTopics.OfGroup(after.Name).Select(FindTopic).OfType<DirectoryTopic>())
         {
-            IEnumerable<string> ReadersOf(DirectoryGroup group) => topic.Name == BuiltInTopics.Dead + group.Name ? group.Members : ListsOf(group);
+            IEnumerable<string> ReadersOf(DirectoryGroup group) =>
+                topic.Name == BuiltInTopics.Dead + group.Name ? group.Members : ListsOf(group);
             Put(Resolved(topic with
             {
                 Publishers = Moved(topic.Publishers, before.Members, after.Members),
@@ -215,7 +227,8 @@ public sealed partial class DirectoryEdit
         }
 
         static string[] Moved(IEnumerable<string> list, IEnumerable<string> from, IEnumerable<string> to) =>
-            [.. list.Except(from.Except(to, StringComparer.Ordinal), StringComparer.Ordinal).Concat(to.Except(from, StringComparer.Ordinal))];
+            [.. list.Except(from.Except(to, StringComparer.Ordinal), StringComparer.Ordinal)
+                .Concat(to.Except(from, StringComparer.Ordinal))];
     }
 
     private void RemoveWithTopics(DirectoryEntry known, string[] topics)
@@ -247,7 +260,8 @@ public sealed partial class DirectoryEdit
         Refuse(WhyNot(entry));
         HashSet<string> earlier = [.. ListsOf(Find(entry.Id))];
         return WithLists(entry, names => names.Count > DirectoryCodec.NamesMax
-            ? throw new DirectoryException($"A list can name at most {DirectoryCodec.NamesMax} clients. Use *@ORGANISATION for more.")
+            ? throw new DirectoryException(
+                $"A list can name at most {DirectoryCodec.NamesMax} clients. Use *@ORGANISATION for more.")
             : [.. names.Select(name => earlier.Contains(name) ? name : Known(ListName(name)))
                 .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)]);
     }
@@ -263,10 +277,12 @@ public sealed partial class DirectoryEdit
 
     private void NoteOverruled(string pattern) => _notes.AddRange(Cluster.Topics
         .Where(listed => listed.Pattern != "*" && TopicPatterns.Overlap(listed.Pattern, pattern)).Take(1)
-        .Select(listed => $"cluster.yaml has the entry '{listed.Pattern}', which wins over '{pattern}' at each witness that has it."));
+        .Select(listed =>
+            $"cluster.yaml has the entry '{listed.Pattern}', which wins over '{pattern}' at each witness that has it."));
 
     private void RequireRoom(int max, string what, string setting, Func<DirectoryEntry?, bool> isCounted) =>
-        Refuse(Changes.Any(entry => isCounted(entry) && !isCounted(Before(entry.Id))) && Entries.Count(isCounted) is var count && count > max
+        Refuse(Changes.Any(entry => isCounted(entry) && !isCounted(Before(entry.Id)))
+            && Entries.Count(isCounted) is var count && count > max
             ? $"{Organisation.Name} would have {count} {what}, and may have {max}. Remove some, or ask the operators to raise {setting}."
             : null);
 }

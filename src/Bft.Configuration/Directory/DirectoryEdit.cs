@@ -52,7 +52,8 @@ public sealed partial class DirectoryEdit
     internal List<Topic> NamedPurges { get; } = [];
 
     private IEnumerable<DirectoryEntry> Entries =>
-        _before.Records.Where(pair => !_changes.ContainsKey(pair.Key)).Select(pair => pair.Value.Record.Entry).Concat(_changes.Values);
+        _before.Records.Where(pair => !_changes.ContainsKey(pair.Key)).Select(pair => pair.Value.Record.Entry)
+            .Concat(_changes.Values);
 
     /// <summary>Returns the organisation's client with this name, or null.</summary>
     public DirectoryClient? FindClient(string name) => Find(new(EntryKind.Client, Full(name))) as DirectoryClient;
@@ -90,7 +91,8 @@ public sealed partial class DirectoryEdit
         DirectoryEntry known = Find(new(EntryKind.Client, Full(name))) ?? throw NoClient(name);
         Retire(known as DirectoryClient);
         RemoveWithTopics(known, BuiltInTopics.OfClient(known.Name));
-        foreach (DirectoryEntry entry in Entries.Where(entry => ListsOf(entry).Contains(known.Name, StringComparer.Ordinal)).ToArray())
+        foreach (DirectoryEntry entry in Entries.Where(
+            entry => ListsOf(entry).Contains(known.Name, StringComparer.Ordinal)).ToArray())
         {
             Put(WithLists(entry, names => [.. names.Where(other => other != known.Name)]));
         }
@@ -100,7 +102,9 @@ public sealed partial class DirectoryEdit
     public void SetTopic(DirectoryTopic topic)
     {
         ArgumentNullException.ThrowIfNull(topic);
-        Refuse(TopicPatternCheck.WhySuspect(topic.Name) is { } doubt ? $"'{topic.Name}' would probably miss the topics that you mean. {doubt}" : null);
+        Refuse(TopicPatternCheck.WhySuspect(topic.Name) is { } doubt
+            ? $"'{topic.Name}' would probably miss the topics that you mean. {doubt}"
+            : null);
         Put(Resolved(topic));
         NoteOverruled(topic.Name);
     }
@@ -108,7 +112,8 @@ public sealed partial class DirectoryEdit
     /// <summary>Removes an entry, and purges the topics to which it applied.</summary>
     /// <param name="pattern">The entry's name or pattern.</param>
     /// <param name="keepMessages">Purges nothing. The topics then fall under a wider entry, if there is one.</param>
-    public void RemoveTopic(string pattern, bool keepMessages = false) => RemoveTopic(pattern, spared: keepMessages ? [pattern] : []);
+    public void RemoveTopic(string pattern, bool keepMessages = false) =>
+        RemoveTopic(pattern, spared: keepMessages ? [pattern] : []);
 
     /// <summary>Deletes all messages of a topic, or of the organisation's topics with a prefix. Their rights stay.</summary>
     public void PurgeTopic(string pattern)
@@ -146,20 +151,27 @@ public sealed partial class DirectoryEdit
         ArgumentNullException.ThrowIfNull(file);
         Refuse((file.Organisation ?? Organisation.Name) == Organisation.Name ? null
             : $"The file describes {file.Organisation}, but this key is an admin of {Organisation.Name}.");
-        HashSet<EntryId> listed = [.. file.Entries.Select(entry => entry is DirectoryGroup ? entry.Id with { Name = GroupName(entry.Name) } : entry.Id)];
+        HashSet<EntryId> listed =
+            [.. file.Entries.Select(
+                entry => entry is DirectoryGroup ? entry.Id with { Name = GroupName(entry.Name) } : entry.Id)];
         DirectoryEntry[] unlisted = prune ? [.. Entries.Where(entry => !listed.Contains(entry.Id))] : [];
         Each<DirectoryClient>(unlisted, client => RemoveClient(client.Name));
         Each<DirectoryGroup>(unlisted, group => RemoveGroup(group.Name));
         // A topic to which a new entry applies has been moved under it, and keeps its messages.
-        string[] added = [.. file.Entries.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic).Select(topic => topic.Name)];
+        string[] added =
+            [.. file.Entries.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic)
+                .Select(topic => topic.Name)];
         Each<DirectoryTopic>(unlisted, topic => RemoveTopic(topic.Name, added));
-        _purges.AddRange(prune ? BuiltInTopics.OfClient("*").Select(pattern => new PurgeRequest(pattern, IsLeftMail) { IsFirst = true }) : []);
+        _purges.AddRange(prune
+            ? BuiltInTopics.OfClient("*").Select(pattern => new PurgeRequest(pattern, IsLeftMail) { IsFirst = true })
+            : []);
         Each<RetiredKey>(file.Entries, SetRetired);
         Each<DirectoryClient>(file.Entries, SetClient);
         Each<DirectoryTopic>(file.Entries, SetTopic);
         Each<DirectoryGroup>(file.Entries, SetGroup);
 
-        static void Each<T>(IEnumerable<DirectoryEntry> entries, Action<T> change) => entries.OfType<T>().ToList().ForEach(change);
+        static void Each<T>(IEnumerable<DirectoryEntry> entries, Action<T> change) =>
+            entries.OfType<T>().ToList().ForEach(change);
     }
 
     /// <summary>
@@ -167,7 +179,8 @@ public sealed partial class DirectoryEdit
     /// </summary>
     public void Adopt()
     {
-        foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(pair => pair.Value.Admin != Admin && pair.Key.Kind != EntryKind.Purge))
+        foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(
+            pair => pair.Value.Admin != Admin && pair.Key.Kind != EntryKind.Purge))
         {
             _changes.TryAdd(id, signed.Record.Entry);
         }

@@ -53,14 +53,16 @@ public sealed record DirectoryClient(string Name, PublicKey Key, Signature Proof
     }
 
     /// <inheritdoc/>
-    public override string Describe() => $"Set the client {Name}: key {Key.ToString()[..8]}{Clauses(DirectoryFileWriter.RatesOf(this))}";
+    public override string Describe() =>
+        $"Set the client {Name}: key {Key.ToString()[..8]}{Clauses(DirectoryFileWriter.RatesOf(this))}";
 }
 
 /// <summary>The rights and retention of an organisation's topic, or of all its topics with a prefix.</summary>
 /// <param name="Name">A topic name, or a prefix followed by <c>*</c>.</param>
 /// <param name="Publishers">The clients that may publish. <c>*@acme</c> means all of one organisation, and <c>*</c> all.</param>
 /// <param name="Readers">The clients that may read.</param>
-public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publishers, IReadOnlyList<string> Readers) : DirectoryEntry(Name)
+public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publishers, IReadOnlyList<string> Readers)
+    : DirectoryEntry(Name)
 {
     /// <inheritdoc cref="TopicPolicy.RetainBytes"/>
     public long? RetainBytes { get; init; }

@@ -9,7 +9,8 @@ public sealed class DirectoryFile
 {
     private const int LengthMax = 64 * 1024 * 1024;
 
-    private DirectoryFile(string? organisation, IReadOnlyList<DirectoryEntry> entries) => (Organisation, Entries) = (organisation, entries);
+    private DirectoryFile(string? organisation, IReadOnlyList<DirectoryEntry> entries) =>
+        (Organisation, Entries) = (organisation, entries);
 
     /// <summary>The organisation that the file names, if it names one.</summary>
     public string? Organisation { get; }
@@ -33,21 +34,26 @@ public sealed class DirectoryFile
 
         StrictYaml yaml = new(name);
         YamlNode root = yaml.Root(text) as YamlMappingNode
-            ?? throw new ClusterFileException(name, 0, "the file is empty or is not a YAML mapping. `bft directory show` prints a valid one.");
+            ?? throw new ClusterFileException(
+                name, 0, "the file is empty or is not a YAML mapping. `bft directory show` prints a valid one.");
         YamlFields fields = yaml.Fields(root, ["organisation", "clients", "topics", "groups", "retiredKeys"], "a directory file");
         EntryReader clients = new(yaml);
-        TopicPolicy[] topics = fields["topics"] is { } node ? new TopicsReader(yaml, []) { IsOfDirectory = _ => true }.Read(node) : [];
+        TopicPolicy[] topics = fields["topics"] is { } node
+            ? new TopicsReader(yaml, []) { IsOfDirectory = _ => true }.Read(node)
+            : [];
         DirectoryEntry[] entries =
         [
             .. fields.Items("clients").Select(clients.SignedClient),
-            .. fields.Items("retiredKeys").Select(clients.SignedClient).Select(old => new RetiredKey(old.Name, old.Key, old.Proof)),
+            .. fields.Items("retiredKeys").Select(clients.SignedClient)
+            .Select(old => new RetiredKey(old.Name, old.Key, old.Proof)),
             .. topics.Select(topic => new DirectoryTopic(topic.Pattern, topic.PublisherNames!, topic.ReaderNames!)
             {
                 RetainBytes = topic.RetainBytes,
                 RetainAge = topic.RetainAge,
                 RetainHistoryAge = topic.RetainHistoryAge,
             }),
-            .. (fields["groups"] is { } groups ? yaml.Pairs(groups, "groups") : []).Select(pair => Group(yaml, pair.Key, pair.Value)),
+            .. (fields["groups"] is { } groups ? yaml.Pairs(groups, "groups") : [])
+            .Select(pair => Group(yaml, pair.Key, pair.Value)),
         ];
         return entries.CountBy(entry => entry.Id).FirstOrDefault(count => count.Value > 1).Key.Name is { } repeated
             ? throw yaml.Fault(root, $"the name '{repeated}' appears twice.")

@@ -16,7 +16,9 @@ internal static class DirectoryFileWriter
     /// <summary>Returns a file that <see cref="DirectoryFile"/> reads.</summary>
     public static string Write(ClusterDirectory directory, Organisation organisation)
     {
-        DirectoryEntry[] all = [.. (directory.EntriesOf(organisation.Name)?.Entries ?? []).OrderBy(entry => entry.Name, StringComparer.Ordinal)];
+        DirectoryEntry[] all =
+            [.. (directory.EntriesOf(organisation.Name)?.Entries ?? [])
+                .OrderBy(entry => entry.Name, StringComparer.Ordinal)];
         return $"organisation: {Quoted(organisation.Name)}\n"
             + Section("clients", all.OfType<DirectoryClient>().Where(client => directory.ClaimOf(client.Key)?.Client is not null)
                 .Select(client => $"- {{{KeyFields(client)}{RatesOf(client)}}}"))
@@ -24,7 +26,8 @@ internal static class DirectoryFileWriter
                 $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}}}"))
             + Section("groups", all.OfType<DirectoryGroup>().Select(group =>
                 $"{Quoted(group.Name)}: {{members: {List(group.Members)}{Field("read", group.Readers.Count == 0 ? null : List(group.Readers))}}}"))
-            + Section("retiredKeys", all.OfType<RetiredKey>().Select(retired => $"- {{{KeyFields(retired)}}}").Order(StringComparer.Ordinal));
+            + Section("retiredKeys",
+                all.OfType<RetiredKey>().Select(retired => $"- {{{KeyFields(retired)}}}").Order(StringComparer.Ordinal));
     }
 
     public static string ProofOf(DirectoryEntry entry) =>

@@ -3,7 +3,8 @@ namespace Bft.Configuration;
 /// <summary>The names of organisations and their clients. They are ASCII, so that no name can pass for another.</summary>
 internal static class DirectoryNames
 {
-    public const string PartAdvice = "Use 1 to 64 of the letters a to z and A to Z, digits, '.', '_' and '-', and begin with a letter or digit.";
+    public const string PartAdvice =
+        "Use 1 to 64 of the letters a to z and A to Z, digits, '.', '_' and '-', and begin with a letter or digit.";
 
     public static bool IsPart(ReadOnlySpan<char> part)
     {
@@ -23,7 +24,8 @@ internal static class DirectoryNames
 
     public static string ShortOf(string name) => name.LastIndexOf('@') is >= 0 and int at ? name[..at] : name;
 
-    public static string FullOf(string name, string organisation) => OrganisationOf(name) is null ? $"{name}@{organisation}" : name;
+    public static string FullOf(string name, string organisation) =>
+        OrganisationOf(name) is null ? $"{name}@{organisation}" : name;
 
     public static bool IsAdmin(string name) =>
         name.StartsWith("admin", StringComparison.OrdinalIgnoreCase) && ShortOf(name)[5..].All(char.IsAsciiDigit);
@@ -37,5 +39,6 @@ internal static class DirectoryNames
     /// <summary>Tells whether an item of a list of clients stands for this client.</summary>
     public static bool Means(string item, ClientEntry client) =>
         item == client.Name || item == EntryReader.AllClients
-        || (client.Organisation is { } own && item.StartsWith("*@", StringComparison.Ordinal) && item.AsSpan(2).SequenceEqual(own));
+        || (client.Organisation is { } own && item.StartsWith("*@", StringComparison.Ordinal)
+            && item.AsSpan(2).SequenceEqual(own));
 }

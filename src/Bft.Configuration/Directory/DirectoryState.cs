@@ -83,10 +83,12 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         List<DirectoryRecord> proven = [];
         foreach (DirectoryRecord record in change?.Records ?? [])
         {
-            string? problem = flaw ?? (NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.");
+            string? problem = flaw
+                ?? (NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.");
             proven.AddRange(problem is null ? [record] : []);
             events.Add(new DirectoryEvent(
-                signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry, problem ?? Ownership.WhyNot(managed!, record.Entry)));
+                signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry,
+                problem ?? Ownership.WhyNot(managed!, record.Entry)));
         }
 
         saved = null;
@@ -94,7 +96,9 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         {
             AdminRecords admin = RecordsOf(signer, managed.Name);
             long ignored = admin.Ignored + events.Count(one => one.Problem is not null);
-            AdminPart part = new(signer, managed.Name, admin.Bytes + AdminRecords.CostOf(statement), ignored, [statement.Reference.Slot], proven);
+            AdminPart part =
+                new(signer, managed.Name, admin.Bytes + AdminRecords.CostOf(statement), ignored,
+                    [statement.Reference.Slot], proven);
             admin.Add(part);
             saved = part.Encode();
         }
@@ -103,7 +107,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     }
 
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
-    public IEnumerable<byte[]> Save() => _admins.Concat(_former).SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
+    public IEnumerable<byte[]> Save() =>
+        _admins.Concat(_former).SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
 
     /// <summary>
     /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
@@ -128,7 +133,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
                 .SelectMany(pair => pair.Value.Allowed(Ownership, one).Select(record => new SignedRecord(record, pair.Key))));
             _voided[one.Name] = new OrganisationEntries(one, _former.Values
                 .Where(former => former.Organisation == one.Name).SelectMany(former => former.Allowed(Ownership, one))
-                .Where(record => !_entries[one.Name].Records.ContainsKey(record.Entry.Id)).Select(record => new SignedRecord(record, default)));
+                .Where(record => !_entries[one.Name].Records.ContainsKey(record.Entry.Id))
+                .Select(record => new SignedRecord(record, default)));
         }
 
         _changed.Clear();
@@ -136,7 +142,10 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         Slot[] tips = [.. Tips.OrderBy(tip => tip.Stream)];
         Digest digest = tips.Length == 0 ? default
             : Sha256.Hash([.. Ownership.Bytes, .. DirectoryCodec.Build(writer => Array.ForEach(tips, writer.Slot))]);
-        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), digest) { Voided = new(_voided, StringComparer.Ordinal) };
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), digest)
+        {
+            Voided = new(_voided, StringComparer.Ordinal),
+        };
     }
 
     private AdminRecords RecordsOf(PublicKey admin, string organisation)

@@ -34,7 +34,8 @@ public sealed record Organisation(string Name, IReadOnlyList<PublicKey> Admins, 
     /// <summary>The most bytes of messages that a witness keeps in all its topics, or null for no limit.</summary>
     public long? RetainBytes { get; init; }
 
-    internal IEnumerable<string> AdminNames => Admins.Select((_, place) => place == 0 ? $"admin@{Name}" : $"admin{place + 1}@{Name}");
+    internal IEnumerable<string> AdminNames =>
+        Admins.Select((_, place) => place == 0 ? $"admin@{Name}" : $"admin{place + 1}@{Name}");
 
     internal bool Covers(string pattern) => Topics.Any(owned => TopicPatterns.Covers(owned, pattern));
 }

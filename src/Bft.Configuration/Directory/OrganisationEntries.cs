@@ -90,7 +90,8 @@ internal sealed class OrganisationEntries
 #if PLANTED
         max = Planted.Is("directory-ignores-limits") ? int.MaxValue : max;
 #endif
-        IEnumerable<DirectoryRecord> counted = _records.Values.Select(signed => signed.Record).Where(record => isCounted(record.Entry));
+        IEnumerable<DirectoryRecord> counted =
+            _records.Values.Select(signed => signed.Record).Where(record => isCounted(record.Entry));
         return _records.Count <= max || counted.Count() <= max ? [] : counted
             .OrderBy(record => (record.Version, record.Entry.Id.Kind)).ThenBy(record => record.Entry.Name, StringComparer.Ordinal)
             .Skip(max).Select(record => record.Entry.Id);

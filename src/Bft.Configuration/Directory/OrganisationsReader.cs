@@ -27,10 +27,13 @@ internal sealed class OrganisationsReader(StrictYaml yaml)
         string name = yaml.Text(fields.Required("name"));
         PublicKey[] admins = [.. fields.Items("admins").Select(new EntryReader(yaml).Key).Distinct()];
         string[] topics = [.. fields.Items("topics").Select(Pattern)];
-        string? problem = !DirectoryNames.IsPart(name) ? $"'{name}' cannot be the name of an organisation. {DirectoryNames.PartAdvice}"
-            : admins.Length == 0 ? $"{name} needs at least one key under 'admins'. Without one, none of its clients and topics count."
+        string? problem = !DirectoryNames.IsPart(name)
+            ? $"'{name}' cannot be the name of an organisation. {DirectoryNames.PartAdvice}"
+            : admins.Length == 0
+                ? $"{name} needs at least one key under 'admins'. Without one, none of its clients and topics count."
             : admins.Length > Organisation.AdminsMax ? $"an organisation can have at most {Organisation.AdminsMax} admins."
-            : topics.Length > Organisation.PatternsMax ? $"an organisation can own at most {Organisation.PatternsMax} names and prefixes."
+            : topics.Length > Organisation.PatternsMax
+                ? $"an organisation can own at most {Organisation.PatternsMax} names and prefixes."
             : null;
         return problem is not null ? throw yaml.Fault(node, problem) : new Organisation(name, admins, topics)
         {
@@ -49,7 +52,8 @@ internal sealed class OrganisationsReader(StrictYaml yaml)
             ? $"the organisation '{next.Name}' appears twice."
         : others.Find(other => other.Admins.Intersect(next.Admins).Any()) is { } sharing
             ? $"{sharing.Name} and {next.Name} have the same admin key. Give each its own."
-        : others.Find(other => other.Topics.Any(one => next.Topics.Any(two => TopicPatterns.Overlap(one, two)))) is { } overlapping
+        : others.Find(
+            other => other.Topics.Any(one => next.Topics.Any(two => TopicPatterns.Overlap(one, two)))) is { } overlapping
             ? $"the topics of {overlapping.Name} and {next.Name} overlap. A topic can have only one owner."
         : null;
 

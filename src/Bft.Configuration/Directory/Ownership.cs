@@ -60,7 +60,8 @@ internal sealed class Ownership
     };
 
     private static string NotOwned(Organisation organisation, DirectoryEntry entry) =>
-        entry.Name == ClusterDirectory.Topic.Name ? $"The topic '{entry.Name}' holds the directory, and belongs to no organisation."
+        entry.Name == ClusterDirectory.Topic.Name
+            ? $"The topic '{entry.Name}' holds the directory, and belongs to no organisation."
         : $"The topic '{entry.Name}' does not belong to {organisation.Name}, which owns "
             + $"{string.Join(", ", organisation.Topics.DefaultIfEmpty("no topics"))}.";
 
@@ -71,8 +72,10 @@ internal sealed class Ownership
             $"'{entry.Name}' is neither a topic name nor a prefix followed by *.",
         { Id.Kind: EntryKind.Group } when entry.Name.Split('@', 2).Any(part => !DirectoryNames.IsPart(part)) =>
             $"'{entry.Name}' cannot be the name of a group. {DirectoryNames.PartAdvice}",
-        DirectoryClient { Weight: < 1 or > ClientEntry.WeightMax } => $"A client's weight must be from 1 to {ClientEntry.WeightMax}.",
-        DirectoryClient { MessagesPerSecond: < 1 } or DirectoryClient { BytesPerSecond: < 1 } => "A client's rates must be at least 1.",
+        DirectoryClient { Weight: < 1 or > ClientEntry.WeightMax } =>
+            $"A client's weight must be from 1 to {ClientEntry.WeightMax}.",
+        DirectoryClient { MessagesPerSecond: < 1 } or DirectoryClient { BytesPerSecond: < 1 } =>
+            "A client's rates must be at least 1.",
         DirectoryTopic { RetainBytes: < 1 } or DirectoryTopic { RetainAge.TotalDays: <= 0 or > 36_500 }
             or DirectoryTopic { RetainHistoryAge.TotalDays: <= 0 or > 36_500 } =>
             $"The retention of '{entry.Name}' must be above 0, and at most 100 years.",

@@ -79,7 +79,8 @@ internal sealed class DirectoryWatch(Hub hub)
     {
         if (IsUsed && !isKnown())
         {
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, hub.Stopping);
+            using CancellationTokenSource limit =
+                CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, hub.Stopping);
             limit.CancelAfter(ReadTimeout);
             await TryRefreshAsync(hub.Client, limit.Token);
         }

@@ -14,7 +14,8 @@ internal sealed class TopicFeed : ISaved
     private readonly Dictionary<FeedReader, Action> _readers = []; // bound: the connections
     private readonly TaskCompletionSource _positioned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Signal _advanced = new();
-    private readonly Dictionary<StreamId, ulong> _counters = []; // of the streams that this run has read; bound: the topic's streams
+    private readonly Dictionary<StreamId, ulong> _counters =
+        []; // of the streams that this run has read; bound: the topic's streams
     private readonly HashSet<StreamId> _gone = []; // which a slow witness may still show; bound: the streams of the last purge
     private CertifiedBatch? _published;
 

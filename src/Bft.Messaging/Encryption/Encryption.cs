@@ -118,7 +118,8 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     /// <param name="replyKey">A further key, which a request has named for its answer.</param>
     /// <exception cref="MissingKeyException">A recipient has published no usable key.</exception>
     public async ValueTask<Sealer> SealerAsync(
-        Topic topic, Func<IReadOnlyList<ClientEntry>> findRecipients, CancellationToken cancellationToken, string? replyKey = null)
+        Topic topic, Func<IReadOnlyList<ClientEntry>> findRecipients, CancellationToken cancellationToken,
+        string? replyKey = null)
     {
         // No witness can refuse a message that is encrypted for a retired key, so the sender must ask each time.
         await bus.Client.LearnAsync(cancellationToken).ConfigureAwait(false);

@@ -21,7 +21,9 @@ internal sealed class PrivateTopics(Func<ClusterFile> cluster, PublicKey self = 
     /// <exception cref="PolicyException">There is no such client.</exception>
     public ClientEntry ClientWith(PublicKey key) => cluster().ClientOf(key)
         ?? throw new PolicyException(
-            HasDirectory ? NoClient(key) : $"The key {key} has no name, and so no mailbox. Add it under clients in cluster.yaml.");
+            HasDirectory
+                ? NoClient(key)
+                : $"The key {key} has no name, and so no mailbox. Add it under clients in cluster.yaml.");
 
     /// <param name="owner">The client that reads the inbox.</param>
     /// <param name="writers">The keys that must be allowed to send to it.</param>

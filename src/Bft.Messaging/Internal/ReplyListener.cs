@@ -129,7 +129,8 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
         /// <summary>A responder may have been rotated since the request. It has one answer under either key.</summary>
         public bool Accepts(MessageType answer, PublicKey sender, ClusterFile cluster) => answer == type
             && (missing.Remove(sender)
-                || (cluster.ClientOf(sender) is { } client && missing.RemoveWhere(key => cluster.NameOf(key) == client.Name) > 0));
+                || (cluster.ClientOf(sender) is { } client
+                    && missing.RemoveWhere(key => cluster.NameOf(key) == client.Name) > 0));
 
         public void Add(Reply reply)
         {

@@ -38,7 +38,9 @@ internal sealed class Spool : IDisposable
             _messages[(name[0], name[1])] = new SpooledMessage(found.FullName, new DateTimeOffset(found.LastWriteTimeUtc),
                 found.GetFiles().Sum(file => CostOf(file.Length)))
             {
-                Counter = ulong.TryParse(name.ElementAtOrDefault(2), CultureInfo.InvariantCulture, out ulong counter) ? counter : 0,
+                Counter = ulong.TryParse(name.ElementAtOrDefault(2), CultureInfo.InvariantCulture, out ulong counter)
+                    ? counter
+                    : 0,
             };
         }
 

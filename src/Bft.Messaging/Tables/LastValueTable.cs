@@ -252,7 +252,8 @@ public sealed class LastValueTable : IAsyncDisposable
         ITimer ticks = _time.CreateTimer(_ => Advance(), null, Tick, Tick);
         await using ConfiguredAsyncDisposable ticking = ticks.ConfigureAwait(false);
         Subscription subscription = await bus.Client.SubscribeAsync(
-            topic, new() { KnownEnd = head.Head, OnSkipped = OnSkipped, OnPurged = OnPurged }, _ending.Token).ConfigureAwait(false);
+            topic, new() { KnownEnd = head.Head, OnSkipped = OnSkipped, OnPurged = OnPurged },
+            _ending.Token).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
@@ -307,7 +308,8 @@ public sealed class LastValueTable : IAsyncDisposable
             ReceivedMessage[] gone = [.. _writers.Values.SelectMany(writer => writer.Entries.Purge(purge.Counter, nowMs))
                 .Select(entry => entry.Message.AsDeletion())];
             _watchers.ToList().ForEach(watcher => watcher.AddRange(gone));
-            _writers.Where(writer => writer.Value.Counter <= purge.Counter).ToList().ForEach(writer => _writers.Remove(writer.Key));
+            _writers.Where(writer => writer.Value.Counter <= purge.Counter).ToList()
+                .ForEach(writer => _writers.Remove(writer.Key));
             purge.Streams.ToList().ForEach(stream => _passed.Remove(stream));
             _gaps.ExceptWith(purge.Streams);
             _links.Purge(purge.Counter);

@@ -16,7 +16,10 @@ internal static class PeerRules
     public static PublicKey? FollowerKeyOf(ClusterFile cluster, WitnessIndex index) =>
         cluster.StandingOf(index) == WitnessStanding.Follower ? cluster.EntryOf(index)?.Key : null;
 
-    /// <summary>A leaver may have been removed for a stolen key, so it is sent requests, heartbeats and purges, and no data.</summary>
+    /// <summary>
+    /// A leaver may have been removed for a stolen key, so it is sent requests, heartbeats and purges, and no data.
+    /// </summary>
     public static bool MayReceive(WitnessStanding? standing, IExchangeRequest frame) =>
-        standing != WitnessStanding.Leaver || frame is HeartbeatFrame or PurgeFrame || (frame is CommitteeFrame committee && CommitteeMessage.IsRequest(committee.Message.Span));
+        standing != WitnessStanding.Leaver || frame is HeartbeatFrame or PurgeFrame
+            || (frame is CommitteeFrame committee && CommitteeMessage.IsRequest(committee.Message.Span));
 }

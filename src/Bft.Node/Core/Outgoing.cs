@@ -38,7 +38,8 @@ internal static class Outgoing
 
         foreach (PublisherRefusal refusal in effects.Refusals)
         {
-            if (StoredFrames.Purge(store, refusal.Stream.Topic) is { } purge && refusal.Stream.Incarnation.Counter <= purge.Counter)
+            if (StoredFrames.Purge(store, refusal.Stream.Topic) is { } purge
+                && refusal.Stream.Incarnation.Counter <= purge.Counter)
             {
                 outputs.ToPublisher(refusal.Stream.Publisher, refusal.Refusal.Slot, purge, purge.Bytes);
             }

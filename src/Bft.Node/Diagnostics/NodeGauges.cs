@@ -25,7 +25,8 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
             "bft_limit_used_ratio",
             () => report.Growth.Uses.Select(use => new Measurement<double>((double)use.Used / use.Max, NodeInstruments.Tag("limit", use.Limit))),
             description: "The used part of a limit that only grows, from 0 to 1. For key_streams, that of the key with the most.");
-        Gauge("bft_directory_ignored", "Records of admins, and streams of other keys, that the directory ignores.", () => report.IgnoredRecords);
+        Gauge("bft_directory_ignored", "Records of admins, and streams of other keys, that the directory ignores.", () =>
+            report.IgnoredRecords);
         Gauge("bft_witnesses", "The number of witnesses in the cluster.", () => committee().Size.Count);
         Gauge("bft_quorum", "The number of witnesses that must acknowledge a batch.", () => committee().Size.Quorum);
         Gauge("bft_epoch", "The newest epoch that the witness knows. Each change of committee adds 1.", () => committee().Epoch.Value);

@@ -16,7 +16,8 @@ internal static class CallRights
     /// <param name="onChange">Is called at the start, and after each change that the call survives.</param>
     /// <exception cref="RpcException">The caller has lost its right.</exception>
     public static async Task RunAsync(
-        NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call, CancellationToken cancellationToken,
+        NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call,
+        CancellationToken cancellationToken,
         Topic? topic = null, Action? onChange = null)
     {
         if (identity.Cluster.Ownership.Organisations.Count == 0 && !identity.Cluster.Directory.IsUsed)
@@ -45,8 +46,10 @@ internal static class CallRights
     }
 
     public static string WhyUnknown(ClusterFile cluster, PublicKey key) =>
-        cluster.NameOf(key) is not null ? $"The key {key} was removed or replaced in the directory, or is blocked at this witness."
-        : cluster.Directory.IsUsed ? $"The key {key} is not listed under clients in this witness's cluster.yaml, or in the directory."
+        cluster.NameOf(key) is not null
+            ? $"The key {key} was removed or replaced in the directory, or is blocked at this witness."
+        : cluster.Directory.IsUsed
+            ? $"The key {key} is not listed under clients in this witness's cluster.yaml, or in the directory."
         : $"The key {key} is not listed under clients in this witness's cluster.yaml.";
 
     private static string? WhyNot(ClusterFile cluster, PublicKey key, Topic? topic) =>

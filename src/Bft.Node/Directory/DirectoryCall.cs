@@ -15,7 +15,9 @@ internal sealed class DirectoryCall(NodeIdentity identity, DirectoryKeeper keepe
     public async Task<DirectoryFrame> AnswerAsync(IStatusRequest? request, PublicKey asker, CancellationToken cancellationToken)
     {
         DirectoryQuestion question = (request is DirectoryFrame frame ? DirectoryQuestion.Parse(frame.Message.Span) : null)
-            ?? throw new RpcException(new Status(StatusCode.InvalidArgument, "The first message after the welcome must ask about the directory."));
+            ?? throw new RpcException(
+                new Status(
+                    StatusCode.InvalidArgument, "The first message after the welcome must ask about the directory."));
         ClusterDirectory present = identity.Cluster.Directory;
         if (question is { Tips: [], Topics: [] } || present.ManagedBy(asker) is null)
         {
@@ -34,7 +36,8 @@ internal sealed class DirectoryCall(NodeIdentity identity, DirectoryKeeper keepe
                 return answer;
             }
 
-            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

@@ -51,7 +51,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <param name="apply">Makes a directory part of those settings.</param>
     /// <param name="log">The witness's log.</param>
     public DirectoryKeeper(
-        WitnessJournal journal, BatchStore store, ISignatureScheme scheme, Func<ClusterFile> cluster, Action<ClusterDirectory> apply, ILogger log)
+        WitnessJournal journal, BatchStore store, ISignatureScheme scheme, Func<ClusterFile> cluster,
+        Action<ClusterDirectory> apply, ILogger log)
     {
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
@@ -73,7 +74,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public long Ignored => Volatile.Read(ref _ignored);
 
     public IEnumerable<LimitUse> UsedLimits => _bytes.OrderByDescending(admin => admin.Value).Take(1)
-        .Select(admin => new LimitUse(GrowingLimit.DirectoryBytes, int.CreateSaturating(admin.Value), (int)AdminRecords.BytesMax, admin.Key));
+        .Select(admin => new LimitUse(
+            GrowingLimit.DirectoryBytes, int.CreateSaturating(admin.Value), (int)AdminRecords.BytesMax, admin.Key));
 
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
@@ -106,8 +108,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker)
     {
         ClusterFile cluster = _cluster();
-        ulong CounterOf(Topic topic) => cluster.Directory.ManagedBy(asker) is not { } own || cluster.Directory.OwnerOf(topic) != own ? 0
-            : _store.StoredIn(topic).Select(log => log.Header.Incarnation.Counter).Append((ulong)_nowMs).Append(_store.PurgedUpTo(topic) + 1).Max();
+        ulong CounterOf(Topic topic) =>
+            cluster.Directory.ManagedBy(asker) is not { } own || cluster.Directory.OwnerOf(topic) != own ? 0
+            : _store.StoredIn(topic).Select(log => log.Header.Incarnation.Counter).Append((ulong)_nowMs)
+                .Append(_store.PurgedUpTo(topic) + 1).Max();
         bool hasApplied = question.Tips.All(HasApplied);
 #if PLANTED
         hasApplied |= Planted.Is("directory-confirmed-early");
@@ -141,7 +145,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
         else if (_store.TryFind(header.Id, out StreamLog? log))
         {
-            DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id) ?? new DirectoryStream(log, _state.NextOf(header));
+            DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id)
+                ?? new DirectoryStream(log, _state.NextOf(header));
             if (!stream.IsQueued && stream.HasNews)
             {
                 stream.IsQueued = true;
@@ -176,7 +181,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public PurgeMark[] TakePurges()
     {
         PurgeMark[] due = _purges.Count == 0 ? []
-            : [.. _purges.Where(purge => purge.Value <= (ulong)_nowMs + (2 * PurgeAheadMaxMs)).Select(purge => new PurgeMark(purge.Key, purge.Value))];
+            : [.. _purges.Where(purge => purge.Value <= (ulong)_nowMs + (2 * PurgeAheadMaxMs))
+                .Select(purge => new PurgeMark(purge.Key, purge.Value))];
         Array.ForEach(due, purge => _purges.Remove(purge.Topic));
         _work -= due.Length == 0 ? 0 : _store.StreamCount / RecordsPerWork;
         return due;
@@ -259,9 +265,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
         {
             (ClusterDirectory before, ClusterDirectory now) = (_cluster().Directory, _state.Evaluate());
             _apply(now);
-            IEnumerable<DirectoryRecord> purges = now.Organisations.Where(one => now.EntriesOf(one.Name) != before.EntriesOf(one.Name))
-                .SelectMany(one => now.EntriesOf(one.Name)!.Records.Values).Select(signed => signed.Record).Where(record => record.Entry is TopicPurge);
-            foreach (DirectoryRecord purge in purges.Where(purge => purge.Version > _store.PurgedUpTo(new Topic(purge.Entry.Name))))
+            IEnumerable<DirectoryRecord> purges =
+                now.Organisations.Where(one => now.EntriesOf(one.Name) != before.EntriesOf(one.Name))
+                .SelectMany(one => now.EntriesOf(one.Name)!.Records.Values).Select(signed => signed.Record)
+                .Where(record => record.Entry is TopicPurge);
+            foreach (DirectoryRecord purge in purges.Where(
+                purge => purge.Version > _store.PurgedUpTo(new Topic(purge.Entry.Name))))
             {
                 _purges[new Topic(purge.Entry.Name)] = purge.Version;
             }

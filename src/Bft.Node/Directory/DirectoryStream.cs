@@ -42,7 +42,8 @@ internal sealed class DirectoryStream(StreamLog log, Sequence next)
     {
         byte[] body = new byte[log.BodyLength(slot)];
         log.ReadBody(slot, body);
-        return BatchStatement.TryParse(log.Header.Cluster, log.ReadStatement(slot).Bytes.Span, out BatchStatement? statement, out _)
+        return BatchStatement.TryParse(
+            log.Header.Cluster, log.ReadStatement(slot).Bytes.Span, out BatchStatement? statement, out _)
             ? (statement, body)
             : null;
     }

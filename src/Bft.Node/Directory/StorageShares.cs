@@ -36,12 +36,16 @@ internal sealed class StorageShares(BatchStore store)
         }
 
         Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null)];
-        ILookup<(string?, bool), TopicStreams> pools = (limited.Length == 0 ? [] : store.Topics).Where(topic => !IsBuiltInKeys(cluster, topic.Topic))
+        ILookup<(string?, bool), TopicStreams> pools =
+            (limited.Length == 0 ? [] : store.Topics).Where(topic => !IsBuiltInKeys(cluster, topic.Topic))
             .ToLookup(topic => (directory.OwnerOf(topic.Topic)?.Name, BuiltInTopics.IsMail(topic.Topic.Name)));
         foreach (Organisation one in limited)
         {
-            (TopicStreams[] mail, TopicStreams[] others, long share) = ([.. pools[(one.Name, true)]], [.. pools[(one.Name, false)]], one.RetainBytes!.Value);
-            long forMail = Math.Min(mail.Sum(topic => topic.BodyBytes), Math.Max(share / MailDivisor, share - others.Sum(topic => topic.BodyBytes)));
+            (TopicStreams[] mail, TopicStreams[] others, long share) =
+                ([.. pools[(one.Name, true)]], [.. pools[(one.Name, false)]], one.RetainBytes!.Value);
+            long forMail =
+                Math.Min(mail.Sum(topic => topic.BodyBytes),
+                    Math.Max(share / MailDivisor, share - others.Sum(topic => topic.BodyBytes)));
             FitSenders(mail, forMail, directory);
             Fit([.. others.Select(topic => (topic.Topic, topic.BodyBytes))], share - forMail, only: null);
         }
@@ -51,7 +55,8 @@ internal sealed class StorageShares(BatchStore store)
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
         // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
-        RetentionPolicy own = topic == ClusterDirectory.Topic || cluster.HasLostItsEntry(topic) || cluster.PolicyFor(topic) is not { } policy
+        RetentionPolicy own = topic == ClusterDirectory.Topic || cluster.HasLostItsEntry(topic)
+            || cluster.PolicyFor(topic) is not { } policy
             ? RetentionPolicy.KeepAll
             : new RetentionPolicy
             {
@@ -79,7 +84,8 @@ internal sealed class StorageShares(BatchStore store)
         return long.MaxValue;
     }
 
-    private static bool IsBuiltInKeys(ClusterFile cluster, Topic topic) => topic == Keys && ReferenceEquals(cluster.EntryFor(topic, out _), BuiltInTopics.Keys);
+    private static bool IsBuiltInKeys(ClusterFile cluster, Topic topic) =>
+        topic == Keys && ReferenceEquals(cluster.EntryFor(topic, out _), BuiltInTopics.Keys);
 
     /// <summary>Divides the bytes between the senders' organisations, and then between the keys of each.</summary>
     private void FitSenders(TopicStreams[] topics, long bytes, ClusterDirectory directory)
@@ -93,7 +99,8 @@ internal sealed class StorageShares(BatchStore store)
         IGrouping<string, KeyValuePair<PublicKey, long>>[] senders =
         [
             .. streams.AggregateBy(log => log.Header.Publisher, 0L, (sum, log) => sum + log.BodyBytes).GroupBy(
-                key => directory.ManagedBy(key.Key)?.Name ?? DirectoryNames.OrganisationOf(directory.ClaimOf(key.Key)?.Name ?? "") ?? "",
+                key => directory.ManagedBy(key.Key)?.Name
+                    ?? DirectoryNames.OrganisationOf(directory.ClaimOf(key.Key)?.Name ?? "") ?? "",
                 StringComparer.Ordinal),
         ];
         long forEach = LevelOf(senders.Select(one => one.Sum(key => key.Value)), bytes);

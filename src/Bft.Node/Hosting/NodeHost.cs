@@ -96,7 +96,8 @@ public static class NodeHost
             OpenSegmentsMax = options.OpenSegmentsMax,
         };
         using WitnessJournal journal = WitnessJournal.Open(
-            disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, topic => shares.PolicyOf(identity.Cluster, topic));
+            disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, topic =>
+                shares.PolicyOf(identity.Cluster, topic));
         long loadMs = (long)Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
         if (journal.Journal.WasScanned)
         {
@@ -105,7 +106,8 @@ public static class NodeHost
 
         tiering?.MakeRoom();
         identity.MoveTo(role.Committee);
-        DirectoryKeeper keeper = new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log) { Shares = shares };
+        DirectoryKeeper keeper =
+            new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log) { Shares = shares };
         keeper.Start(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         CoreMailbox mailbox = new();
         identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));

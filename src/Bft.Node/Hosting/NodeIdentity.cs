@@ -104,7 +104,8 @@ internal sealed class NodeIdentity : IDisposable
         {
             // The core looks for its key when an epoch begins, so it misses one that comes afterwards.
             _gotKeyLate |= keys.Skip(_current.Keys.Length).Any(key => Committee.IndexOf(key.PublicKey) is not null);
-            _current = _current with { Cluster = read.With(Committee).With(Cluster.Directory), Certificate = certificate, Keys = keys };
+            _current =
+                _current with { Cluster = read.With(Committee).With(Cluster.Directory), Certificate = certificate, Keys = keys };
         }
 
         if (read.Committee.Epoch.Value > Committee.Epoch.Value)

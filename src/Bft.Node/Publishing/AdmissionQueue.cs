@@ -70,8 +70,12 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         ClientQuota quota = _quotas.GetOrAdd(publisher, static _ => new ClientQuota());
         bool isSeldom = await quota.PayAsync(cost, client, cancellationToken);
         // An admin's changes do not wait behind the clients that it may be about to remove.
-        Organisation? organisation = cost.IsOrdinaryBatch || now.Directory.ManagedBy(publisher) is null ? now.Directory.Ownership.Named(client?.Organisation) : null;
-        OrganisationQuota? shared = organisation is null ? null : _organisations.GetOrAdd(organisation.Name, static _ => new OrganisationQuota());
+        Organisation? organisation = cost.IsOrdinaryBatch || now.Directory.ManagedBy(publisher) is null
+            ? now.Directory.Ownership.Named(client?.Organisation)
+            : null;
+        OrganisationQuota? shared = organisation is null
+            ? null
+            : _organisations.GetOrAdd(organisation.Name, static _ => new OrganisationQuota());
         if (shared is not null)
         {
             isSeldom &= await shared.PayAsync(cost, organisation!, cancellationToken) || now.Directory.Organisations.Count == 1;

@@ -13,9 +13,14 @@ internal sealed class OrganisationQuota
     private long _weights;
 
     /// <inheritdoc cref="AdmissionQueue.ClientQuota.PayAsync"/>
-    public ValueTask<bool> PayAsync(PublishCost cost, Organisation limits, CancellationToken cancellationToken) => _rates.PayAsync(
+    public ValueTask<bool> PayAsync(PublishCost cost, Organisation limits, CancellationToken cancellationToken) =>
+        _rates.PayAsync(
         cost,
-        new ClientEntry(limits.Name, default) { MessagesPerSecond = limits.MessagesPerSecond, BytesPerSecond = limits.BytesPerSecond },
+        new ClientEntry(limits.Name, default)
+        {
+            MessagesPerSecond = limits.MessagesPerSecond,
+            BytesPerSecond = limits.BytesPerSecond,
+        },
         cancellationToken);
 
     /// <summary>

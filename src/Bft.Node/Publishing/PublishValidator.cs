@@ -57,7 +57,8 @@ internal sealed class PublishValidator(
             OfferTo = inquiry.WantsOffer ? Call : null,
             MayPublish = Rules.MayPublish(inquiry.Topic, client),
         }),
-        PurgeFrame question when Rules.MayRead(question.Topic, client) => ValidatedFrame.Of(new UnknownStreamsInput(question, reply)),
+        PurgeFrame question when Rules.MayRead(question.Topic, client) =>
+            ValidatedFrame.Of(new UnknownStreamsInput(question, reply)),
         ClaimFrame claim => Release.Parse(claim.Release.Span) is { } release
             ? ValidatedFrame.Of(new ClaimInput(claim, release, Call, Rules, reply))
             : ValidatedFrame.Faulty("The release is malformed."),
@@ -115,7 +116,8 @@ internal sealed class PublishValidator(
     }
 
     private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
-        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Rules.Directory.IsUsed && Directory?.WhyRefused(batch) is { } why
+        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Rules.Directory.IsUsed
+            && Directory?.WhyRefused(batch) is { } why
             ? Refuse(signed, new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why))
             : ValidatedFrame.Of(new BatchInput(batch));
 
@@ -127,7 +129,8 @@ internal sealed class PublishValidator(
             return ValidatedFrame.Faulty("The committee message is malformed, or does not belong on a publish call.");
         }
 
-        CommitteeFrame answer = CommitteeFrame.From(StoredBatches.Answer(store, question, new TopicVisibility(Rules, client).MaySee));
+        CommitteeFrame answer =
+            CommitteeFrame.From(StoredBatches.Answer(store, question, new TopicVisibility(Rules, client).MaySee));
         return ValidatedFrame.Answer(answer, FrameBytes.Of(answer));
     }
 
@@ -157,7 +160,8 @@ internal sealed class PublishValidator(
         }
 
         // X5: a publisher whose last batches were purged would otherwise hand their certificates over for ever.
-        if (_stream?.Id == parsed.Batch.Stream && StoredFrames.Purge(store, _stream.Topic) is { } purge && _stream.Incarnation.Counter <= purge.Counter)
+        if (_stream?.Id == parsed.Batch.Stream && StoredFrames.Purge(store, _stream.Topic) is { } purge
+            && _stream.Incarnation.Counter <= purge.Counter)
         {
             return ValidatedFrame.Answer(purge, purge.Bytes);
         }
@@ -178,7 +182,9 @@ internal sealed class PublishValidator(
                 : log is null || !log.TryReadTip(out VerifiedCertificate? tip) ? default
 
                 // A key that may not read the topic gets its own certificate back, and does not learn how far the stream is.
-                : TipAnswer(new TopicVisibility(Rules, client).MaySee(log.Header) ? tip.Certificate.Bytes : frame.Certificate.ToArray());
+                : TipAnswer(new TopicVisibility(Rules, client).MaySee(log.Header)
+                    ? tip.Certificate.Bytes
+                    : frame.Certificate.ToArray());
         }
 
         if (isOwn && store.IsCertified(parsed.Batch))

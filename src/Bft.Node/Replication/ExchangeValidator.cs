@@ -59,7 +59,8 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
             RecallFrame recall => OnRecall(recall, out reason),
             CommitteeFrame message => OnCommitteeMessage(message, out reason),
             EvidenceFrame proof => OnEvidence(proof, out reason),
-            PurgeFrame purge when Standing != WitnessStanding.Follower => new PeerPurgeInput(peer, purge) { Bytes = AckBytes * purge.Bytes },
+            PurgeFrame purge when Standing != WitnessStanding.Follower =>
+                new PeerPurgeInput(peer, purge) { Bytes = AckBytes * purge.Bytes },
             MalformedFrame malformed => Refuse(malformed.Reason, out reason),
             _ => null,
         };

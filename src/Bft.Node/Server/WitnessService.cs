@@ -45,8 +45,10 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                FetchAnswers answers = new(identity.Cluster, store, session.Client, session.Peer) { Present = () => identity.Cluster };
+                AuthenticatedCaller session =
+                    await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                FetchAnswers answers =
+                    new(identity.Cluster, store, session.Client, session.Peer) { Present = () => identity.Cluster };
                 FetchCall call = new(answers, RangeWriterOf(responseStream, session, context));
                 await CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over);
             },
@@ -56,7 +58,8 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                AuthenticatedCaller session =
+                    await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 TaskCompletionSource<IReadOnlyList<VerifiedEvidence>> held = new(TaskCreationOptions.RunContinuationsAsynchronously);
                 core.Post(new EvidenceListInput(held));
                 TopicVisibility visibility = new(identity.Cluster, session.Client);
@@ -81,7 +84,8 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(
             async over =>
             {
-                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                AuthenticatedCaller session =
+                    await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 await AwaitTakeOverAsync(over);
                 await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity.Cluster, session, over);
             },
@@ -97,16 +101,19 @@ internal sealed class WitnessService(
             },
             context.CancellationToken);
 
-    public override Task Directory(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
+    public override Task Directory(IAsyncStreamReader<IStatusRequest> requestStream,
+        IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
         lifetime.RunCallAsync(
             async over =>
             {
-                AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                AuthenticatedCaller session =
+                    await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(over);
                 limit.CancelAfter(limits.MessagePatience);
                 IStatusRequest? request = await requestStream.MoveNext(limit.Token) ? requestStream.Current : null;
                 await AwaitTakeOverAsync(over);
-                await responseStream.WriteAsync(await new DirectoryCall(identity, Keeper, core).AnswerAsync(request, session.Client, over), over);
+                await responseStream.WriteAsync(
+                    await new DirectoryCall(identity, Keeper, core).AnswerAsync(request, session.Client, over), over);
             },
             context.CancellationToken);
 
@@ -172,7 +179,8 @@ internal sealed class WitnessService(
         async Task ReadAsync()
         {
             Digest told = default;
-            await CallRights.RunAsync(identity, session, allowed => call.ReadAllAsync(requests, allowed), over.Token, onChange: () =>
+            await CallRights.RunAsync(
+                identity, session, allowed => call.ReadAllAsync(requests, allowed), over.Token, onChange: () =>
             {
                 if (identity.Cluster.Directory.Digest is var now && now != told)
                 {
@@ -220,9 +228,12 @@ internal sealed class WitnessService(
         instruments.CountSubscription(start.WithBodies, 1);
         try
         {
-            Subscription subscription = new(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval, writer);
+            Subscription subscription =
+                new(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval,
+                    writer);
             await CallRights.RunAsync(
-                identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken, start.Topic, watch.Signal.Set);
+                identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken,
+                start.Topic, watch.Signal.Set);
         }
         catch (StoreDamageException failure)
         {

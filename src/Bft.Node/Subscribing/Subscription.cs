@@ -5,7 +5,9 @@ namespace Bft.Node;
 /// <summary>Serves one subscription: what its feed has, then waits for the topic's signal.</summary>
 internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpan heartbeat, RangeWriter<ISubscribeReply> writer)
 {
-    /// <summary>Serves until the first token fires, then says so. The second fires with it, or when the reader loses its right.</summary>
+    /// <summary>
+    /// Serves until the first token fires, then says so. The second fires with it, or when the reader loses its right.
+    /// </summary>
     public async Task RunAsync(CancellationToken stopping, CancellationToken barred = default)
     {
         // A heartbeat follows as soon as the first tips are complete, because a reader that starts at the latest message waits for it.
@@ -32,7 +34,8 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
             }
             else if (!served)
             {
-                await changed.WaitAsync(left, barred.CanBeCanceled ? barred : stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await changed.WaitAsync(left, barred.CanBeCanceled ? barred : stopping)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
 

@@ -36,7 +36,9 @@ public sealed partial class WitnessRole
     internal StreamId[] RestorePurges(IReadOnlyList<PurgeMark> marks)
     {
         // Until the first purge, every certificate is of a stream that some peer can serve.
-        foreach (KnownStream stream in Purged.Count > 0 ? [] : _streams.All.Where(stream => stream is { IsHearsay: false, Witness.Header: null }))
+        foreach (KnownStream stream in Purged.Count > 0
+            ? []
+            : _streams.All.Where(stream => stream is { IsHearsay: false, Witness.Header: null }))
         {
             _nameless.Add(stream, null);
         }
@@ -71,7 +73,8 @@ public sealed partial class WitnessRole
         PurgeExchange.OnClaim(peer, mark, _succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee]);
 
     /// <summary>X6: tells whether the witness has acked, kept or stored anything of a stream in this topic.</summary>
-    internal bool Knows(StreamId stream, Topic topic) => Find(stream) is { } known && (known.Header?.Topic == topic || known.SetAside is not null);
+    internal bool Knows(StreamId stream, Topic topic) =>
+        Find(stream) is { } known && (known.Header?.Topic == topic || known.SetAside is not null);
 
     private void OnPurgeTick(WitnessEffects effects)
     {
@@ -94,7 +97,8 @@ public sealed partial class WitnessRole
     private bool IsPurged(StreamHeader header, WitnessEffects effects)
     {
 #if PLANTED
-        if (Crypto.Planted.Is("purged-stream-acked-again") || (Crypto.Planted.Is("purged-stream-returns") && Find(header.Id)?.IsCertifiedAnywhere == true))
+        if (Crypto.Planted.Is("purged-stream-acked-again")
+            || (Crypto.Planted.Is("purged-stream-returns") && Find(header.Id)?.IsCertifiedAnywhere == true))
         {
             return false;
         }
@@ -112,7 +116,8 @@ public sealed partial class WitnessRole
     /// <summary>
     /// X4: returns false for the certificate of a purged stream, or of a nameless one for which its source has no room.
     /// </summary>
-    private bool AdmitsCertificate(StreamId id, IReadOnlyList<VerifiedStatement> statements, WitnessIndex? peer, WitnessEffects effects)
+    private bool AdmitsCertificate(
+        StreamId id, IReadOnlyList<VerifiedStatement> statements, WitnessIndex? peer, WitnessEffects effects)
     {
 #if PLANTED
         if (Crypto.Planted.Is("purged-stream-returns"))

@@ -148,7 +148,8 @@ public sealed partial class WitnessRole
         BatchStatement statement = batch.Statement.Statement;
         if (IsPurged(statement.Header, effects))
         {
-            effects.Refusals.Add(new PublisherRefusal(statement.Header, new Refusal(batch.Reference.Slot, RefusalReason.Retired)));
+            effects.Refusals.Add(
+                new PublisherRefusal(statement.Header, new Refusal(batch.Reference.Slot, RefusalReason.Retired)));
             effects.Ignored.Add(IgnoreReason.NotLive);
             return;
         }
@@ -237,10 +238,12 @@ public sealed partial class WitnessRole
     }
 
     /// <summary>W5: a verified certificate, with the verified statements that its sender showed of the slots that it covers.</summary>
-    public void OnCertificate(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements, WitnessEffects effects) =>
+    public void OnCertificate(
+        VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements, WitnessEffects effects) =>
         OnCertificate(certificate, statements, tipOf: null, effects);
 
-    internal void OnCertificate(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements, WitnessIndex? tipOf, WitnessEffects effects)
+    internal void OnCertificate(VerifiedCertificate certificate, IReadOnlyList<VerifiedStatement> statements,
+        WitnessIndex? tipOf, WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(certificate);
         ArgumentNullException.ThrowIfNull(effects);

@@ -104,7 +104,8 @@ internal sealed class Incarnations(NodeLimits limits)
         StreamHeader header = stream.Header!;
         stream.ListedIn?.Remove(stream);
         if (Find(header) is { Live.Count: 0 } list
-            && Array.TrueForAll([list.HighestRetired, list.HighestForgotten, list.HighestBarred], mark => purged.Covers(header.Topic, mark ?? default)))
+            && Array.TrueForAll([list.HighestRetired, list.HighestForgotten, list.HighestBarred], mark =>
+                purged.Covers(header.Topic, mark ?? default)))
         {
             _lists.Remove((header.Publisher, header.Topic));
         }

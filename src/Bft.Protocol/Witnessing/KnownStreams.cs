@@ -57,7 +57,8 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     public KnownStream? Find(StreamId id) => _streams.GetValueOrDefault(id);
 
     /// <summary>E6: tells whether nothing is left to get of a batch, because it is stored or purged.</summary>
-    public bool IsStored(BatchRef batch) => Find(batch.Stream)?.Witness.RecordedTip?.Sequence >= batch.Sequence || Purged.WasDropped(batch.Stream);
+    public bool IsStored(BatchRef batch) =>
+        Find(batch.Stream)?.Witness.RecordedTip?.Sequence >= batch.Sequence || Purged.WasDropped(batch.Stream);
 
     /// <summary>C3: a stream counts against no bound while all that it has is kept or reserved.</summary>
     public void Uncount(StreamWitness stream)
@@ -177,7 +178,8 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     private bool IsAtBound(PublicKey publisher) =>
         _countOf.GetValueOrDefault(publisher) >= MostNow
         || (Count - _uncounted.Count >= limits.StreamsMax && Directory?.OrganisationOf(publisher) is { } own
-            && _countOf.Where(key => Directory.OrganisationOf(key.Key) == own).Sum(key => key.Value) >= limits.StreamsMax / (Directory.Organisations + 1));
+            && _countOf.Where(key => Directory.OrganisationOf(key.Key) == own)
+                .Sum(key => key.Value) >= limits.StreamsMax / (Directory.Organisations + 1));
 
     private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;
 }

@@ -76,7 +76,8 @@ internal sealed class Releases(KnownStreams streams, Incarnations incarnations, 
 
     public void Forget(StreamHeader header)
     {
-        if (_records.GetValueOrDefault((header.Publisher, header.Topic)) is { } records && records.Remove(header.Incarnation) && records.Count == 0)
+        if (_records.GetValueOrDefault((header.Publisher, header.Topic)) is { } records
+            && records.Remove(header.Incarnation) && records.Count == 0)
         {
             _records.Remove((header.Publisher, header.Topic));
         }

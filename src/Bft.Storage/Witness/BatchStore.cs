@@ -45,7 +45,9 @@ public sealed class BatchStore(int pageRows = 512)
     /// <summary>The slot is at or below the stored tip of its stream.</summary>
     public bool IsStored(Slot slot) => _streams.TryGetValue(slot.Stream, out StreamLog? log) && slot.Sequence < log.End;
 
-    /// <summary>Streams of a topic of which something is stored. Until a purge, their number only rises and their order stays.</summary>
+    /// <summary>
+    /// Streams of a topic of which something is stored. Until a purge, their number only rises and their order stays.
+    /// </summary>
     public int StreamCountOf(Topic topic) => _topics.TryGetValue(topic, out TopicStreams? streams) ? (int)streams.Count : 0;
 
     /// <param name="topic">A topic with streams.</param>
@@ -129,8 +131,10 @@ public sealed class BatchStore(int pageRows = 512)
     /// </summary>
     internal long Purge(IReadOnlyList<PurgeMark> marks)
     {
-        Dictionary<Topic, ulong> counters = marks.AggregateBy(mark => mark.Topic, PurgedUpTo, (most, mark) => Math.Max(most, mark.Counter)).ToDictionary();
-        bool IsPurged(StreamHeader header) => counters.TryGetValue(header.Topic, out ulong counter) && header.Incarnation.Counter <= counter;
+        Dictionary<Topic, ulong> counters = marks.AggregateBy(
+            mark => mark.Topic, PurgedUpTo, (most, mark) => Math.Max(most, mark.Counter)).ToDictionary();
+        bool IsPurged(StreamHeader header) =>
+            counters.TryGetValue(header.Topic, out ulong counter) && header.Incarnation.Counter <= counter;
 
         StreamLog[] gone = [.. _streams.Where(log => IsPurged(log.Header))];
         Array.ForEach(gone, log => _streams.Remove(log.Header.Id));

@@ -136,7 +136,9 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         OrderedDictionary<StreamId, Cutting> streams)
     {
         bool IsCounted(StreamLog log) => policy.Only?.Contains(log.Header.Publisher) != false;
-        long bytes = policy.Only is null ? topic.BodyBytes : store.StoredIn(topic.Topic).Where(IsCounted).Sum(log => log.BodyBytes);
+        long bytes = policy.Only is null
+            ? topic.BodyBytes
+            : store.StoredIn(topic.Topic).Where(IsCounted).Sum(log => log.BodyBytes);
         List<Cutting> waiting = [];
         while (topic.Bodies!.Oldest is var (log, at) && (bytes > policy.Bytes || IsOver(policy.Age, at, now)))
         {

@@ -114,7 +114,8 @@ public sealed class WitnessJournal : IDisposable
         journal._retention?.Start();
 
         // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
-        journal._cutBytes = new Compaction(store, journal.Journal).CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
+        journal._cutBytes = new Compaction(store, journal.Journal)
+            .CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
         journal.OnPurged(replay.PurgedBytes);
         options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)

@@ -25,7 +25,8 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
             _ = reader.Bytes(1, ref digest) || reader.Bytes(2, ref message);
         }
 
-        return reader.IsWhole && digest.TryDigest(out Digest value) && message.TryOptional(1, LengthMax, out ReadOnlyMemory<byte> copy)
+        return reader.IsWhole && digest.TryDigest(out Digest value)
+            && message.TryOptional(1, LengthMax, out ReadOnlyMemory<byte> copy)
             ? new DirectoryFrame(value, copy)
             : null;
     }

@@ -24,7 +24,8 @@ internal static class WitnessMethods
     public static readonly Method<IListRequest, IListReply> List = Duplex<IListRequest, IListReply>(nameof(List));
 
     public static readonly Method<IStatusRequest, IStatusReply> Committee = Duplex<IStatusRequest, IStatusReply>(nameof(Committee));
-    public static readonly Method<IStatusRequest, IStatusReply> Directory = Duplex<IStatusRequest, IStatusReply>(nameof(Directory));
+    public static readonly Method<IStatusRequest, IStatusReply> Directory =
+        Duplex<IStatusRequest, IStatusReply>(nameof(Directory));
 
     private static Method<TRequest, TReply> Duplex<TRequest, TReply>(string name)
         where TRequest : class, IFrame

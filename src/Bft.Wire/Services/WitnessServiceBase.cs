@@ -34,7 +34,8 @@ public abstract class WitnessServiceBase
     public virtual Task Committee(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
         throw new RpcException(new Grpc.Core.Status(StatusCode.Unimplemented, "This witness cannot change its committee."));
 
-    public virtual Task Directory(IAsyncStreamReader<IStatusRequest> requestStream, IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
+    public virtual Task Directory(IAsyncStreamReader<IStatusRequest> requestStream,
+        IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
         throw new RpcException(new Grpc.Core.Status(StatusCode.Unimplemented, "This witness has no directory."));
 
     /// <summary>Lists the calls for a server, which passes null where it makes an instance for each call.</summary>
@@ -49,6 +50,7 @@ public abstract class WitnessServiceBase
         binder.AddMethod(WitnessMethods.Status, service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Status));
         binder.AddMethod(WitnessMethods.List, service is null ? null : new DuplexStreamingServerMethod<IListRequest, IListReply>(service.List));
         binder.AddMethod(WitnessMethods.Committee, service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Committee));
-        binder.AddMethod(WitnessMethods.Directory, service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Directory));
+        binder.AddMethod(WitnessMethods.Directory,
+            service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Directory));
     }
 }

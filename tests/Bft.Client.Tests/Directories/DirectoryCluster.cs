@@ -29,7 +29,8 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
 
     public async Task InitializeAsync()
     {
-        Cluster = await BftTestCluster.StartAsync(new() { Clients = ["listed"], Organisations = ["acme", "globex"], Log = Log.Enqueue }, Token);
+        Cluster = await BftTestCluster.StartAsync(
+            new() { Clients = ["listed"], Organisations = ["acme", "globex"], Log = Log.Enqueue }, Token);
         (Acme, Globex) = (Cluster.Connect("admin@acme"), Cluster.Connect("admin@globex"));
     }
 
@@ -67,13 +68,15 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
     protected async Task<BftClient> AddAsync(string name)
     {
         BftClient client = Connect();
-        await (name.EndsWith("@acme", StringComparison.Ordinal) ? Acme : Globex).Directory.ChangeAsync(edit => edit.AddClient(EntryOf(client, name)), Token);
+        await (name.EndsWith("@acme", StringComparison.Ordinal) ? Acme : Globex)
+            .Directory.ChangeAsync(edit => edit.AddClient(EntryOf(client, name)), Token);
         return client;
     }
 
     protected Task<DirectoryResult> ChangeAsync(Action<DirectoryEdit> change) => Acme.Directory.ChangeAsync(change, Token);
 
-    protected Task<DirectoryResult> OpenAsync(string pattern) => ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(pattern, ["*"], ["*"])));
+    protected Task<DirectoryResult> OpenAsync(string pattern) =>
+        ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(pattern, ["*"], ["*"])));
 
     protected async Task PublishAsync(BftClient client, string topic, params string[] texts)
     {
@@ -87,7 +90,8 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
     protected async Task<string[]> ReadAsync(BftClient client, string topic, SubscriptionOptions? options = null)
     {
         List<string> texts = [];
-        await using Subscription subscription = await client.SubscribeAsync(new Topic(topic), options ?? new() { UntilEnd = true }, Token);
+        await using Subscription subscription =
+            await client.SubscribeAsync(new Topic(topic), options ?? new() { UntilEnd = true }, Token);
         await foreach (Delivery delivery in subscription.WithCancellation(Token))
         {
             texts.Add(Encoding.UTF8.GetString(delivery.Message.Payload.Span));
@@ -114,12 +118,14 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
         }
     }
 
-    protected IEnumerable<T> NoticesOf<T>(BftClient client) => Notices.Where(one => one.Client == client.Identity).Select(one => one.Notice).OfType<T>();
+    protected IEnumerable<T> NoticesOf<T>(BftClient client) =>
+        Notices.Where(one => one.Client == client.Identity).Select(one => one.Notice).OfType<T>();
 
     protected async Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries)
     {
         DirectoryChange change = new(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]);
         await using Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, null, Token);
-        await publisher.PublishAsync(new Message(change.Sign(client.Cluster.Committee.Cluster, client.Committees.Current.Session.Signer)), Token);
+        await publisher.PublishAsync(
+            new Message(change.Sign(client.Cluster.Committee.Cluster, client.Committees.Current.Session.Signer)), Token);
     }
 }

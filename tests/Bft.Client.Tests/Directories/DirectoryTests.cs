@@ -43,7 +43,8 @@ public sealed class DirectoryTests : DirectoryCluster
 
         await ChangeAsync(edit => edit.RemoveClient("alice"));
 
-        await Assert.ThrowsAsync<PublishRefusedException>(async () => await removed.PublishAsync(new Message("c"u8.ToArray()), Token));
+        await Assert.ThrowsAsync<PublishRefusedException>(
+            async () => await removed.PublishAsync(new Message("c"u8.ToArray()), Token));
         await Assert.ThrowsAsync<SubscriptionRefusedException>(() => reading);
         await other.PublishAsync(new Message("d"u8.ToArray()), Token);
         Assert.Empty(NoticesOf<WitnessLost>(bob));
@@ -87,8 +88,10 @@ public sealed class DirectoryTests : DirectoryCluster
         (BftClient alice, BftClient mallory) = (await AddAsync("alice@acme"), await AddAsync("mallory@globex"));
         DirectoryEntry[] hostile =
         [
-            new DirectoryTopic(Orders.Name, ["*"], ["*"]), new DirectoryTopic("*", ["*"], ["*"]), new DirectoryTopic("inbox/alice@acme", [], ["*"]),
-            new Removal(EntryKind.Client, "alice@acme"), new TopicPurge(Orders.Name), EntryOf(alice, "alice@acme") with { Name = "alice@globex" },
+            new DirectoryTopic(Orders.Name, ["*"], ["*"]), new DirectoryTopic("*", ["*"], ["*"]),
+            new DirectoryTopic("inbox/alice@acme", [], ["*"]),
+            new Removal(EntryKind.Client, "alice@acme"), new TopicPurge(Orders.Name),
+            EntryOf(alice, "alice@acme") with { Name = "alice@globex" },
         ];
 
         await PublishRawAsync(Globex, "globex", hostile);
@@ -113,9 +116,13 @@ public sealed class DirectoryTests : DirectoryCluster
 
         await RestartAsync(_ => whole);
 
-        Assert.Equal(2, (await listed.Directory.ReadLogAsync(Token)).Count(one => one.Problem == "The signer is not an admin of acme."));
+        Assert.Equal(
+            2, (await listed.Directory.ReadLogAsync(Token))
+                .Count(one => one.Problem == "The signer is not an admin of acme."));
         Assert.Empty(listed.Cluster.Directory.Topics);
-        Assert.True((await Assert.ThrowsAsync<TooFewAnswersException>(() => mallory.GetTopicsAsync(cancellationToken: Token))).IsRefusal);
+        Assert.True(
+            (await Assert.ThrowsAsync<TooFewAnswersException>(() => mallory.GetTopicsAsync(cancellationToken: Token)))
+                .IsRefusal);
     }
 
     [Fact]
@@ -123,7 +130,8 @@ public sealed class DirectoryTests : DirectoryCluster
     {
         (BftClient alice, BftClient next) = (await AddAsync("alice@acme"), Connect());
         await OpenAsync(Orders.Name);
-        await RestartAsync(text => text.Replace($"\"{Acme.Identity}\"", $"\"{Acme.Identity}\", \"{next.Identity}\"", StringComparison.Ordinal));
+        await RestartAsync(text =>
+            text.Replace($"\"{Acme.Identity}\"", $"\"{Acme.Identity}\", \"{next.Identity}\"", StringComparison.Ordinal));
         await next.Directory.ChangeAsync(edit => edit.Adopt(), Token);
         BftClient thief = await AddAsync("thief@acme");
 
@@ -153,14 +161,16 @@ public sealed class DirectoryTests : DirectoryCluster
     [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
-        await RestartAsync(text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
+        await RestartAsync(
+            text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
         await OpenAsync("acme/*");
         await PublishAsync(Acme, "acme/small", "kept");
         await PublishAsync(Acme, "acme/large", [.. Enumerable.Repeat(new string('x', 30_000), 10)]);
         await PublishAsync(Acme, "inbox/admin@acme", "older mail");
         await PublishAsync(Globex, "inbox/admin@acme", new string('x', 500_000));
 
-        await UntilAsync(async () => (await Acme.GetTopicsAsync(cancellationToken: Token)).Topics is { Count: 3 } all && all.Sum(one => one.Bytes) <= 100_000);
+        await UntilAsync(async () => (await Acme.GetTopicsAsync(cancellationToken: Token)).Topics is { Count: 3 } all
+            && all.Sum(one => one.Bytes) <= 100_000);
         Assert.Equal(["kept"], await ReadAsync(Acme, "acme/small"));
         Assert.Equal(["older mail"], await ReadAsync(Acme, "inbox/admin@acme"));
     }

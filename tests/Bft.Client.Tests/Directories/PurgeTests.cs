@@ -41,7 +41,8 @@ public sealed class PurgeTests : DirectoryCluster
         await PublishAsync(alice, Orders.Name, "new");
 
         TaskCompletionSource shrunk = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        SubscriptionOptions options = new() { CursorName = "c", OnPurged = purge => _ = purge.Streams.Count > 0 && shrunk.TrySetResult() };
+        SubscriptionOptions options =
+            new() { CursorName = "c", OnPurged = purge => _ = purge.Streams.Count > 0 && shrunk.TrySetResult() };
         Subscription subscription = await alice.SubscribeAsync(Orders, options, Token);
         Task<int> reading = subscription.CountAsync(Token).AsTask();
         await shrunk.Task.WaitAsync(Token);
@@ -105,13 +106,15 @@ public sealed class PurgeTests : DirectoryCluster
         await Cluster.StopWitnessAsync(3);
         await PurgeAsync();
 
-        await RestartAsync(text => text.Replace(Acme.Identity.ToString(), Connect().Identity.ToString(), StringComparison.Ordinal));
+        await RestartAsync(
+            text => text.Replace(Acme.Identity.ToString(), Connect().Identity.ToString(), StringComparison.Ordinal));
 
         await UntilAsync(async () => await HoldersAsync() == 0);
         await UntilAsync(async () => (await listed.GetStatusAsync(Token)).All(one => one.Status?.Load.BehindBatches == 0));
         Assert.Empty(await ReadAsync(listed, Orders.Name));
 
-        async Task<int> HoldersAsync() => (await listed.GetStatusAsync(Token)).Count(one => one.Status?.Streams.Any(stream => stream.Topic == Orders) != false);
+        async Task<int> HoldersAsync() => (await listed.GetStatusAsync(Token))
+            .Count(one => one.Status?.Streams.Any(stream => stream.Topic == Orders) != false);
     }
 
     [Fact]
@@ -155,7 +158,8 @@ public sealed class PurgeTests : DirectoryCluster
         Assert.Empty(await ReadAsync(alice, Orders.Name, options));
 
         Assert.Single(NoticesOf<TopicPurged>(alice));
-        await UntilAsync(async () => await ReadAsync(alice, Orders.Name, options) is [] && alice.Cursors.Read(Orders, "c")!.Positions.Count == 0);
+        await UntilAsync(async () =>
+            await ReadAsync(alice, Orders.Name, options) is [] && alice.Cursors.Read(Orders, "c")!.Positions.Count == 0);
         Assert.Single(NoticesOf<TopicPurged>(alice));
     }
 

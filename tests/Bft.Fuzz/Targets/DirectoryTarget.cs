@@ -16,7 +16,8 @@ internal sealed class DirectoryTarget() : Target<DirectoryChange?>("directory-ch
         DirectoryEntry[] entries =
         [
             new DirectoryClient("alice@acme", default, default) { Weight = 2 }, new RetiredKey("alice@acme", default, default),
-            new DirectoryTopic("acme/*", ["alice@acme"], ["*"]) { RetainAge = TimeSpan.FromDays(1) }, new DirectoryGroup("mill@acme", ["*@acme"]),
+            new DirectoryTopic("acme/*", ["alice@acme"], ["*"]) { RetainAge = TimeSpan.FromDays(1) },
+            new DirectoryGroup("mill@acme", ["*@acme"]),
             new TopicPurge("acme/orders"), new Removal(EntryKind.Topic, "acme/orders"),
         ];
         DirectoryChange change = new("acme", 1, [.. entries.Select(entry => new DirectoryRecord(entry, 3))]);
@@ -32,10 +33,12 @@ internal sealed class DirectoryTarget() : Target<DirectoryChange?>("directory-ch
             return Outcome.Rejected();
         }
 
-        OracleException.RequireSame(input, decoded.Sign(default, new FixedSigner(new Signature(input.AsSpan(^Signature.Length)))), "A change");
+        OracleException.RequireSame(
+            input, decoded.Sign(default, new FixedSigner(new Signature(input.AsSpan(^Signature.Length)))), "A change");
         Ownership ownership = new([Acme]);
         OrganisationEntries entries = new(
-            Acme, decoded.Records.Where(record => ownership.WhyNot(Acme, record.Entry) is null).Select(record => new SignedRecord(record, default)));
+            Acme, decoded.Records.Where(record => ownership.WhyNot(Acme, record.Entry) is null)
+                .Select(record => new SignedRecord(record, default)));
         return Outcome.Accepted.Sized(entries.Entries.Count(entry => entry.Describe().Length > 0));
     }
 

@@ -171,7 +171,8 @@ public sealed class DirectoryTests : IAsyncLifetime
             edit.SetGroup(new DirectoryGroup("mill", ["gate"]));
         });
 
-        foreach ((string user, HttpStatusCode status) in new[] { ("short", HttpStatusCode.Forbidden), ("full", HttpStatusCode.OK) })
+        foreach ((string user,
+            HttpStatusCode status) in new[] { ("short", HttpStatusCode.Forbidden), ("full", HttpStatusCode.OK) })
         {
             gateway.Http.DefaultRequestHeaders.Authorization =
                 new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:secret")));

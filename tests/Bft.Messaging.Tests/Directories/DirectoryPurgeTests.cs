@@ -50,7 +50,8 @@ public sealed class DirectoryPurgeTests : DirectoryTest
         await UntilAsync(async () => (await admin.GetStatusAsync(Jobs, Limit)).Topics[0].Open == 1);
         await using Consumer consumer = await Start("ben").OpenConsumerAsync(Jobs, Mill);
         await TakeAsync(consumer, "new");
-        await SnapshotAsync(ann, record => !record.Sections.SelectMany(one => one.Marks).Any(job => job.Value.Origin is not null));
+        await SnapshotAsync(
+            ann, record => !record.Sections.SelectMany(one => one.Marks).Any(job => job.Value.Origin is not null));
     }
 
     [Fact]
@@ -172,7 +173,8 @@ public sealed class DirectoryPurgeTests : DirectoryTest
 
         HeadWatch watch = new(head);
         await ann.Client.ReachAsync(head, watch.Reached, watch.OnPurged, Limit);
-        Assert.Equal([job], await new MessageFetcher(new TopicStreams(ann.Client, head.Topic)).FetchAsync([job], _ => { }, Limit));
+        Assert.Equal(
+            [job], await new MessageFetcher(new TopicStreams(ann.Client, head.Topic)).FetchAsync([job], _ => { }, Limit));
     }
 
     private static ProgressRecord RecordOf(ReadOnlyMemory<byte> payload)

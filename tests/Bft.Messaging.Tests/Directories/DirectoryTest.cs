@@ -83,7 +83,8 @@ public abstract class DirectoryTest : ClusterTest
 
     protected Task PurgeAsync(string topic) => ChangeAsync(edit => edit.PurgeTopic(topic));
 
-    protected Task<PublishedMessage> PublishAsync(MessageBus bus, string text, SendOptions? options = null, string topic = Jobs) =>
+    protected Task<PublishedMessage> PublishAsync(
+        MessageBus bus, string text, SendOptions? options = null, string topic = Jobs) =>
         bus.PublishAsync(topic, Text(text), options, Limit);
 
     protected async Task<Job> TakeAsync(Consumer consumer, string expected)

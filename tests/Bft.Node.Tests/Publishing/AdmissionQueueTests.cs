@@ -419,7 +419,8 @@ public sealed class AdmissionQueueTests
             one => new OrganisationEntries(one, (one.Name == "one" ? keys[..1] : keys[1..]).Select(
                 (key, i) => new SignedRecord(new(new DirectoryClient($"c{i}@{one.Name}", key, default), 1), default))))));
         List<(PublicKey Key, AdmissionQueue.Admission Admission)> open = [];
-        async Task AskAsync(PublicKey key) => open.Add((key, await _gate.AskAsync(key, new PublishCost(100_000, 1), null, default)));
+        async Task AskAsync(PublicKey key) =>
+            open.Add((key, await _gate.AskAsync(key, new PublishCost(100_000, 1), null, default)));
         foreach (PublicKey key in keys.Concat(keys).Concat(keys))
         {
             await AskAsync(key);

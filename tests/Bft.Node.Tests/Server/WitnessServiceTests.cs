@@ -35,7 +35,9 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
             _identity,
             limits,
             limiter,
-            new WitnessService(_identity, limits, sessions, store, _core, admissions, _publishers, _handOvers, new TopicSignals(), new SlowReaders(limits), status: null!, listings: null!, new NodeInstruments(), _lifetime)
+            new WitnessService(
+                _identity, limits, sessions, store, _core, admissions, _publishers, _handOvers, new TopicSignals(),
+                new SlowReaders(limits), status: null!, listings: null!, new NodeInstruments(), _lifetime)
             {
                 Keeper = null!,
             },

@@ -23,7 +23,9 @@ public sealed class PlanFileTests
     }
 
     [Theory]
-    [InlineData("witnesses: 4\nlosPpm: 3\n", "a.yaml:2: there is no key 'losPpm'; known are adminCommands, auditEveryMilliseconds, bitRotPpm, broadcastEveryMicroseconds, broadcasts, byzantine,")]
+    [InlineData(
+        "witnesses: 4\nlosPpm: 3\n",
+        "a.yaml:2: there is no key 'losPpm'; known are adminCommands, auditEveryMilliseconds, bitRotPpm, broadcastEveryMicroseconds, broadcasts, byzantine,")]
     [InlineData("witnesses: 14\n", "a.yaml:1: witnesses is 4 to 13, not '14'.")]
     [InlineData("witnesses: 4\n\nlossPpm: -1\n", "a.yaml:3: lossPpm is 0 to 1000000, not '-1'.")]
     [InlineData("lossPpm: 1.5\n", "a.yaml:1: lossPpm is 0 to 1000000, not '1.5'.")]

@@ -117,7 +117,8 @@ internal sealed class CommitteeTracker : IDisposable
             }
 
             // D9: once there are records, the witnesses say which organisations apply.
-            ClusterFile cluster = file.With(known).With(Current.Cluster.Directory.Digest == default ? file.Directory : Current.Cluster.Directory);
+            ClusterFile cluster = file.With(known)
+                .With(Current.Cluster.Directory.Digest == default ? file.Directory : Current.Cluster.Directory);
             if (_isDisposed || cluster.Witnesses.SequenceEqual(Current.Cluster.Witnesses))
             {
                 _current = Current with { Cluster = cluster };

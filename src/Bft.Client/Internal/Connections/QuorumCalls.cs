@@ -16,13 +16,15 @@ internal static class QuorumCalls
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public static async Task<List<WitnessAnswer<T>>> AskAsync<T>(
-        IReadOnlyList<WitnessConnection> connections, CommitteeSize size, Func<WitnessConnection, CancellationToken, Task<WitnessAnswer<T>>> ask,
+        IReadOnlyList<WitnessConnection> connections, CommitteeSize size,
+        Func<WitnessConnection, CancellationToken, Task<WitnessAnswer<T>>> ask,
         TimeSpan grace, CancellationToken cancellationToken)
         where T : class
     {
         using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         (List<WitnessAnswer<T>> answers, List<WitnessAnswer<T>> failures) = ([], []);
-        await foreach (Task<WitnessAnswer<T>> call in Task.WhenEach(connections.Select(one => ask(one, enough.Token))).ConfigureAwait(false))
+        await foreach (Task<WitnessAnswer<T>> call in Task.WhenEach(connections.Select(one => ask(one, enough.Token)))
+            .ConfigureAwait(false))
         {
             if (call.IsCanceled)
             {

@@ -14,11 +14,13 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
     public async Task<IReadOnlyList<ListingFrame>> AskAsync(QueryFrame query, CancellationToken cancellationToken)
     {
         List<WitnessAnswer<ListingFrame>> answers = await QuorumCalls
-            .AskAsync(connections, size, (one, enough) => AskAsync(one, query, enough), Grace, cancellationToken).ConfigureAwait(false);
+            .AskAsync(connections, size, (one, enough) => AskAsync(one, query, enough), Grace, cancellationToken)
+            .ConfigureAwait(false);
         return [.. answers.Select(answer => answer.Value!)];
     }
 
-    private async Task<WitnessAnswer<ListingFrame>> AskAsync(WitnessConnection connection, QueryFrame query, CancellationToken cancellationToken)
+    private async Task<WitnessAnswer<ListingFrame>> AskAsync(
+        WitnessConnection connection, QueryFrame query, CancellationToken cancellationToken)
     {
         ListingFrame? listing = null;
         (string? problem, bool isRefusal) = await Question.AskAsync(

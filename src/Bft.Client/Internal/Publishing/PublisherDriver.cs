@@ -147,7 +147,9 @@ internal sealed partial class PublisherDriver
         if (_committee.CountIn(_notAdmitting) >= _committee.Size.OneCorrect)
         {
             EndWith(otherCluster is null
-                ? new PublishRefusedException(RefusalReason.NotAllowed, _topic, "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml, or to the directory. "
+                ? new PublishRefusedException(
+                    RefusalReason.NotAllowed, _topic,
+                    "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml, or to the directory. "
                     + "A key that an admin has removed or replaced never counts again.")
                 : new PublishRefusedException(RefusalReason.OtherCluster, _topic, $"the witnesses belong to another cluster. {otherCluster}"));
         }
@@ -531,7 +533,9 @@ internal sealed partial class PublisherDriver
         }
 
         _recovery.Leave(old, _covered);
-        Begin(_recovery.IsPurged(old.Header.Incarnation) ? PublisherRecovery.Purged : $"The witnesses refused the previous session ({reason}).");
+        Begin(_recovery.IsPurged(old.Header.Incarnation)
+            ? PublisherRecovery.Purged
+            : $"The witnesses refused the previous session ({reason}).");
         foreach ((VerifiedBatch batch, object? ticket) in again)
         {
             // Each is in flight until it is signed anew: a key that fails meanwhile leaves nobody waiting.

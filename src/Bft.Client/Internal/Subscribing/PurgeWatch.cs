@@ -151,13 +151,15 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
         }
 
         // A witness that has not purged yet may show a purged stream at any time.
-        foreach (StreamId stream in role.StreamsToCheck(all: false).Where(one => !IsAlive(one)).Take(PurgeFrame.StreamsMax - _asked.Count))
+        foreach (StreamId stream in role.StreamsToCheck(all: false).Where(one => !IsAlive(one))
+            .Take(PurgeFrame.StreamsMax - _asked.Count))
         {
             _asked.TryAdd(stream, new Tally());
         }
 
         bool IsAlive(StreamId stream) => role.IsNamed(stream)
-            || committee.Members.Count(witness => _lists.Of(witness) >= Counter && role.IsListedBy(witness, stream)) >= committee.Size.OneCorrect;
+            || committee.Members.Count(witness =>
+                _lists.Of(witness) >= Counter && role.IsListedBy(witness, stream)) >= committee.Size.OneCorrect;
     }
 
     private void Report(StreamId[] gone)

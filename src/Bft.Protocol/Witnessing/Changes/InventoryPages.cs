@@ -28,11 +28,13 @@ internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnat
         int prerequisites = streams.Purged.Count + applied.Length;
         int end = first + (first < prerequisites ? Math.Min(entriesMax, Prerequisites.CountMax) : entriesMax);
         next = end < prerequisites + incarnations.ListCount ? cursor with { List = end + 1 } : null;
-        IEnumerable<StreamHeader> retired = incarnations.HighestForgotten(cluster, first - prerequisites, end - Math.Max(first, prerequisites));
+        IEnumerable<StreamHeader> retired =
+            incarnations.HighestForgotten(cluster, first - prerequisites, end - Math.Max(first, prerequisites));
         return new InventoryPage(cursor, next, run, takenOver, tips, open, [.. retired])
         {
             Prerequisites = first >= prerequisites ? null : new Prerequisites(
-                [.. streams.Purged.From(first).Take(end - first)], [.. applied.Take(end - streams.Purged.Count).Skip(first - streams.Purged.Count)]),
+                [.. streams.Purged.From(first).Take(end - first)],
+                [.. applied.Take(end - streams.Purged.Count).Skip(first - streams.Purged.Count)]),
         };
     }
 

@@ -67,7 +67,9 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     /// <summary>A stream may be behind.</summary>
     public void Want(KnownStream stream)
     {
-        if (stream.Witness.IsBehind && _pursuits.GetValueOrDefault((stream.Witness.Id, Sequence.Zero, default)) is null or { Stream.IsForgotten: true })
+        if (stream.Witness.IsBehind
+            && _pursuits.GetValueOrDefault((stream.Witness.Id, Sequence.Zero,
+                default)) is null or { Stream.IsForgotten: true })
         {
             Add(new Pursuit(stream, null, _tick));
             stream.Skipping = null;

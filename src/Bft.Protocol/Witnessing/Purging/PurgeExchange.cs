@@ -42,7 +42,8 @@ internal sealed class PurgeExchange(PurgedTopics purged)
         bool isFirst = claims.Of(peer) == 0;
 
         // A peer at its bound can still add its word to that of others, or two full lists would never agree.
-        if (mark.Counter <= purged.CounterOf(mark.Topic) || (_claimCounts[peer.Value] >= ClaimsPerPeerMax && !claims.Witnesses.Any()))
+        if (mark.Counter <= purged.CounterOf(mark.Topic)
+            || (_claimCounts[peer.Value] >= ClaimsPerPeerMax && !claims.Witnesses.Any()))
         {
             return;
         }

@@ -22,11 +22,13 @@ internal sealed class PurgedTopics
     /// <summary>A topic keeps its place when it is purged again.</summary>
     public PurgeMark this[int place] => new(_counters.GetAt(place).Key, _counters.GetAt(place).Value);
 
-    public IEnumerable<PurgeMark> From(int first) => Enumerable.Range(first, Math.Max(0, Count - first)).Select(place => this[place]);
+    public IEnumerable<PurgeMark> From(int first) =>
+        Enumerable.Range(first, Math.Max(0, Count - first)).Select(place => this[place]);
 
     public ulong CounterOf(Topic topic) => _counters.TryGetValue(topic, out ulong counter) ? counter : 0;
 
-    public bool Covers(Topic topic, Incarnation incarnation) => _counters.TryGetValue(topic, out ulong counter) && incarnation.Counter <= counter;
+    public bool Covers(Topic topic, Incarnation incarnation) =>
+        _counters.TryGetValue(topic, out ulong counter) && incarnation.Counter <= counter;
 
     public bool Covers(StreamHeader header) => Covers(header.Topic, header.Incarnation);
 
@@ -51,7 +53,8 @@ internal sealed class PurgedTopics
 
     private void Trim()
     {
-        while (_order.TryPeek(out (StreamId Stream, long Tick) oldest) && (_order.Count > DroppedMax || _tick - oldest.Tick > DroppedTicks))
+        while (_order.TryPeek(out (StreamId Stream, long Tick) oldest)
+            && (_order.Count > DroppedMax || _tick - oldest.Tick > DroppedTicks))
         {
             _dropped.Remove(_order.Dequeue().Stream);
         }
