@@ -57,7 +57,10 @@ public sealed class SubscriptionTests
             signal.Set();
             throw new DiskException("the tip", "pread", 5); // and later it can be read
         };
-        SubscriptionFeed feed = new(witness.Store, null!, new StartFrame(batch.Statement.Statement.Header.Topic, StartPosition.Earliest, [], WithBodies: false));
+        Configuration.ClientEntry client = new("reader", batch.Statement.Statement.Header.Publisher);
+        Configuration.ClusterFile file = PolicyFile.Of(committee, "  news: {publish: [reader], read: [reader]}\n", client);
+        StartFrame start = new(batch.Statement.Statement.Header.Topic, StartPosition.Earliest, [], WithBodies: false);
+        SubscriptionFeed feed = new(witness.Store, () => file, start);
         ScriptedRequests<ISubscribeReply> reader = new(isReset: false);
         using CancellationTokenSource stop = new();
 
