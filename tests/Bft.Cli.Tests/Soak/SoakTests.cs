@@ -88,7 +88,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         while (await ticks.WaitForNextTickAsync() && !_growth.IsOver)
         {
             await _clients["loader"].Input.WriteAsync(bulk);
-            await PostAsync(gateway, "jobs", $"job {jobs++}");
+            await PostAsync(gateway, "jobs", $"job {jobs++}\n");
         }
 
         return jobs;
