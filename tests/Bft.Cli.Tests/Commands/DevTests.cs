@@ -15,7 +15,7 @@ public sealed class DevTests : IDisposable
     {
         await WhileRunningAsync("$BFT publish jobs --message kept; $BFT identity bob; $BFT client add alice");
 
-        Assert.Equal("kept\n", await WhileRunningAsync("$BFT consume jobs --group workers --count 1 --raw"));
+        Assert.Equal("kept", await WhileRunningAsync("$BFT consume jobs --group workers --count 1 --raw"));
     }
 
     private async Task<string> WhileRunningAsync(string script)

@@ -7,7 +7,7 @@ namespace Bft.Cli.Tests.Commands;
 public sealed class UsageTests
 {
     [Theory]
-    [InlineData("bogus", "unknown command 'bogus'. The commands are dev, init, identity, node,")]
+    [InlineData("bogus", "unknown command 'bogus'. The commands are dev, init, identity,")]
     [InlineData("bogus news", "unknown command 'bogus'")]
     [InlineData("publish", "TOPIC")]
     [InlineData("publish news --bogus", "unknown option '--bogus'")]

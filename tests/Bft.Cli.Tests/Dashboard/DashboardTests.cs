@@ -126,11 +126,11 @@ public sealed class DashboardTests : IAsyncLifetime
         await OpenAsync("dashboard", "--cluster", _cluster.Yaml);
 
         await _cluster.OkAsync("client", "add", "alice");
-        await _cluster.OkAsync("topic", "add", $"t{Html}", "--publish", "alice", "--read", "client");
+        await _cluster.OkAsync("topic", "add", "t<img src=x onerror=hacked=1>t", "--publish", "alice", "--read", "client");
 
         await SeeAsync("#client-rows", "alice");
-        await SeeAsync("#right-rows", $"t{Html}");
-        await SeeAsync("#history-rows", $"t{Html}");
+        await SeeAsync("#right-rows", "t<img src=x onerror=hacked=1>t");
+        await SeeAsync("#history-rows", "t<img src=x onerror=hacked=1>t");
         Assert.True(await _page.EvaluateExpressionAsync<bool>("!window.hacked && !document.querySelector('main img')"));
         Assert.Empty(_problems);
     }
