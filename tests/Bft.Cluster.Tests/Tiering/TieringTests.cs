@@ -18,6 +18,7 @@ public sealed class TieringTests
         Blobs idle = new(cluster), busy = new(cluster);
         await idle.PublishAsync(2);
         await busy.PublishAsync(100);
+        await Levels.ReachedAsync(cluster); // A witness that lags has a small journal without any eviction.
         await Task.WhenAll(Enumerable.Range(0, ProcessCluster.Count).Select(witness => tiered.EvictedAsync(witness)));
 
         // The tip of the idle stream lies in a segment that every witness has evicted.
