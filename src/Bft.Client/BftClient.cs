@@ -31,6 +31,7 @@ public sealed partial class BftClient : IBftClient
         _options = options;
         _ownKey = options.LoadKey();
         _committees = new CommitteeTracker(options, options.Identity ?? _ownKey!);
+        RemovedJournals = new RemovedJournals(this);
         _committees.Directory = new DirectoryFollower(this, _disposed.Token);
         _watching = options.WatchedClusterFile is { } path
             ? ClusterFileWatch.RunAsync(this, Path.GetFullPath(path), _disposed.Token)
@@ -74,6 +75,8 @@ public sealed partial class BftClient : IBftClient
     public ClientDirectory Directory => new(this);
 
     internal CommitteeTracker Committees => _committees;
+
+    internal RemovedJournals RemovedJournals { get; }
 
     private Committee Committee => Cluster.Committee;
 
@@ -213,6 +216,7 @@ public sealed partial class BftClient : IBftClient
         await Task.WhenAll(_watching, _committees.Directory!.Following).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         await Task.WhenAll(open.Select(one => one.DisposeAsync().AsTask())).ConfigureAwait(false);
+        await RemovedJournals.Swept.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _committees.Dispose();
         _ownKey?.Dispose();
     }
@@ -327,6 +331,11 @@ public sealed partial class BftClient : IBftClient
         lock (_gate)
         {
             _open.Remove(disposed);
+        }
+
+        if (disposed is Publisher publisher && this.IsDeleted(publisher.Topic))
+        {
+            RemovedJournals.Sweep();
         }
     }
 

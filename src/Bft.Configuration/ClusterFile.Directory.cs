@@ -6,6 +6,11 @@ namespace Bft.Configuration;
 // How the entries of cluster.yaml and those of the directory are combined. Rule D5.
 public sealed partial class ClusterFile
 {
+    private const int CachedPolicies = 256;
+
+    /// <summary>Each publish asks for its policy. A topic has one place here, so clients cannot make the cache grow.</summary>
+    private CachedPolicy?[]? _policies;
+
     /// <summary>The directory as far as it is known. A file that has just been loaded knows only its organisations.</summary>
     public ClusterDirectory Directory { get; private set; } = new(Ownership.None);
 
@@ -36,7 +41,7 @@ public sealed partial class ClusterFile
     internal ClusterFile With(ClusterDirectory directory)
     {
         ClusterFile later = (ClusterFile)MemberwiseClone();
-        later.Directory = directory;
+        (later.Directory, later._policies) = (directory, null);
         return later;
     }
 
@@ -107,6 +112,18 @@ public sealed partial class ClusterFile
             RetainHistoryAge = entry.RetainHistoryAge,
         };
 
+    private TopicPolicy? CombinedFor(Topic topic)
+    {
+        ref CachedPolicy? place = ref (_policies ??= new CachedPolicy?[CachedPolicies])[topic.GetHashCode() & (CachedPolicies - 1)];
+        CachedPolicy? cached = Volatile.Read(ref place);
+        if (cached is null || cached.Topic != topic)
+        {
+            place = cached = new CachedPolicy(topic, EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null);
+        }
+
+        return cached.Policy;
+    }
+
     private DirectoryTopic? BuiltInFor(string topic, Organisation? owner, DirectoryTopic? wider) =>
         BuiltInTopics.Split(topic) switch
         {
@@ -135,6 +152,8 @@ public sealed partial class ClusterFile
             && !Blocked.Any(name => DirectoryNames.Means(name, client))
             ? client
             : null;
+
+    private sealed record CachedPolicy(Topic Topic, TopicPolicy? Policy);
 }
 
 /// <summary>Where the entry comes from that applies to a topic.</summary>

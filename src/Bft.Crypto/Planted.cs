@@ -123,6 +123,8 @@ public static class Planted
         new("removed-client-acked", "a removed client keeps its rights on a call that is open"),
         new("take-over-ignores-directory", "an inventory counts before its changes and purges are applied"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),
+        new("purge-without-consent", "a purge counts without the signatures of a quorum"),
+        new("purge-of-former-admin-stays", "a purge does not spread once its admin's key is removed"),
         new("purge-not-in-checkpoint", "a checkpoint leaves out the purges"),
         new("purged-stream-acked-again", "a witness takes a purged stream for a new one"),
         new("purged-stream-returns", "a certificate brings a purged stream back"),

@@ -92,7 +92,7 @@ public static class ProgressExtensions
 
         // Callers expect the client's refusal here, and not the PolicyException of a group.
         await bus.Client.RequireReadableAsync(GroupHistory.TopicOf(group), cancellationToken).ConfigureAwait(false);
-        GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
+        GroupHistory history = await GroupHistory.ReadFoundAsync(bus, group, cancellationToken).ConfigureAwait(false);
         return [.. topics.Where(topic => history.Log.Knows(GroupTopic.SubjectOf(topic)))];
     }
 

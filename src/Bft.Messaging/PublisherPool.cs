@@ -202,7 +202,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
             {
                 entry.OpenedAt = Environment.TickCount64;
                 entry.Opened.SetResult(publisher);
-                await Task.WhenAny(entry.Unused.Task, _disposed.Task).ConfigureAwait(false);
+                await UntilUnusedAsync(entry, publisher).ConfigureAwait(false);
                 await Task.WhenAny(publisher.FlushAsync(), _disposed.Task).ConfigureAwait(false);
             }
         }
@@ -221,6 +221,28 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         }
 
         entry.Closed.SetResult();
+    }
+
+    /// <summary>
+    /// Closes a publisher that has failed or whose topic was removed, because no further message may ever come for it.
+    /// </summary>
+    private async Task UntilUnusedAsync(Entry entry, Publisher publisher)
+    {
+        ulong? Deletion() => _client.IsDeleted(entry.Topic) ? _client.LastPurgeOf(entry.Topic)?.Counter : null;
+
+        Task unused = Task.WhenAny(entry.Unused.Task, _disposed.Task);
+        ulong? known = Deletion();
+        while (_client.NextDirectory() is var changed && (Deletion() ?? known) == known && !unused.IsCompleted && !entry.HasFailed)
+        {
+            await Task.WhenAny(unused, changed, publisher.Completion).ConfigureAwait(false);
+        }
+
+        lock (_gate)
+        {
+            Close(entry);
+        }
+
+        await unused.ConfigureAwait(false);
     }
 
     private sealed class Entry(Topic topic, Task predecessor)

@@ -25,6 +25,8 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
 
     public bool IsDone => _left == 0 && _question is null;
 
+    private bool IsLeaving => _left == 0 && isRemoved;
+
     public override void Adopt(Committee newest)
     {
         _known = newest;
@@ -39,6 +41,13 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
             || FrameCodec.Decode<IStatusReply>(new ReadOnlySequence<byte>(bytes)) is not DirectoryFrame frame
             || DirectoryAnswer.Parse(frame.Message.Span) is not { HasApplied: true } answer
             || !answer.Allows(Key, question.Records))
+        {
+            return;
+        }
+
+        if (question.IsForConsent && (answer.Consent is not { } signature || !PurgeConsent.IsGiven(
+            _known, PurgeConsent.Statement(_known, Key, "a", question.Records),
+            new WitnessIndex(connection.Server.Identity), signature, Cluster.Scheme)))
         {
             return;
         }
@@ -88,19 +97,13 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
             return;
         }
 
-        if (--_left == 0 && isRemoved)
-        {
-            // The last change races with the removal of its key. A purge must not, as X3 explains.
-            Publish(edit.Organisation.Name, records);
-            World.RemoveAdmin(this);
-        }
-        else if (edit.NamedPurges is [var topic])
+        _left--;
+        if (edit.NamedPurges is [var topic])
         {
             Cluster.Checks.ForEach(check => check.OnPurgeBegun(Id, topic));
-            Await(new DirectoryQuestion([], [topic]), [], () => Apply(edit, [
-                new DirectoryRecord(new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(0, _answers.Values, _known.Size))]));
+            Await(new DirectoryQuestion([], [topic]), [], () => Purge(edit, topic));
         }
-        else if (records.Length > 0)
+        else if (records.Length > 0 || IsLeaving)
         {
             Apply(edit, records);
         }
@@ -109,7 +112,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
     private void Edit(DirectoryEdit edit, ref Lot lot)
     {
         DirectoryClient client = World.Clients[lot.Of([0, 0, 1, 1, 2, 2, 4, 5])];
-        if (Cluster.Plan.HasPurges && lot.Below(3) == 0)
+        if (Cluster.Plan.HasPurges && lot.Below(3) < (isRemoved && _left == 1 ? 2 : 1))
         {
             edit.PurgeTopic(lot.Below(5) == 0 ? "a/0" : lot.Of(Cluster.Topics).Name);
         }
@@ -146,9 +149,23 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         }
     }
 
-    private void Apply(DirectoryEdit edit, DirectoryRecord[] records)
+    private void Purge(DirectoryEdit edit, Topic topic)
     {
-        Slot own = Publish(edit.Organisation.Name, records);
+        DirectoryRecord[] purge = [new(new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(0, _answers.Values, _known.Size))];
+        Await(new DirectoryQuestion([], []) { Purges = purge }, purge, () => Apply(edit, purge, new PurgeConsent(
+            _known.Epoch, [.. _answers.Select(one => (new WitnessIndex(one.Key), one.Value.Consent!.Value))])));
+    }
+
+    private void Apply(DirectoryEdit edit, DirectoryRecord[] records, PurgeConsent? consent = null)
+    {
+        Slot own = Publish(edit.Organisation.Name, records, consent: consent);
+        if (IsLeaving)
+        {
+            // The last change races with the removal of its key.
+            World.RemoveAdmin(this);
+            return;
+        }
+
         Await(new DirectoryQuestion([own, .. _state.Tips], []), records, () =>
         {
             Cluster.Simulation.Note(TraceKind.Note, Id, "the command returns");
@@ -159,7 +176,8 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
     private void Await(DirectoryQuestion question, DirectoryRecord[] records, Action then)
     {
         _answers.Clear();
-        (_question, _askAt) = (new Question(new DirectoryFrame(default, question.Encode()), records, then), 0);
+        _question = new Question(new DirectoryFrame(default, question.Encode()), records, question.Purges.Count > 0, then);
+        _askAt = 0;
     }
 
     /// <summary>Stands in for a subscription, and reads what enough witnesses store.</summary>
@@ -171,7 +189,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         {
             if (batch.Sequence >= _state.NextOf(batch.Statement.Statement.Header))
             {
-                _state.Read(batch.Statement.Statement, batch.Body, out _);
+                _state.Read(batch.Statement.Statement, batch.Body, _known, out _);
             }
         }
 
@@ -180,5 +198,5 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         return file;
     }
 
-    private sealed record Question(DirectoryFrame Frame, DirectoryRecord[] Records, Action Then);
+    private sealed record Question(DirectoryFrame Frame, DirectoryRecord[] Records, bool IsForConsent, Action Then);
 }

@@ -1,4 +1,5 @@
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Wire.Frames;
 
@@ -42,7 +43,8 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
     {
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id);
         ulong[] counters = [.. question.Topics.Select(_ => FalseCounter(ref lot))];
-        return new(default, new DirectoryAnswer(true, counters, new Ownership(cluster.Directory!.Organisations)).Encode());
+        DirectoryAnswer answer = new(true, counters, new Ownership(cluster.Directory!.Organisations));
+        return new(default, (answer with { Consent = default(Signature) }).Encode());
     }
 
     private ulong FalseCounter(ref Lot lot) => lot.Of([1UL, (ulong)witness.ClockMs, Sequence.MaxValue]);

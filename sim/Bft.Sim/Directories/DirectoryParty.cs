@@ -1,4 +1,5 @@
 using Bft.Configuration;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
@@ -35,10 +36,30 @@ internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string 
     protected void SendToAll(VerifiedBatch batch) =>
         SendToAll(new BatchFrame(new SignedBatch(batch.Statement.Statement.Bytes, batch.Statement.Signature, batch.Body)));
 
-    protected Slot Publish(string organisation, IReadOnlyList<DirectoryRecord> records, bool isSigned = true)
+    /// <summary>
+    /// Returns what an admin can get without asking: the signatures of the Byzantine members, and its own for the
+    /// others.
+    /// </summary>
+    protected PurgeConsent ForgeConsent(string organisation, IReadOnlyList<DirectoryRecord> records)
+    {
+        Committee first = Cluster.Committee;
+        byte[] statement = PurgeConsent.Statement(first, Key, organisation, records);
+        WitnessIndex[] liars = [.. first.Members.Where(member => Cluster.Witnesses.ElementAt(member.Value).IsByzantine)];
+        IEnumerable<WitnessIndex> signers = NextLot().Below(3) switch
+        {
+            0 => liars,
+            1 => first.Members.SelectMany(_ => liars).Take(first.Size.Quorum),
+            _ => first.Members,
+        };
+        return new PurgeConsent(first.Epoch, [.. signers.Select(member =>
+            (member, (liars.Contains(member) ? Cluster.SignerOf(member) : Cluster.SignerOf(this)).Sign(statement)))]);
+    }
+
+    protected Slot Publish(
+        string organisation, IReadOnlyList<DirectoryRecord> records, bool isSigned = true, PurgeConsent? consent = null)
     {
         Lot lot = NextLot();
-        byte[] message = new DirectoryChange(organisation, ClockMs, records)
+        byte[] message = new DirectoryChange(organisation, ClockMs, records) { Consent = consent }
             .Sign(Cluster.Cluster, isSigned ? Cluster.SignerOf(this) : Cluster.Stranger);
         VerifiedBatch batch = (_changes ??= NewStream(ClusterDirectory.Topic, ref lot)).Extend(Cluster, this, message);
         Cluster.Changes.Add(batch, message);

@@ -19,7 +19,8 @@ internal sealed class FaultyAdmin(SimulatedCluster cluster, int id, string name)
         {
             Note("changes the directory", lot);
             DirectoryRecord[] records = [.. Enumerable.Range(0, 1 + lot.Below(8)).Select(_ => NewRecord(ref lot))];
-            Publish(lot.Below(8) == 0 ? "a" : "b", records, isSigned: lot.Below(8) > 0);
+            PurgeConsent? consent = lot.Below(4) == 0 ? ForgeConsent("b", records) : null;
+            Publish(lot.Below(8) == 0 ? "a" : "b", records, isSigned: lot.Below(8) > 0, consent);
         }
     }
 

@@ -30,8 +30,12 @@ internal sealed class Tenant(SimulatedCluster cluster, int id, string name, bool
         base.OnTick();
         if (isStranger && ++_ticks == 4)
         {
-            Publish("a", [new(World.Clients[1], 99), new(new DirectoryTopic("a/0", ["*"], ["*"]), 99),
-                new(new TopicPurge("topic-0"), (ulong)ClockMs)]);
+            DirectoryRecord[] records =
+            [
+                new(World.Clients[1], 99), new(new DirectoryTopic("a/0", ["*"], ["*"]), 99),
+                new(new TopicPurge("topic-0"), (ulong)ClockMs),
+            ];
+            Publish("a", records, consent: ForgeConsent("a", records));
         }
         else if (IsTurn(isStranger ? 16 : 8, out Lot lot))
         {

@@ -125,7 +125,7 @@ internal static class GatewayCommand
         {
             return Granted(connection, name);
         }
-        catch (CommandException refused) when (refused.Code == ExitCode.Invalid && connection.Cluster.Directory.IsUsed
+        catch (CommandException refused) when (refused.Code == ExitCode.Invalid && connection.Cluster.Directory.Mentions(name)
             && connection.Cluster.ClientOf(connection.Client.Identity) is not null)
         {
             // An admin who removes one topic must not keep the gateway from starting again.

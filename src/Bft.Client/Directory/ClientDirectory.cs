@@ -41,7 +41,7 @@ public sealed class ClientDirectory
             (new DirectoryCopy(cluster.Committee, cluster.Ownership).State, new(export, cluster.Committee));
         while (reader.ReadNext() is { } batch && batch.Header.Topic == ClusterDirectory.Topic)
         {
-            state.Read(batch.Covered.Batch.Statement.Statement, batch.Covered.Batch.Body, out _);
+            state.Read(batch.Covered.Batch.Statement.Statement, batch.Covered.Batch.Body, reader.Committee, out _);
         }
 
         return reader.Problems.Count == 0 && reader.Topic == ClusterDirectory.Topic
@@ -258,7 +258,12 @@ public sealed class ClientDirectory
             {
                 foreach (List<DirectoryRecord> part in edit.Pack(records))
                 {
-                    DirectoryChange change = new(edit.Organisation.Name, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), part);
+                    DirectoryChange change = new(edit.Organisation.Name, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), part)
+                    {
+                        Consent = part[0].Entry is TopicPurge
+                            ? await ConsentAsync(edit, part, cancellationToken).ConfigureAwait(false)
+                            : null,
+                    };
                     Message message = new(change.Sign(edit.Cluster.Committee.Cluster, _client.Committees.Current.Session.Signer));
                     MessagePosition at =
                         (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
@@ -280,21 +285,27 @@ public sealed class ClientDirectory
         return [.. pending];
     }
 
-    private async Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
-        DirectoryEdit edit, DirectoryQuestion question, DirectoryRecord[] records, CancellationToken cancellationToken)
+    /// <summary>X1: collects the signatures of a quorum for the purges of one change.</summary>
+    private Task<PurgeConsent> ConsentAsync(DirectoryEdit edit, List<DirectoryRecord> purges, CancellationToken cancellationToken) =>
+        RetryAsync(_ => DirectoryCalls.CollectConsentAsync(_client.Committees, edit, purges, cancellationToken), cancellationToken);
+
+    private Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
+        DirectoryEdit edit, DirectoryQuestion question, DirectoryRecord[] records, CancellationToken cancellationToken) =>
+        RetryAsync(
+            isLate => DirectoryCalls.AskAsync(_client.Committees, question, Grace, cancellationToken, answer =>
+                !answer.Allows(edit.Admin, records) ? "The organisations in its cluster.yaml do not allow this change."
+                : !answer.HasApplied && isLate() ? "It has not applied the change yet." : null),
+            cancellationToken);
+
+    private static async Task<T> RetryAsync<T>(Func<Func<bool>, Task<T>> ask, CancellationToken cancellationToken)
     {
         long begun = Stopwatch.GetTimestamp();
         bool IsLate() => Stopwatch.GetElapsedTime(begun) > ConfirmationMax;
-        string? WhyNot(DirectoryAnswer answer) =>
-            !answer.Allows(edit.Admin, records) ? "The organisations in its cluster.yaml do not allow this change."
-            : !answer.HasApplied && IsLate() ? "It has not applied the change yet."
-            : null;
         while (true)
         {
             try
             {
-                return await DirectoryCalls.AskAsync(_client.Committees, question, Grace, cancellationToken, WhyNot)
-                    .ConfigureAwait(false);
+                return await ask(IsLate).ConfigureAwait(false);
             }
             catch (TooFewAnswersException failure) when (!failure.IsRefusal && !IsLate())
             {

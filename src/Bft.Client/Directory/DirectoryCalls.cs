@@ -41,6 +41,30 @@ internal static class DirectoryCalls
             grace,
             cancellationToken));
 
+    /// <summary>X1: returns a quorum's consent to an admin's purges.</summary>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f members agreed.</exception>
+    public static Task<PurgeConsent> CollectConsentAsync(
+        CommitteeTracker committees, DirectoryEdit edit, List<DirectoryRecord> purges, CancellationToken cancellationToken) =>
+        committees.AskAsync(async view =>
+        {
+            byte[] statement = PurgeConsent.Statement(view.Committee, edit.Admin, edit.Organisation.Name, purges);
+            List<WitnessAnswer<DirectoryReport>> answers = await QuorumCalls.AskAsync(
+                view.Connections, view.Committee.Size, AskOneAsync, TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+            return new PurgeConsent(
+                view.Committee.Epoch,
+                [.. answers.Take(view.Committee.Size.Quorum).Select(one => (one.Witness, one.Value!.Answer.Consent!.Value))]);
+
+            async Task<WitnessAnswer<DirectoryReport>> AskOneAsync(WitnessConnection connection, CancellationToken enough)
+            {
+                WitnessAnswer<DirectoryReport> answer =
+                    await AskAsync(connection, view.Session, new([], []) { Purges = purges }, enough).ConfigureAwait(false);
+                return answer.Value is null || (answer.Value.Answer.Consent is { } signature
+                    && PurgeConsent.IsGiven(view.Committee, statement, answer.Witness, signature, Ed25519.Instance))
+                    ? answer
+                    : answer with { Value = null, Problem = "It does not agree to the purge. Check its organisations and clock." };
+            }
+        });
+
     private static async Task<WitnessAnswer<DirectoryReport>> AskAsync(
         WitnessConnection connection, SessionOpener session, DirectoryQuestion question, CancellationToken cancellationToken)
     {

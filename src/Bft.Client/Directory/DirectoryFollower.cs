@@ -57,6 +57,8 @@ internal sealed class DirectoryFollower
     /// <summary>The last batch that has been read in each stream of an admin.</summary>
     public IReadOnlyList<Slot> Tips { get; private set; } = [];
 
+    public Signal Changed { get; } = new();
+
     /// <summary>Ends after the client was disposed.</summary>
     public Task Following => Volatile.Read(ref _following);
 
@@ -137,7 +139,8 @@ internal sealed class DirectoryFollower
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
             {
                 VerifiedBatch read = batch.Covered.Batch;
-                List<DirectoryEvent> events = copy.State.Read(read.Statement.Statement, read.Body, out _);
+                List<DirectoryEvent> events =
+                    copy.State.Read(read.Statement.Statement, read.Body, _client.Cluster.Committee, out _);
                 copy.Cursor.Advance(read.Reference);
                 onEvents?.Invoke(events);
             }
@@ -176,6 +179,8 @@ internal sealed class DirectoryFollower
                 _copy.Save(_path);
             }
 
+            Changed.Set();
+            _client.RemovedJournals.Sweep();
             _client.Notify(new DirectoryChanged(_client.Cluster));
         }
     }

@@ -25,9 +25,9 @@ internal static class DirectoryLookups
         .SelectMany(one => directory.EntriesOf(one.Name)?.Entries ?? []).OfType<TopicPurge>()
             .Select(purge => new Topic(purge.Name));
 
-    /// <summary>Tells whether a topic is removed, and was purged when its entry no longer let anybody publish.</summary>
-    public static bool EndsWithDeletionOf(this IEnumerable<DirectoryEvent> log, Topic topic) => log
-        .Where(one => one is { Problem: null, Entry.Id.Kind: EntryKind.Topic or EntryKind.Purge })
-        .Select(one => one.Entry!).Where(entry => TopicPatterns.Covers(entry.Name, topic.Name))
-        .ToArray() is [.., Removal, TopicPurge] or [.., DirectoryTopic { Publishers.Count: 0 }, TopicPurge, Removal];
+    /// <inheritdoc cref="ClusterDirectory.IsDeleted"/>
+    public static bool IsDeleted(this BftClient client, Topic topic) => client.Cluster.Directory.IsDeleted(topic);
+
+    /// <summary>Completes when the client's copy changes. Take it before looking at the copy.</summary>
+    public static Task NextDirectory(this BftClient client) => client.Committees.Directory!.Changed.Next;
 }

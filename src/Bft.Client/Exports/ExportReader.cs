@@ -58,6 +58,9 @@ public sealed class ExportReader
     /// <summary>Tells whether a file that starts with these bytes is an export.</summary>
     public static bool IsExport(ReadOnlySpan<byte> start) => start.StartsWith(ExportFormat.Magic);
 
+    /// <summary>The newest committee that the export has shown so far.</summary>
+    internal Committee Committee => _committee;
+
     /// <summary>Returns the next verified batch, which is valid until the next call, or null at the end.</summary>
     public DeliveredBatch? ReadNext()
     {

@@ -8,7 +8,9 @@ namespace Bft.Client;
 /// <summary>Where a client keeps what: one folder per cluster, identity and topic, so that several may share a data directory.</summary>
 internal static class DataFolders
 {
-    public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) => Path.Combine(folder, "journal", NameOf(cluster, identity, topic.Name));
+    public static string JournalsIn(string folder) => Path.Combine(folder, "journal");
+
+    public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) => Path.Combine(JournalsIn(folder), NameOf(cluster, identity, topic.Name));
 
     public static string DirectoryOf(string folder, ClusterId cluster) =>
         Path.Combine(folder, $"directory-{NameOf(cluster)}.bft");

@@ -79,8 +79,18 @@ public sealed class ClusterDirectory
         EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;
 
     internal SignedRecord? PurgeOf(Topic topic) =>
-        EntriesOf(OwnerOf(topic)?.Name)?.Records.TryGetValue(
-            new(EntryKind.Purge, topic.Name), out SignedRecord found) == true ? found : null;
+        EntriesOf(OwnerOf(topic)?.Name) is { } entries
+        && entries.Records.TryGetValue(new(EntryKind.Purge, topic.Name), out SignedRecord found) ? found : null;
+
+    /// <summary>Tells whether an admin has ever set an entry that covers a topic or pattern.</summary>
+    internal bool Mentions(string pattern) => EntriesOf(Ownership.OwnerOf(pattern)?.Name) is { } entries
+        && (entries.ClosestTo(pattern) is not null
+            || entries.Records.Keys.Any(id => id.Kind == EntryKind.Topic && TopicPatterns.Covers(pattern, id.Name)));
+
+    /// <summary>Tells whether a topic was removed with its messages. It may have a new use under a wider entry.</summary>
+    internal bool IsDeleted(Topic topic) =>
+        PurgeOf(topic) is not null && EntriesOf(OwnerOf(topic)!.Name)!.ClosestTo(topic.Name)
+            is Removal { HasPurged: true } or Removal { Kind: not EntryKind.Topic };
 
     /// <summary>Adds the problems to an event that only the other records show.</summary>
     internal DirectoryEvent Judge(DirectoryEvent read) =>

@@ -11,6 +11,7 @@ internal static class DirectoryCodec
     public const int NamesMax = 256;
 
     private const int RemovalBit = 0x80;
+    private const int PurgedTopicRemoval = 0xC2;
     private const long SecondsMax = 36_500L * 24 * 60 * 60;
 
     public delegate T ReadItem<T>(ref StatementReader reader);
@@ -47,7 +48,8 @@ internal static class DirectoryCodec
 
     public static void Record(this BinaryWriter writer, DirectoryRecord record)
     {
-        writer.Write((byte)((int)record.Entry.Id.Kind | (record.Entry is Removal ? RemovalBit : 0)));
+        writer.Write((byte)(record.Entry is Removal { HasPurged: true } ? PurgedTopicRemoval
+            : (int)record.Entry.Id.Kind | (record.Entry is Removal ? RemovalBit : 0)));
         writer.Write(record.Version);
         writer.Name(record.Entry.Name);
         if (NameProof.Of(record.Entry) is var (key, proof))
@@ -95,6 +97,7 @@ internal static class DirectoryCodec
             EntryKind.Group => new DirectoryGroup(name, ReadNames(ref reader)) { Readers = ReadNames(ref reader) },
             EntryKind.RetiredKey => new RetiredKey(name, reader.PublicKey(), reader.Signature()),
             EntryKind.Purge => new TopicPurge(name),
+            (EntryKind)PurgedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true },
             _ => new Removal((EntryKind)(first ^ RemovalBit), name),
         };
         reader.Require(entry is not Removal { Kind: < EntryKind.Client or > EntryKind.Group } && version <= Sequence.MaxValue);

@@ -58,7 +58,7 @@ public sealed partial class DirectoryEdit
             if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax)
             {
                 changes.Add([]);
-                room = RecordBytesMax;
+                room = RecordBytesMax - (record.Entry is TopicPurge ? PurgeConsent.LengthFor(Cluster.Committee.Size) : 0);
             }
 
             changes[^1].Add(record);
@@ -197,7 +197,7 @@ public sealed partial class DirectoryEdit
         Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
         DirectoryEntry known = Find(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
             $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
-        Put(new Removal(EntryKind.Topic, pattern));
+        Put(known as Removal ?? new Removal(EntryKind.Topic, pattern) { HasPurged = !IsSpared(pattern) });
         if (known is DirectoryTopic && !IsSpared(pattern))
         {
             _closed.Add(known.Id);

@@ -123,6 +123,10 @@ public sealed partial class DirectoryEdit
         bool isOfBuiltIn = BuiltInTopics.Includes(pattern);
         _purges.Add(new PurgeRequest(pattern, topic => isOfBuiltIn || !BuiltInTopics.Includes(topic.Name)));
         NamedPurges.AddRange(pattern.EndsWith('*') ? [] : [new Topic(pattern)]);
+        if (Find(new(EntryKind.Topic, pattern)) is Removal removed)
+        {
+            Put(removed with { HasPurged = true });
+        }
     }
 
     /// <summary>Adds or replaces a group.</summary>

@@ -113,6 +113,9 @@ internal sealed record TopicPurge(string Name) : DirectoryEntry(Name)
 
 internal sealed record Removal(EntryKind Kind, string Name) : DirectoryEntry(Name)
 {
+    /// <summary>Whether the messages of a removed topic were purged with it.</summary>
+    public bool HasPurged { get; init; }
+
     internal override EntryId Id => new(Kind, Name);
 
     public override string Describe() => $"Remove the {Kind.ToString().ToLowerInvariant()} {Name}";

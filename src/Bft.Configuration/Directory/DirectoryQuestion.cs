@@ -13,19 +13,26 @@ internal sealed record DirectoryQuestion(IReadOnlyList<Slot> Tips, IReadOnlyList
     public const int TipsMax = 1024;
     public const int TopicsMax = 64;
 
+    /// <summary>X1: the purges for which an admin asks the witness's consent.</summary>
+    public IReadOnlyList<DirectoryRecord> Purges { get; init; } = [];
+
     public static DirectoryQuestion? Parse(ReadOnlySpan<byte> bytes)
     {
         StatementReader reader = new(bytes);
         DirectoryQuestion question = new(
             DirectoryCodec.ReadList(ref reader, TipsMax, DirectoryCodec.ReadSlot),
-            DirectoryCodec.ReadList(ref reader, TopicsMax, static (ref StatementReader from) => from.Topic()));
-        return reader.IsComplete ? question : null;
+            DirectoryCodec.ReadList(ref reader, TopicsMax, static (ref StatementReader from) => from.Topic()))
+        {
+            Purges = DirectoryCodec.ReadList(ref reader, DirectoryChange.RecordsMax, DirectoryCodec.ReadRecord),
+        };
+        return reader.IsComplete && question.Purges.All(record => record.Entry is TopicPurge) ? question : null;
     }
 
     public byte[] Encode() => DirectoryCodec.Build(writer =>
     {
         writer.List(Tips, writer.Slot);
         writer.List(Topics, topic => writer.Name(topic.Name));
+        writer.List(Purges, writer.Record);
     });
 }
 
@@ -35,14 +42,21 @@ internal sealed record DirectoryQuestion(IReadOnlyList<Slot> Tips, IReadOnlyList
 /// <param name="Ownership">The organisations of its cluster.yaml.</param>
 internal sealed record DirectoryAnswer(bool HasApplied, IReadOnlyList<ulong> Counters, Ownership Ownership)
 {
+    /// <summary>X1: the witness's signature for the question's purges, if it agrees to all of them.</summary>
+    public Signature? Consent { get; init; }
+
     public static DirectoryAnswer? Parse(ReadOnlySpan<byte> bytes)
     {
         StatementReader reader = new(bytes);
         byte hasApplied = reader.U8();
         List<ulong> counters = DirectoryCodec.ReadList(
             ref reader, DirectoryQuestion.TopicsMax, static (ref StatementReader from) => from.Sequence().Value);
+        List<Signature> consent = DirectoryCodec.ReadList(ref reader, 1, static (ref StatementReader from) => from.Signature());
         return !reader.IsFailed && hasApplied <= 1 && DirectoryCodec.ReadOrganisations(reader.Rest()) is { } organisations
             ? new DirectoryAnswer(hasApplied == 1, counters, new Ownership(organisations))
+            {
+                Consent = consent is [var given] ? given : null,
+            }
             : null;
     }
 
@@ -65,13 +79,13 @@ internal sealed record DirectoryAnswer(bool HasApplied, IReadOnlyList<ulong> Cou
     /// <summary>
     /// D6: tells whether an admin's records count at the witness, whose cluster.yaml may differ from the others'.
     /// </summary>
-    public bool Allows(PublicKey admin, IEnumerable<DirectoryRecord> records) =>
-        Ownership.ManagedBy(admin) is { } managed && records.All(record => Ownership.WhyNot(managed, record.Entry) is null);
+    public bool Allows(PublicKey admin, IEnumerable<DirectoryRecord> records) => Ownership.Allows(admin, records);
 
     public byte[] Encode() => DirectoryCodec.Build(writer =>
     {
         writer.Write(HasApplied);
         writer.List(Counters, writer.Write);
+        writer.List<Signature>(Consent is { } given ? [given] : [], writer.Signature);
         writer.Write(Ownership.Bytes);
     });
 }

@@ -1,5 +1,6 @@
 using Bft.Crypto;
 using Bft.Protocol;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -66,8 +67,9 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     /// <summary>Takes a certified batch, and returns what it says.</summary>
     /// <param name="statement">The batch's statement.</param>
     /// <param name="body">Its body.</param>
+    /// <param name="chain">The newest known committee.</param>
     /// <param name="saved">What <see cref="TryRestore"/> needs in place of the batch, or null if the publisher is no admin.</param>
-    public List<DirectoryEvent> Read(BatchStatement statement, ReadOnlyMemory<byte> body, out byte[]? saved)
+    public List<DirectoryEvent> Read(BatchStatement statement, ReadOnlyMemory<byte> body, Committee chain, out byte[]? saved)
     {
         PublicKey signer = statement.Header.Publisher;
         DirectoryChange? change = DirectoryChange.Read(statement, body, limits, out ReadOnlyMemory<byte> message);
@@ -81,10 +83,16 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             : null;
         List<DirectoryEvent> events = change is null ? [new DirectoryEvent(signer, null, null, flaw)] : [];
         List<DirectoryRecord> proven = [];
+        bool? hasConsent = null;
         foreach (DirectoryRecord record in change?.Records ?? [])
         {
             string? problem = flaw
                 ?? (NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.");
+            if (problem is null && record.Entry is TopicPurge && !(hasConsent ??= change!.HasConsent(chain, signer, scheme)))
+            {
+                problem = Ownership.WhyNot(managed!, record.Entry) ?? "The witnesses have not agreed to this purge.";
+            }
+
             proven.AddRange(problem is null ? [record] : []);
             events.Add(new DirectoryEvent(
                 signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry,

@@ -85,6 +85,15 @@ internal sealed class OrganisationEntries
         return null;
     }
 
+    /// <summary>Returns the client, group or topic entry that a topic belongs to, even if that is a removal.</summary>
+    public DirectoryEntry? ClosestTo(string topic) =>
+        (BuiltInTopics.Split(topic) is var (_, name)
+            ? Find(BuiltInTopics.IsMail(topic) ? EntryKind.Client : EntryKind.Group, name)
+            : null)
+        ?? Find(EntryKind.Topic, topic)
+        ?? Enumerable.Range(0, topic.Length + 1).Select(cut => Find(EntryKind.Topic, topic[..^cut] + '*'))
+            .FirstOrDefault(entry => entry is not null);
+
     private IEnumerable<EntryId> Beyond(int max, Func<DirectoryEntry, bool> isCounted)
     {
 #if PLANTED

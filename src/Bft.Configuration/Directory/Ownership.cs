@@ -59,6 +59,9 @@ internal sealed class Ownership
         EntryKind.Topic or EntryKind.Purge or _ => OwnerOf(entry.Name) == organisation ? null : NotOwned(organisation, entry),
     };
 
+    public bool Allows(PublicKey admin, IEnumerable<DirectoryRecord> records) =>
+        ManagedBy(admin) is { } managed && records.All(record => WhyNot(managed, record.Entry) is null);
+
     private static string NotOwned(Organisation organisation, DirectoryEntry entry) =>
         entry.Name == ClusterDirectory.Topic.Name
             ? $"The topic '{entry.Name}' holds the directory, and belongs to no organisation."

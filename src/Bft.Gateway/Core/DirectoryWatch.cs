@@ -48,10 +48,8 @@ internal sealed class DirectoryWatch(Hub hub)
     /// <summary>
     /// Tells whether a topic is purged and out of use. It may have fallen under a wider entry. Hold the lock.
     /// </summary>
-    public bool IsRemoved(Topic topic) => PurgeOf(topic) > 0 && hub.Client.Cluster is var cluster && (hub.Topics.MayRead(topic)
-        ? hub.Topics.Find(topic) is null
-            && cluster.Directory.EntriesOf(cluster.Directory.OwnerOf(topic)?.Name)?.Find(EntryKind.Topic, topic.Name) is Removal
-        : cluster.PolicyFor(topic)?.Pattern != topic.Name);
+    public bool IsRemoved(Topic topic) =>
+        hub.Client.Cluster.Directory.IsDeleted(topic) && (!hub.Topics.MayRead(topic) || hub.Topics.Find(topic) is null);
 
     /// <summary>
     /// The gateway has to ask, because witnesses announce changes only on open calls, and it may have none.

@@ -45,9 +45,13 @@ internal sealed class GroupHistory : IRecordSink
     /// A gap is real only if it was there before a reading began.
     /// </remarks>
     /// <exception cref="PolicyException">This client may not read the group's topic.</exception>
-    public static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, CancellationToken cancellationToken)
+    public static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, CancellationToken cancellationToken) =>
+        await ReadFoundAsync(bus, await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false), cancellationToken)
+            .ConfigureAwait(false);
+
+    /// <summary>Reads the topic of a group whose full name is known.</summary>
+    public static async Task<GroupHistory> ReadFoundAsync(MessageBus bus, string group, CancellationToken cancellationToken)
     {
-        group = await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false);
         GroupHistory? before = null;
         for (int reading = 1; ; reading++)
         {

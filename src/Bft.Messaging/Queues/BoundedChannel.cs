@@ -7,11 +7,8 @@ namespace Bft.Messaging;
 /// <remarks>The bound is for this writer alone, and the writer keeps it voluntarily.</remarks>
 public sealed class BoundedChannel : IAsyncDisposable
 {
-    private static readonly TimeSpan PurgeInterval = TimeSpan.FromMilliseconds(250);
-
     private readonly BftClient _client;
     private readonly Task<GroupTopic> _group;
-    private readonly Timer? _purgeChecks;
     private readonly Publisher _publisher;
     private readonly int _capacity;
     private readonly LogReader _progress;
@@ -30,9 +27,6 @@ public sealed class BoundedChannel : IAsyncDisposable
         (_subject, _progress) = (GroupTopic.SubjectOf(publisher.Topic), new LogReader(_gate, _changed));
         _following = Task.Run(async () =>
             await (await _group.ConfigureAwait(false)).FollowAsync(_progress, _ending.Token).ConfigureAwait(false));
-
-        // A purge makes room without any record of the group.
-        _purgeChecks = client.HasDirectory() ? new Timer(_ => _changed.Set(), null, PurgeInterval, PurgeInterval) : null;
     }
 
     /// <summary>Waits until there is room, and sends a message. The ticket tells when it is certified.</summary>
@@ -41,9 +35,12 @@ public sealed class BoundedChannel : IAsyncDisposable
     public async ValueTask<PublishTicket> WriteAsync(Message message, CancellationToken cancellationToken = default)
     {
         await _group.WaitAsync(cancellationToken).ConfigureAwait(false);
-        while (MustWait(out Task change))
+
+        // A purge makes room without any record of the group.
+        while (_client.NextDirectory() is var purge && MustWait(out Task change))
         {
-            await (await Task.WhenAny(change, _following).WaitAsync(cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+            Task first = await Task.WhenAny(change, purge, _following).WaitAsync(cancellationToken).ConfigureAwait(false);
+            await first.ConfigureAwait(false);
         }
 
         PublishTicket ticket = await _publisher.SendAsync(message, cancellationToken).ConfigureAwait(false);
@@ -62,11 +59,6 @@ public sealed class BoundedChannel : IAsyncDisposable
     /// <summary>Closes the channel, after waiting briefly for messages that are not certified yet.</summary>
     public async ValueTask DisposeAsync()
     {
-        if (_purgeChecks is not null)
-        {
-            await _purgeChecks.DisposeAsync().ConfigureAwait(false);
-        }
-
         await _publisher.DisposeAsync().ConfigureAwait(false);
         if (!_ending.IsCancellationRequested)
         {

@@ -1,5 +1,4 @@
 using Bft.Client;
-using Bft.Configuration;
 using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
@@ -50,12 +49,11 @@ internal sealed class PurgedJobs
     public async Task SweepAsync(CancellationToken cancellationToken)
     {
         await _shared.UntilAsync(member => member.Log.HasHistory, isChore: true, cancellationToken).ConfigureAwait(false);
-        ClusterDirectory? seen = null;
-        (Topic Topic, ulong? Counter)[] purges = [];
+        (Topic Topic, ulong? Counter, bool IsDeleted)[] purges = [];
         for (long pauseMs = 0, dueMs = 0; ; await Task.Delay(PauseMinMs, cancellationToken).ConfigureAwait(false))
         {
-            if (seen != Client.Cluster.Directory && PurgesIn(seen = Client.Cluster.Directory) is var now
-                && !now.SequenceEqual(purges))
+            Task changed = Client.NextDirectory();
+            if (KnownPurges() is var now && !now.SequenceEqual(purges))
             {
                 (purges, pauseMs, dueMs) = (now, 0, 0);
             }
@@ -66,12 +64,16 @@ internal sealed class PurgedJobs
                     .ConfigureAwait(false);
                 (dueMs, pauseMs) = (_shared.NowMs + pauseMs, Math.Clamp(2 * pauseMs, PauseMinMs, PauseMaxMs));
             }
+
+            long waitMs = purges.Length == 0 ? PauseMaxMs : Math.Clamp(dueMs - _shared.NowMs, 0, PauseMaxMs);
+            await changed.WaitAsync(TimeSpan.FromMilliseconds(waitMs), cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    private (Topic, ulong?)[] PurgesIn(ClusterDirectory directory) =>
-        [.. directory.PurgedTopics().Where(topic => topic == _dead || IsKnown(topic))
-            .Select(topic => (topic, Client.LastPurgeOf(topic)?.Counter))];
+    private (Topic, ulong?, bool)[] KnownPurges() =>
+        [.. Client.Cluster.Directory.PurgedTopics().Where(topic => topic == _dead || IsKnown(topic))
+            .Select(topic => (topic, Client.LastPurgeOf(topic)?.Counter, Client.IsDeleted(topic)))];
 
     private bool IsKnown(Topic topic) => GroupTopic.SubjectOf(topic) is var subject
         && _shared.Use(member => member.Log.Knows(subject));
@@ -103,7 +105,6 @@ internal sealed class PurgedJobs
     private async Task TrySweepAsync(IEnumerable<Topic> topics, CancellationToken cancellationToken)
     {
         HashSet<StreamKey> missing = [];
-        IReadOnlyList<DirectoryEvent>? log = null;
         try
         {
             foreach (Topic topic in topics.Where(IsKnown))
@@ -113,9 +114,7 @@ internal sealed class PurgedJobs
                     missing.UnionWith(await SweepAsync(topic, cancellationToken).ConfigureAwait(false));
                 }
 
-                if (topic != _jobs.Topic && IsUnused(topic)
-                    && (log ??= await Client.Directory.ReadLogAsync(cancellationToken).ConfigureAwait(false))
-                        .EndsWithDeletionOf(topic))
+                if (topic != _jobs.Topic && Client.IsDeleted(topic))
                 {
                     _shared.Change(member => RemoveIfUnused(member, topic));
                 }

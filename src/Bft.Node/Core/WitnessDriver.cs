@@ -119,7 +119,7 @@ internal sealed class WitnessDriver
 
     private void Purge()
     {
-        if (Directory?.TakePurges() is [_, ..] due)
+        if (Directory?.TakePurges(_role) is [_, ..] due)
         {
             _role.Purge(due, _effects);
             Perform();

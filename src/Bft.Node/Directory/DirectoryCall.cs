@@ -19,7 +19,7 @@ internal sealed class DirectoryCall(NodeIdentity identity, DirectoryKeeper keepe
                 new Status(
                     StatusCode.InvalidArgument, "The first message after the welcome must ask about the directory."));
         ClusterDirectory present = identity.Cluster.Directory;
-        if (question is { Tips: [], Topics: [] } || present.ManagedBy(asker) is null)
+        if (question is { Tips: [], Topics: [], Purges: [] } || present.ManagedBy(asker) is null)
         {
             return new DirectoryFrame(present.Digest, new DirectoryAnswer(question.Tips is [], [], present.Ownership).Encode());
         }

@@ -13,13 +13,14 @@ namespace Bft.Node;
 internal sealed class DirectoryInput(
     DirectoryKeeper keeper, DirectoryQuestion question, PublicKey asker, Action<DirectoryFrame> reply) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects)
-    {
-    }
+    private Signature? _consent;
+
+    public override void Apply(WitnessRole role, WitnessEffects effects) =>
+        _consent = keeper.Consent(question.Purges, asker, role);
 
     public override Action Answer(BatchStore store)
     {
-        DirectoryFrame answer = keeper.Answer(question, asker);
+        DirectoryFrame answer = keeper.Answer(question, asker, _consent);
         return () => reply(answer);
     }
 }

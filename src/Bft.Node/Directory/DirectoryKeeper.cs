@@ -1,6 +1,7 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
@@ -29,6 +30,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private const int RetryTicks = 50;
 
     private readonly DirectoryState _state;
+    private readonly PurgeOrders _orders;
     private readonly BatchStore _store;
     private readonly WitnessJournal _journal;
     private readonly Func<ClusterFile> _cluster;
@@ -55,6 +57,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Action<ClusterDirectory> apply, ILogger log)
     {
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
+        _orders = new PurgeOrders(store, scheme);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
         if (!journal.Directory().All(part => _state.TryRestore(part)))
         {
@@ -100,12 +103,21 @@ internal sealed class DirectoryKeeper : IDirectoryView
         return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
             : change?.Records.Any(record => record.Entry is TopicPurge && record.Version > counterMax) == true
                 ? "the purge reaches more than a day into the future"
+            : change?.Consent is not null && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Purges)
+                ? "the purge names a topic that its organisation does not own"
             : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
                 ? "this admin key has published all that one key may add to the directory"
             : null;
     }
 
-    public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker)
+    /// <summary>X1: signs an admin's purges, or returns null if this witness does not allow them.</summary>
+    public Signature? Consent(IReadOnlyList<DirectoryRecord> purges, PublicKey admin, WitnessRole role) =>
+        purges.Count > 0 && _cluster().Ownership is var ownership && ownership.Allows(admin, purges)
+        && purges.All(purge => purge.Version <= (ulong)_nowMs + PurgeAheadMaxMs)
+            ? role.SignConsent(PurgeConsent.Statement(role.Committee, admin, ownership.ManagedBy(admin)!.Name, purges))
+            : null;
+
+    public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker, Signature? consent)
     {
         ClusterFile cluster = _cluster();
         ulong CounterOf(Topic topic) =>
@@ -117,7 +129,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         hasApplied |= Planted.Is("directory-confirmed-early");
 #endif
         DirectoryAnswer answer = new(hasApplied, [.. question.Topics.Select(CounterOf)], cluster.Directory.Ownership);
-        return new DirectoryFrame(cluster.Directory.Digest, answer.Encode());
+        return new DirectoryFrame(cluster.Directory.Digest, (answer with { Consent = consent }).Encode());
     }
 
     /// <summary>Puts everything into force that is stored, before the witness serves anybody.</summary>
@@ -178,12 +190,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>
     /// X1: returns the purges to apply now. One that reaches too far waits, or it would close its topic until that day.
     /// </summary>
-    public PurgeMark[] TakePurges()
+    public PurgeMark[] TakePurges(WitnessRole role)
     {
         PurgeMark[] due = _purges.Count == 0 ? []
             : [.. _purges.Where(purge => purge.Value <= (ulong)_nowMs + (2 * PurgeAheadMaxMs))
                 .Select(purge => new PurgeMark(purge.Key, purge.Value))];
         Array.ForEach(due, purge => _purges.Remove(purge.Topic));
+        due = Organisations > 0 && _orders.OnTick(role) is [_, ..] made ? [.. due, .. made] : due;
         _work -= due.Length == 0 ? 0 : _store.StreamCount / RecordsPerWork;
         return due;
     }
@@ -240,8 +253,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private void Take(BatchStatement statement, byte[] body)
     {
-        List<DirectoryEvent> events = _state.Read(statement, body, out byte[]? saved);
+        List<DirectoryEvent> events = _state.Read(statement, body, _cluster().Committee, out byte[]? saved);
         _work -= 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey);
+        _work -= events.Exists(one => one.Entry is TopicPurge) ? _cluster().Committee.Size.Quorum : 0;
         if (saved is not null)
         {
             _journal.AppendDirectory(saved);

@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -19,7 +20,25 @@ public sealed partial class WitnessRole
 
     internal PurgedTopics Purged => _streams.Purged;
 
+    /// <summary>Whether a peer has named a purge that this witness has not made.</summary>
+    internal bool HasPurgeClaims => PurgeExchange.HasClaims;
+
     private PurgeExchange PurgeExchange => field ??= new PurgeExchange(Purged);
+
+    private Committee[] PurgingCommittees => _succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee];
+
+    /// <summary>
+    /// X1: signs a consent. After the take-over no earlier committee can certify it, so whoever reads it knows its
+    /// epoch.
+    /// </summary>
+    internal Signature? SignConsent(byte[] statement) => HasTakenOver ? _roster.Signer?.Sign(statement) : null;
+
+    /// <summary>X3: returns the highest counter that a single member has named in a topic, or 0.</summary>
+    internal ulong PurgeClaimedIn(Topic topic) =>
+#if PLANTED
+        Crypto.Planted.Is("purge-of-former-admin-stays") ? 0 :
+#endif
+        PurgeExchange.HighestIn(topic, PurgingCommittees);
 
     /// <summary>X2: deletes the streams up to these counters. Perform all earlier effects first.</summary>
     internal void Purge(IEnumerable<PurgeMark> marks, WitnessEffects effects)
@@ -69,8 +88,7 @@ public sealed partial class WitnessRole
     }
 
     /// <summary>X3: a peer says how far it has purged a topic.</summary>
-    internal void OnPeerPurge(WitnessIndex peer, PurgeMark mark) =>
-        PurgeExchange.OnClaim(peer, mark, _succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee]);
+    internal void OnPeerPurge(WitnessIndex peer, PurgeMark mark) => PurgeExchange.OnClaim(peer, mark, PurgingCommittees);
 
     /// <summary>X6: tells whether the witness has acked, kept or stored anything of a stream in this topic.</summary>
     internal bool Knows(StreamId stream, Topic topic) =>

@@ -21,7 +21,7 @@ public sealed class DirectoryLock : IDisposable
         directory = Path.GetFullPath(directory);
         FileDisk.CreateMissing(directory);
 
-        // Never deleted: whoever had the old file open would then hold a lock beside the new one's.
+        // Where a directory may be deleted with this file, the caller must check IsInPlace, or two could hold a lock.
         return Platform.Current.TryLock(Path.Combine(directory, FileName)) is { } taken ? new DirectoryLock(taken) : null;
     }
 

@@ -19,8 +19,12 @@ internal sealed class DirectoryTarget() : Target<DirectoryChange?>("directory-ch
             new DirectoryTopic("acme/*", ["alice@acme"], ["*"]) { RetainAge = TimeSpan.FromDays(1) },
             new DirectoryGroup("mill@acme", ["*@acme"]),
             new TopicPurge("acme/orders"), new Removal(EntryKind.Topic, "acme/orders"),
+            new Removal(EntryKind.Topic, "acme/old") { HasPurged = true },
         ];
-        DirectoryChange change = new("acme", 1, [.. entries.Select(entry => new DirectoryRecord(entry, 3))]);
+        DirectoryChange change = new("acme", 1, [.. entries.Select(entry => new DirectoryRecord(entry, 3))])
+        {
+            Consent = new PurgeConsent(default, [(default, default)]),
+        };
         return Edges.Of("all", change.Sign(default, new FixedSigner(default)), CountAt);
     }
 

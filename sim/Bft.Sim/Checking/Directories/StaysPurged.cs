@@ -182,12 +182,17 @@ internal sealed class StaysPurged : Checker
         }
     }
 
+    /// <summary>X3: what one member of the core has purged must reach the others, even if the command never returned.</summary>
+    private IEnumerable<(Topic Topic, ulong Counter, bool IsComplete)> MadeInCore() => Purges.InForce
+        .Where(one => Facts.IsWitness(one.Key.Party) && Facts.IsInCore(one.Key.Party))
+        .Select(one => (one.Key.Topic, one.Value, false)).Distinct();
+
     private IEnumerable<(int Party, Topic Topic)> Laggards() =>
-        from purge in _complete
+        from purge in _complete.Select(one => (one.Topic, one.Counter, IsComplete: true)).Concat(MadeInCore())
         from party in Enumerable.Range(0, Facts.Parties.Count).Where(Facts.IsInCore)
         where Facts.IsWitness(party)
             ? Purges.InForce.GetValueOrDefault((party, purge.Topic)) < purge.Counter
-            : Facts.IsReceiver(party) && Facts.TopicOf(party) == purge.Topic
+            : purge.IsComplete && Facts.IsReceiver(party) && Facts.TopicOf(party) == purge.Topic
                 && Facts.SavedStreamsOf(party).Any(stream => Purges.Covers(stream, _ => purge.Counter))
         select (party, purge.Topic);
 }

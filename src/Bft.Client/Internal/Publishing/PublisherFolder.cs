@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Bft.Protocol.Model;
 using Bft.Storage;
 
 namespace Bft.Client;
@@ -6,6 +7,8 @@ namespace Bft.Client;
 /// <summary>The directory that holds a publisher's journal, taken by this process.</summary>
 internal sealed class PublisherFolder : IDisposable
 {
+    private const int DeletionWaitMs = 5000;
+
     private readonly DirectoryLock _lock;
 
     private PublisherFolder(DirectoryLock taken, PublisherJournal journal)
@@ -22,7 +25,7 @@ internal sealed class PublisherFolder : IDisposable
     /// <exception cref="DiskException">The disk refused.</exception>
     public static PublisherFolder? TryOpen(string folder, Action<string> onDamaged)
     {
-        DirectoryLock? taken = DirectoryLock.TryTake(folder);
+        DirectoryLock? taken = TryLock(folder);
         if (taken is null)
         {
             return null;
@@ -51,9 +54,73 @@ internal sealed class PublisherFolder : IDisposable
         }
     }
 
+    /// <summary>Deletes the folder if nobody uses it, and if a purge has deleted all that its journal holds.</summary>
+    public static void DeleteIfSpent(string folder, ClusterId cluster, ulong purgedUpTo)
+    {
+        // Opening a journal writes to it, so one that has to stay is looked at once for each purge.
+        string kept = Path.Combine(folder, FormattableString.Invariant($"kept-{purgedUpTo}"));
+        using DirectoryLock? deleting = File.Exists(kept) ? null : LockDeletions(folder);
+        using DirectoryLock? taken = deleting is not null && Directory.Exists(folder) ? DirectoryLock.TryTake(folder) : null;
+        if (taken is null)
+        {
+            return;
+        }
+
+        JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
+        using (PublisherJournal journal = PublisherJournal.Open(FileDisk.At(Path.Combine(folder, "run")), newId))
+        {
+            if (!journal.Found.IsSpent(cluster, purgedUpTo))
+            {
+                File.WriteAllBytes(kept, []);
+                return;
+            }
+        }
+
+        // The rename makes the deletion atomic, and the loop finishes any that a crash has interrupted.
+        Directory.Move(folder, Path.Combine(DeletionsOf(folder), Guid.NewGuid().ToString("N")));
+        FileDisk.FlushName(folder);
+        foreach (string deleted in Directory.GetDirectories(DeletionsOf(folder)))
+        {
+            Directory.Delete(deleted, recursive: true);
+        }
+    }
+
     public void Dispose()
     {
         Journal.Dispose();
         _lock.Dispose();
+    }
+
+    private static string DeletionsOf(string folder) => Path.GetDirectoryName(folder) + "-deleted";
+
+    /// <summary>
+    /// A deletion holds the folder's lock and takes its file away, so a failure counts only while none is running.
+    /// </summary>
+    private static DirectoryLock? TryLock(string folder)
+    {
+        try
+        {
+            DirectoryLock? taken = DirectoryLock.TryTake(folder);
+            if (taken is { IsInPlace: true } || !Directory.Exists(DeletionsOf(folder)))
+            {
+                return taken;
+            }
+
+            taken?.Dispose();
+        }
+        catch (DiskException) when (Directory.Exists(DeletionsOf(folder)))
+        {
+            // The folder may have been moved before its lock file was open. Any other failure comes again below.
+        }
+
+        using DirectoryLock? deleting = LockDeletions(folder);
+        return deleting is null ? null : DirectoryLock.TryTake(folder);
+    }
+
+    private static DirectoryLock? LockDeletions(string folder)
+    {
+        DirectoryLock? taken = null;
+        SpinWait.SpinUntil(() => (taken = DirectoryLock.TryTake(DeletionsOf(folder))) is not null, DeletionWaitMs);
+        return taken;
     }
 }

@@ -8,7 +8,7 @@ namespace Bft.Client;
 /// <summary>A publisher's journal for one topic (P2): its incarnation, its batches, and the certificates it got. Owned by its driver.</summary>
 /// <remarks>
 /// Bounded: once a segment is full, the next one begins with the incarnation, the certificate up to which all is covered, and the batches that are not; when
-/// those are durable, the segments before are dropped. A segment is full at 16 MiB, and not before it is eight times as long as what would have to be written again.
+/// those are durable, the segments before are dropped. A segment is full at 16 MiB or 512 batches, and not before it is eight times as long as what would have to be written again.
 /// </remarks>
 internal sealed class PublisherJournal : IDisposable
 {
@@ -23,6 +23,11 @@ internal sealed class PublisherJournal : IDisposable
     /// <summary>Each run begins a segment, so a publisher that is opened for every message would pile up thousands of small ones.</summary>
     private const int SegmentsMax = 16;
 
+    /// <summary>
+    /// A start verifies the certificate of each batch in the journal, so small batches fill a segment by their number.
+    /// </summary>
+    private const int BatchesMax = 512;
+
     private readonly Journal _journal;
     private readonly long _segmentBytes;
     private List<SharedBody> _appended = [];
@@ -33,12 +38,14 @@ internal sealed class PublisherJournal : IDisposable
     private long? _snapshotSegment;
     private bool _isSnapshotSealed;
     private bool _hasManySegments;
+    private int _batches;
 
     private PublisherJournal(Journal journal, PublisherReplay found, long segmentBytes)
     {
         _journal = journal;
         _segmentBytes = segmentBytes;
         _hasManySegments = journal.Segments.Count > SegmentsMax;
+        _batches = found.BatchCount;
         Found = found;
     }
 
@@ -95,6 +102,7 @@ internal sealed class PublisherJournal : IDisposable
         Append(PublisherReplay.BatchKind, head, batch.Body);
         _appended.Add(((SharedBody)batch.BodyOwner!).Share());
         _lastAppended = batch.Reference.Slot;
+        _batches++;
     }
 
     public void Append(VerifiedCertificate certificate) => Append(PublisherReplay.CertificateKind, certificate.Certificate.Bytes.Span, default);
@@ -116,8 +124,10 @@ internal sealed class PublisherJournal : IDisposable
         (_appended, _sealed) = (_sealed, _appended);
         (_lastSealed, _lastAppended) = (_lastAppended, null);
         _isSnapshotSealed = _snapshotSegment is not null;
-        if (_snapshotSegment is null && (_hasManySegments
-            || _journal.BytesSinceCheckpoint - _segmentAt >= Math.Max(_segmentBytes, LengthPerRewritten * uncovered.Sum(batch => (long)batch.Body.Length))))
+        long bytes = _journal.BytesSinceCheckpoint - _segmentAt;
+        bool isFull = (bytes >= _segmentBytes || _batches >= BatchesMax)
+            && bytes >= LengthPerRewritten * uncovered.Sum(batch => (long)batch.Body.Length);
+        if (_snapshotSegment is null && (_hasManySegments || isFull))
         {
             _hasManySegments = false;
             BeginSegment(incarnation, covered, uncovered);
@@ -182,5 +192,7 @@ internal sealed class PublisherJournal : IDisposable
         {
             Append(batch);
         }
+
+        _batches = 0;
     }
 }

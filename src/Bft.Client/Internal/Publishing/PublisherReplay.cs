@@ -24,6 +24,9 @@ internal sealed class PublisherReplay : IJournalReplay
     /// <summary>The last incarnation is never continued: it was given up, or its end was torn (P7).</summary>
     public bool IsAbandoned { get; private set; }
 
+    /// <summary>The batches that wait to be restored.</summary>
+    public int BatchCount => _unread.Count;
+
     /// <summary>The journal's end was cut when it was opened.</summary>
     public void OnTorn() => IsAbandoned = true;
 
@@ -90,6 +93,16 @@ internal sealed class PublisherReplay : IJournalReplay
         }
 
         return new RestoredStream(covered, uncovered);
+    }
+
+    /// <summary>
+    /// Tells whether the journal has no batch that is uncertified, or that a purge up to a counter has spared.
+    /// </summary>
+    public bool IsSpent(ClusterId cluster, ulong purgedUpTo)
+    {
+        ReadStatements(cluster);
+        return (_batches.Count == 0 && _certificates.Count == 0) || (Incarnation?.Counter <= purgedUpTo
+            && _batches.Keys.All(slot => _certificates.Exists(certificate => certificate.Covers(slot))));
     }
 
     private void OnIncarnation(Incarnation incarnation)

@@ -22,6 +22,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     private const int LeaseLength = Digest.Length + 8;
     private const long DefaultSegmentBytes = 1024 * 1024;
 
+    /// <summary>Each run begins a segment, so a reader that starts often would pile up thousands of small ones.</summary>
+    private const int SegmentsMax = 16;
+
     /// <summary>No stream has this id: its lease says that the cursor was begun, though there was no stream yet.</summary>
     private static StreamId Begun => default;
 
@@ -239,7 +242,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     private void Flush()
     {
         Write();
-        if (_journal.BytesSinceCheckpoint - _compactedAt >= _segmentBytes)
+        if (_journal.BytesSinceCheckpoint - _compactedAt >= _segmentBytes || _journal.Segments.Count > SegmentsMax)
         {
             Compact();
         }

@@ -4,10 +4,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Protocol.Witnessing;
 
-/// <summary>
-/// X3: tells the peers what is purged here, and finds what f + 1 of them have purged. A purge thereby reaches every
-/// witness, even after its admin's key has been removed.
-/// </summary>
+/// <summary>X3: tells the peers what is purged here, and finds what they have purged.</summary>
 internal sealed class PurgeExchange(PurgedTopics purged)
 {
     private const int PerTickMax = 32;
@@ -20,6 +17,11 @@ internal sealed class PurgeExchange(PurgedTopics purged)
     private readonly Queue<PurgeMark> _news = new(); // bound: the purges
     private readonly List<PurgeMark> _believed = []; // bound: the claims of one tick
     private long _tick;
+
+    public bool HasClaims => _claims.Count > 0;
+
+    public ulong HighestIn(Topic topic, IEnumerable<Committee> committees) =>
+        _claims.TryGetValue(topic, out PurgeClaims? claims) ? committees.SelectMany(one => one.Members).Max(claims.Of) : 0;
 
     public void OnPeerConnected(WitnessIndex peer) => _told[peer.Value] = 0;
 
