@@ -35,9 +35,11 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
     internal static PublishRefusedException Of(RefusalReason reason, Topic topic) => new(reason, topic, reason switch
     {
         RefusalReason.NotAllowed =>
-            "the witnesses' policy does not let this key publish. Add it under topics in every witness's cluster.yaml.",
+            "the witnesses' policy does not let this key publish. Add it under topics in every witness's cluster.yaml, "
+            + "or with `bft topic` if the cluster has a directory.",
         RefusalReason.UnknownTopic =>
-            "the witnesses have no policy for this topic. Add one under topics in every witness's cluster.yaml.",
+            "the witnesses have no policy for this topic. Add one under topics in every witness's cluster.yaml, "
+            + "or with `bft topic` if the cluster has a directory.",
         RefusalReason.ProvenFaulty =>
             "the witnesses hold proof that this key signed two batches for one slot. Its journal was lost, or the key was "
             + "copied. Use a new key.",

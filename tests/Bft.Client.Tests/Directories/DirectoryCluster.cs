@@ -121,9 +121,11 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
     protected IEnumerable<T> NoticesOf<T>(BftClient client) =>
         Notices.Where(one => one.Client == client.Identity).Select(one => one.Notice).OfType<T>();
 
-    protected async Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries)
+    protected Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries) =>
+        PublishRawAsync(client, new DirectoryChange(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]));
+
+    private protected async Task PublishRawAsync(BftClient client, DirectoryChange change)
     {
-        DirectoryChange change = new(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]);
         await using Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, null, Token);
         await publisher.PublishAsync(
             new Message(change.Sign(client.Cluster.Committee.Cluster, client.Committees.Current.Session.Signer)), Token);

@@ -172,6 +172,8 @@ public sealed class DirectoryTests : DirectoryCluster
         await UntilAsync(async () => (await Acme.GetTopicsAsync(cancellationToken: Token)).Topics is { Count: 3 } all
             && all.Sum(one => one.Bytes) <= 100_000);
         Assert.Equal(["kept"], await ReadAsync(Acme, "acme/small"));
-        Assert.Equal(["older mail"], await ReadAsync(Acme, "inbox/admin@acme"));
+
+        // The listing follows most witnesses, and the reading may come from the one that deletes last.
+        await UntilAsync(async () => await ReadAsync(Acme, "inbox/admin@acme") is ["older mail"]);
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Bft.Client.Tests.Support;
 using Bft.Crypto;
 using Bft.Node.Tests.Support;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Xunit.Abstractions;
 
@@ -99,7 +100,7 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
         Assert.False((await RunAsync(client, 0)).Sequence.IsFirst);
     }
 
-    /// <summary>One run in a thousand leaves no release, as if it were killed after its message was certified.</summary>
+    /// <summary>One run in a thousand ends as if it were killed, without a release and with a second message on its way.</summary>
     [Fact]
     public async Task P9_many_short_runs_of_one_key_need_few_streams_and_lose_nothing()
     {
@@ -109,17 +110,27 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
 
         await Parallel.ForAsync(0, runs, new ParallelOptions { MaxDegreeOfParallelism = atOnce }, async (run, _) =>
         {
-            await using BftClient? dying = run % 1000 == 100 ? ConnectWithoutReleases() : null;
-            streams[(await RunAsync(dying ?? client, run)).Stream] = true;
+            streams[(await (run % 1000 == 100 ? RunAndDieAsync(run) : RunAsync(client, run))).Stream] = true;
         });
 
-        output.WriteLine($"{runs} runs, {streams.Count} streams");
-        Assert.InRange(streams.Count, 1, TestRun.Size(64, 499));
-        Assert.Equal(Enumerable.Range(0, runs), (await ReadAllAsync(client)).Order());
+        int stored = (await client.GetHeadAsync(_topic, Clients.Deadline)).Positions.Keys.Union(streams.Keys).Count();
+        output.WriteLine($"{runs} runs, {stored} streams");
+        Assert.InRange(stored, 1, TestRun.Size(64, 499));
+        List<int> read = await ReadAllAsync(client);
+        Assert.Distinct(read);
+        Assert.Equal(Enumerable.Range(0, runs), read.Where(number => number >= 0).Order());
     }
 
-    private BftClient ConnectWithoutReleases() => BftClient.Connect(
-        new BftClientOptions { Cluster = shared.Cluster.File, Identity = new RefusingReleases(shared.Cluster.Publisher) });
+    private async Task<MessagePosition> RunAndDieAsync(int number)
+    {
+        await using BftClient client = BftClient.Connect(
+            new BftClientOptions { Cluster = shared.Cluster.File, Identity = new RefusingReleases(shared.Cluster.Publisher) });
+        await using Publisher publisher =
+            await client.OpenPublisherAsync(_topic, new() { DisposeTimeout = TimeSpan.FromMilliseconds(number / 1000) });
+        PublishedMessage published = await publisher.PublishAsync(BitConverter.GetBytes(number), Clients.Deadline);
+        await publisher.SendAsync(new Message(BitConverter.GetBytes(-number)), Clients.Deadline);
+        return published.MessagePosition;
+    }
 
     private async Task<MessagePosition> RunAsync(BftClient client, int number, PublisherOptions? options = null)
     {

@@ -177,6 +177,22 @@ public sealed class DirectoryPurgeTests : DirectoryTest
             [job], await new MessageFetcher(new TopicStreams(ann.Client, head.Topic)).FetchAsync([job], _ => { }, Limit));
     }
 
+    [Fact]
+    public async Task A_bus_keeps_no_publisher_and_no_journal_for_a_removed_mailbox_or_topic()
+    {
+        MessageBus ann = Start("ann");
+        await ann.SendAsync("ben", Text("hello"), null, Limit);
+        await PublishAsync(ann, "job");
+        string journals = Path.Combine(ann.Client.DataDirectory!, "journal");
+        Assert.Equal(2, Directory.GetDirectories(journals).Length);
+
+        await ChangeAsync(edit => edit.RemoveClient("ben"));
+        await ChangeAsync(edit => edit.RemoveTopic("acme/open/*"));
+        await ann.Client.Directory.RefreshAsync(Limit);
+
+        await UntilAsync(() => Directory.GetDirectories(journals).Length == 0);
+    }
+
     private static ProgressRecord RecordOf(ReadOnlyMemory<byte> payload)
     {
         RecordPart part = RecordCodec.TryParsePart(payload)!.Value;

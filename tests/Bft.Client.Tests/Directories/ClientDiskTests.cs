@@ -1,0 +1,105 @@
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Client.Tests;
+
+public sealed class ClientDiskTests : DirectoryCluster
+{
+    [Fact]
+    public async Task Only_the_journal_of_a_topic_that_was_removed_with_its_messages_is_deleted()
+    {
+        BftClient writer = Cluster.Connect("listed");
+        string[] topics = ["acme/gone/1", "acme/spared", "acme/purged"];
+        await ChangeAsync(edit => Array.ForEach(["acme/gone/*", .. topics[1..]], name => edit.SetTopic(new(name, ["*"], ["*"]))));
+        await Task.WhenAll(topics.Select(topic => PublishAsync(writer, topic, "old")));
+
+        await ChangeAsync(edit => Array.ForEach(topics[1..], edit.PurgeTopic));
+        await ChangeAsync(edit => edit.RemoveTopic("acme/spared", keepMessages: true));
+        await RemoveAsync(writer, "acme/gone/*");
+
+        Assert.Equal([false, true, true], topics.Select(topic => Directory.Exists(JournalOf(writer, topic))));
+    }
+
+    [Fact]
+    public async Task A_journal_stays_while_it_is_open_and_after_it_has_a_new_stream()
+    {
+        BftClient writer = Cluster.Connect("listed");
+        await OpenAsync("acme/*");
+        await using Publisher publisher = await writer.OpenPublisherAsync(new Topic("acme/a"), null, Token);
+        await publisher.PublishAsync("old", Token);
+
+        await RemoveAsync(writer, "acme/*");
+        Assert.True(Directory.Exists(JournalOf(writer, "acme/a")));
+        await publisher.DisposeAsync();
+        await writer.RemovedJournals.Swept;
+        Assert.False(Directory.Exists(JournalOf(writer, "acme/a")));
+
+        await PublishAsync(writer, "acme/a", "one");
+        await PublishAsync(writer, "acme/a", "two");
+        Assert.Equal(["one", "two"], await ReadAsync(writer, "acme/a"));
+        Assert.Single((await writer.GetHeadAsync(new Topic("acme/a"), Token)).Positions);
+    }
+
+    [Fact]
+    public async Task A_journal_with_an_uncertified_message_stays()
+    {
+        BftClient writer = Cluster.Connect("listed");
+        await OpenAsync("acme/a");
+        await using (Publisher publisher =
+            await writer.OpenPublisherAsync(new Topic("acme/a"), new() { DisposeTimeout = TimeSpan.FromSeconds(2) }, Token))
+        {
+            await publisher.PublishAsync("old", Token);
+            await Task.WhenAll(Enumerable.Range(0, 4).Select(Cluster.StopWitnessAsync));
+            await publisher.SendAsync(new Message("waiting"u8.ToArray()), Token);
+        }
+
+        await RestartAsync();
+        await RemoveAsync(writer, "acme/a");
+        await PublishAsync(writer, "acme/a", "new");
+
+        Assert.Equal(["waiting", "new"], await ReadAsync(writer, "acme/a"));
+    }
+
+    [Fact]
+    public async Task A_publisher_gets_its_journal_although_deletions_run_at_the_same_time()
+    {
+        string folder = JournalOf(Connect(), "acme/a");
+        for (int round = 0; round < 100; round++)
+        {
+            Task deleting = Task.Run(() => PublisherFolder.DeleteIfSpent(folder, default, 1), Token);
+            Thread.SpinWait(round * 500);
+            using PublisherFolder? opened = PublisherFolder.TryOpen(folder, Assert.Fail);
+            await deleting;
+
+            Assert.NotNull(opened);
+            Assert.Null(PublisherFolder.TryOpen(folder, Assert.Fail));
+        }
+    }
+
+    [Fact]
+    public async Task Small_batches_and_frequent_starts_do_not_pile_up()
+    {
+        BftClient writer = Cluster.Connect("listed");
+        await PublishAsync(writer, "acme/a", [.. Enumerable.Repeat("x", 600)]);
+        for (int run = 0; run < 24; run++)
+        {
+            await ReadAsync(writer, "acme/b", new() { CursorName = "c", UntilEnd = true });
+            await PublishAsync(writer, "acme/b", "x");
+        }
+
+        using PublisherFolder folder = PublisherFolder.TryOpen(JournalOf(writer, "acme/a"), Assert.Fail)!;
+        Assert.InRange(folder.Journal.Found.BatchCount, 1, 100);
+        string cursors = Path.Combine(writer.DataDirectory!, "cursors");
+        Assert.InRange(Directory.GetFiles(cursors, "*.journal", SearchOption.AllDirectories).Length, 1, 17);
+    }
+
+    private static string JournalOf(BftClient client, string topic) =>
+        DataFolders.JournalOf(client.DataDirectory!, client.Cluster.Committee.Cluster, client.Identity, new Topic(topic));
+
+    private async Task RemoveAsync(BftClient client, string pattern)
+    {
+        await ChangeAsync(edit => edit.RemoveTopic(pattern));
+        await client.Directory.RefreshAsync(Token);
+        await client.RemovedJournals.Swept;
+    }
+}
