@@ -275,6 +275,7 @@ public sealed partial class BftClient : IBftClient
         PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify, reuse)
         {
             OwnBatches = _ownBatches,
+            MayBePurged = this.HasDirectory,
             OnCertified = _committees.CountBatch,
         };
         memory.OnTurn = loop.Wake;

@@ -10,11 +10,14 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
 {
     private const int LiePpm = 100_000;
 
+    private int _undercutsLeft = 200;
+
     /// <summary>It applies no change and no purge, so it goes on acking and serving purged streams.</summary>
     public bool KeepsAll { get; } = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id).Below(2) == 0;
 
     public void OnTick(IEnumerable<Connection> open)
     {
+        Undercut(open);
         Choices choices = cluster.Simulation.Choices;
         if (!choices.Fault(ChoiceStream.Directory, witness.Id, LiePpm, out Lot lot) || open.ToArray() is not [_, ..] calls)
         {
@@ -45,6 +48,25 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
         ulong[] counters = [.. question.Topics.Select(_ => FalseCounter(ref lot))];
         DirectoryAnswer answer = new(true, counters, new Ownership(cluster.Directory!.Organisations));
         return new(default, (answer with { Consent = default(Signature) }).Encode());
+    }
+
+    /// <summary>
+    /// X3: while the peers differ about a purge, names counters that are only just news to those that lack it.
+    /// </summary>
+    private void Undercut(IEnumerable<Connection> open)
+    {
+        foreach (Topic topic in cluster.Topics.Where(topic => KeepsAll && _undercutsLeft > 0 && cluster.Purges.CounterOf(topic) > 0))
+        {
+            foreach (Connection call in open.Where(call => call.Kind == ChannelKind.Exchange && call.Client == witness).ToArray())
+            {
+                ulong made = cluster.Purges.InForce.GetValueOrDefault((call.Server.Id, topic));
+                if (made < cluster.Purges.CounterOf(topic) && !call.Server.IsByzantine)
+                {
+                    _undercutsLeft--;
+                    cluster.Network.Send(call, witness, new PurgeFrame(topic, made + 1));
+                }
+            }
+        }
     }
 
     private ulong FalseCounter(ref Lot lot) => lot.Of([1UL, (ulong)witness.ClockMs, Sequence.MaxValue]);

@@ -77,6 +77,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
         {
+            MayBePurged = () => Cluster.Directory is not null,
             Decided = OnDecided,
             Reuse = StreamReuse.Allowed,
         };

@@ -178,6 +178,7 @@ public sealed class ClientDirectory
         // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
         await PurgeAsync(isFirst: false).ConfigureAwait(false);
         await StepAsync(removing).ConfigureAwait(false);
+        await StepAsync(edit.AdoptedPurges).ConfigureAwait(false);
         RequireWon(null);
         return new DirectoryResult(
             [.. edit.Changes], purged, pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false));
@@ -212,7 +213,15 @@ public sealed class ClientDirectory
                 edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
             purged.AddRange(found);
             IEnumerable<Topic> topics = found.Select(one => one.Topic).Union(isFirst ? [] : edit.NamedPurges);
-            await StepAsync(await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+            long begun = Stopwatch.GetTimestamp();
+            DirectoryRecord[] first = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
+            await StepAsync(first).ConfigureAwait(false);
+
+            // X1: a counter that has outrun the clock shows a fast publisher's stream, which a lagging witness had missed.
+            DirectoryRecord[] second = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
+            ulong passedMs = (ulong)(Stopwatch.GetElapsedTime(begun) + Grace).TotalMilliseconds;
+            await StepAsync([.. second.Where((purge, place) => purge.Version > first[place].Version + passedMs)])
+                .ConfigureAwait(false);
         }
     }
 

@@ -51,6 +51,9 @@ public sealed partial class DirectoryEdit
     /// <summary>These are purged even if no listing shows them, because their first batch may be on its way.</summary>
     internal List<Topic> NamedPurges { get; } = [];
 
+    /// <summary>These delete nothing more. They tell clients that were away which of their state is of no use.</summary>
+    internal DirectoryRecord[] AdoptedPurges { get; private set; } = [];
+
     private IEnumerable<DirectoryEntry> Entries =>
         _before.Records.Where(pair => !_changes.ContainsKey(pair.Key)).Select(pair => pair.Value.Record.Entry)
             .Concat(_changes.Values);
@@ -183,6 +186,8 @@ public sealed partial class DirectoryEdit
     /// </summary>
     public void Adopt()
     {
+        AdoptedPurges = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is TopicPurge)
+            .Select(one => one.Record)];
         foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(
             pair => pair.Value.Admin != Admin && pair.Key.Kind != EntryKind.Purge))
         {

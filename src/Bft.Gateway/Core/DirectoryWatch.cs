@@ -15,6 +15,9 @@ internal sealed class DirectoryWatch(Hub hub)
 
     public bool IsUsed => hub.Client.Cluster.Directory.IsUsed;
 
+    /// <summary>Whether f + 1 witnesses refuse the gateway's key. A removed key cannot read its own removal.</summary>
+    public bool IsRefused { get; private set; }
+
     /// <summary>
     /// Reads the directory at the start. A key without a name waits, because its state may be a former key's.
     /// </summary>
@@ -49,7 +52,8 @@ internal sealed class DirectoryWatch(Hub hub)
     /// Tells whether a topic is purged and out of use. It may have fallen under a wider entry. Hold the lock.
     /// </summary>
     public bool IsRemoved(Topic topic) =>
-        hub.Client.Cluster.Directory.IsDeleted(topic) && (!hub.Topics.MayRead(topic) || hub.Topics.Find(topic) is null);
+        hub.Client.Cluster.Directory.IsDeleted(topic) && !IsRefused
+        && (!hub.Topics.MayRead(topic) || hub.Topics.Find(topic) is null);
 
     /// <summary>
     /// The gateway has to ask, because witnesses announce changes only on open calls, and it may have none.
@@ -59,7 +63,11 @@ internal sealed class DirectoryWatch(Hub hub)
         while (!hub.Stopping.IsCancellationRequested)
         {
             await Task.Delay(Interval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await (IsUsed ? TryRefreshAsync(hub.Client, hub.Stopping) : Task.CompletedTask);
+            if (IsUsed && await TryRefreshAsync(hub.Client, hub.Stopping) is { } isAdmitted && isAdmitted == IsRefused)
+            {
+                hub.State.Locked(() => (IsRefused, _applied) = (!isAdmitted, null));
+            }
+
             Apply();
         }
     }
@@ -122,6 +130,12 @@ internal sealed class DirectoryWatch(Hub hub)
     }
 
     /// <summary>A failure is not logged here, because the readiness and the feeds show the same trouble.</summary>
-    private static async Task TryRefreshAsync(BftClient client, CancellationToken cancellationToken) =>
-        await ((Task)client.Directory.RefreshAsync(cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    /// <returns>Whether the witnesses admit the key, or null if too few answered.</returns>
+    private static async Task<bool?> TryRefreshAsync(BftClient client, CancellationToken cancellationToken)
+    {
+        Task reading = client.Directory.RefreshAsync(cancellationToken);
+        await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return reading.IsCompletedSuccessfully ? true
+            : reading.Exception?.InnerException is TooFewAnswersException { IsRefusal: true } ? false : null;
+    }
 }

@@ -58,7 +58,8 @@ internal sealed class TopicSet : IDisposable
     public HashSet<Topic> Unloaded { get; } = [];
 
     public bool MayRead(Topic topic) =>
-        _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
+        _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && !_hub.Directory.IsRefused
+        && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
 
     /// <summary>
     /// With a directory, rights come and go, so a topic's state is loaded even while the key may not read it.

@@ -19,7 +19,7 @@ internal sealed class PurgeOrders(BatchStore store, ISignatureScheme scheme)
 
     private readonly Dictionary<StreamId, DirectoryStream> _streams = []; // bound: the streams of the directory's topic
     private readonly Queue<DirectoryStream> _unread = new(); // the same
-    private readonly Dictionary<Topic, ulong> _ordered = []; // bound: the records that D7 allows
+    private readonly HashSet<PurgeMark> _ordered = []; // bound: the records that D7 allows
     private int _waited;
 
     /// <summary>Reads on, and returns the purges that are both ordered and made by a peer.</summary>
@@ -43,8 +43,11 @@ internal sealed class PurgeOrders(BatchStore store, ISignatureScheme scheme)
         }
 
         _streams.Values.Where(stream => stream.HasNews).ToList().ForEach(_unread.Enqueue);
-        return [.. _ordered.Select(order => new PurgeMark(order.Key, Math.Min(order.Value, role.PurgeClaimedIn(order.Key))))
-            .Where(purge => purge.Counter > store.PurgedUpTo(purge.Topic))];
+        _ordered.RemoveWhere(order => order.Counter <= store.PurgedUpTo(order.Topic));
+
+        // The next order is made whole, so a liar cannot cause a record for each millisecond on the way to it.
+        return [.. _ordered.Where(order => role.PurgeClaimedIn(order.Topic) > store.PurgedUpTo(order.Topic))
+            .OrderBy(order => order.Counter).DistinctBy(order => order.Topic)];
     }
 
     private void Read(Committee chain)
@@ -65,7 +68,7 @@ internal sealed class PurgeOrders(BatchStore store, ISignatureScheme scheme)
             if (news.Length > 0 && change!.HasConsent(chain, signer, scheme)
                 && DirectoryChange.IsSigned(message.Span, signer, scheme))
             {
-                Array.ForEach(news, one => _ordered[one.Topic] = Math.Max(one.Counter, _ordered.GetValueOrDefault(one.Topic)));
+                _ordered.UnionWith(news);
             }
         }
     }

@@ -13,6 +13,8 @@ internal sealed class PurgeClaims
 
     public void Set(WitnessIndex witness, ulong counter) => _counters[witness] = counter;
 
+    public void Remove(WitnessIndex witness) => _counters.Remove(witness);
+
     /// <summary>Returns the highest counter that f + 1 members of a committee have reached, or 0.</summary>
     public ulong BelievedBy(Committee committee) =>
 #if PLANTED

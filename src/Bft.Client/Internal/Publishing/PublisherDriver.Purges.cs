@@ -7,7 +7,16 @@ namespace Bft.Client;
 // What a purge of its topic means to a publisher. Rule X5.
 internal sealed partial class PublisherDriver
 {
+    private const int IdleTicks = 25;
+
     private PurgeClaims _purges = new();
+    private long? _certifiedAt;
+
+    /// <summary>Tells whether the cluster has a directory.</summary>
+    public Func<bool>? MayBePurged { get; set; }
+
+    /// <summary>After a crash and a purge, a batch without its certificate would be published again.</summary>
+    private bool MustSaveCertificates => _ticks - _certifiedAt >= IdleTicks && MayBePurged?.Invoke() == true;
 
     private void OnPurge(WitnessIndex witness, ulong counter)
     {

@@ -257,7 +257,8 @@ internal sealed partial class PublisherDriver
     }
 
     /// <summary>What has to be flushed next; null when nothing has, or a commit is under way.</summary>
-    public JournalCommit? Seal() => _role is null ? null : _journal?.Seal(_role.Header.Incarnation, _covered, _inFlight.Select(entry => entry.Batch));
+    public JournalCommit? Seal() => _role is null ? null
+        : _journal?.Seal(_role.Header.Incarnation, _covered, _inFlight.Select(entry => entry.Batch), MustSaveCertificates);
 
     /// <summary>The commit was performed: what it holds may leave.</summary>
     public void OnCommitted(JournalCommit commit)
@@ -437,6 +438,7 @@ internal sealed partial class PublisherDriver
             foreach (VerifiedCertificate certificate in _effects.Certificates)
             {
                 _journal?.Append(certificate);
+                _certifiedAt = _ticks;
             }
 
             foreach (BatchSend send in _effects.Sends)

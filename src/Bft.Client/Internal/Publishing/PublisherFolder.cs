@@ -69,7 +69,7 @@ internal sealed class PublisherFolder : IDisposable
         JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
         using (PublisherJournal journal = PublisherJournal.Open(FileDisk.At(Path.Combine(folder, "run")), newId))
         {
-            if (!journal.Found.IsSpent(cluster, purgedUpTo))
+            if (!journal.Found.IsSpent(cluster, purgedUpTo) || Directory.GetDirectories(folder, "damaged-*").Length > 0)
             {
                 File.WriteAllBytes(kept, []);
                 return;

@@ -38,6 +38,7 @@ internal sealed class PublisherJournal : IDisposable
     private long? _snapshotSegment;
     private bool _isSnapshotSealed;
     private bool _hasManySegments;
+    private bool _hasNewCertificate;
     private int _batches;
 
     private PublisherJournal(Journal journal, PublisherReplay found, long segmentBytes)
@@ -105,7 +106,11 @@ internal sealed class PublisherJournal : IDisposable
         _batches++;
     }
 
-    public void Append(VerifiedCertificate certificate) => Append(PublisherReplay.CertificateKind, certificate.Certificate.Bytes.Span, default);
+    public void Append(VerifiedCertificate certificate)
+    {
+        Append(PublisherReplay.CertificateKind, certificate.Certificate.Bytes.Span, default);
+        _hasNewCertificate = true;
+    }
 
     /// <summary>What is appended now belongs to no incarnation that is ever continued.</summary>
     public void Abandon() => Append(PublisherReplay.AbandonedKind, default, default);
@@ -114,9 +119,12 @@ internal sealed class PublisherJournal : IDisposable
     /// <param name="incarnation">Of the stream.</param>
     /// <param name="covered">Its batch and all before it are covered; null when none is.</param>
     /// <param name="uncovered">The batches after it that were appended.</param>
-    public JournalCommit? Seal(Incarnation incarnation, VerifiedCertificate? covered, IEnumerable<VerifiedBatch> uncovered)
+    /// <param name="isIdle">Whether no batch is expected that would take the last certificates along.</param>
+    public JournalCommit? Seal(
+        Incarnation incarnation, VerifiedCertificate? covered, IEnumerable<VerifiedBatch> uncovered, bool isIdle = false)
     {
-        if ((_lastAppended is null && _snapshotSegment is null) || _journal.Seal() is not { } commit)
+        bool isDue = _lastAppended is not null || _snapshotSegment is not null || (isIdle && _hasNewCertificate);
+        if (!isDue || _journal.Seal() is not { } commit)
         {
             return null;
         }
@@ -124,6 +132,7 @@ internal sealed class PublisherJournal : IDisposable
         (_appended, _sealed) = (_sealed, _appended);
         (_lastSealed, _lastAppended) = (_lastAppended, null);
         _isSnapshotSealed = _snapshotSegment is not null;
+        _hasNewCertificate = false;
         long bytes = _journal.BytesSinceCheckpoint - _segmentAt;
         bool isFull = (bytes >= _segmentBytes || _batches >= BatchesMax)
             && bytes >= LengthPerRewritten * uncovered.Sum(batch => (long)batch.Body.Length);

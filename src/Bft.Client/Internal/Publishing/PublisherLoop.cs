@@ -85,6 +85,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <summary>Finds out why nothing is certified. Set before the loop runs.</summary>
     public StallCheck? StallCheck { get; set; }
 
+    /// <inheritdoc cref="PublisherDriver.MayBePurged"/>
+    public Func<bool>? MayBePurged { get => _driver.MayBePurged; init => _driver.MayBePurged = value; }
+
     /// <summary>Learns of each certificate before the application does.</summary>
     public OwnBatches? OwnBatches { get; init; }
 

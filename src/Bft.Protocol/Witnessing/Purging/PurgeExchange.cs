@@ -15,7 +15,7 @@ internal sealed class PurgeExchange(PurgedTopics purged)
     private readonly int[] _claimCounts = new int[CommitteeSize.Max];
     private readonly int?[] _told = new int?[CommitteeSize.Max]; // null once a peer has been told all
     private readonly Queue<PurgeMark> _news = new(); // bound: the purges
-    private readonly List<PurgeMark> _believed = []; // bound: the claims of one tick
+    private readonly OrderedDictionary<Topic, ulong> _believed = []; // bound: the topics of the claims
     private long _tick;
 
     public bool HasClaims => _claims.Count > 0;
@@ -28,7 +28,7 @@ internal sealed class PurgeExchange(PurgedTopics purged)
     public void OnPurged(PurgeMark mark)
     {
         _news.Enqueue(mark);
-        Drop(mark.Topic);
+        Drop(mark);
     }
 
     /// <summary>A member that was faulty under its old key must not add to the faults of the new committee.</summary>
@@ -54,8 +54,7 @@ internal sealed class PurgeExchange(PurgedTopics purged)
         (_claims[mark.Topic] = claims).Set(peer, mark.Counter);
         if (committees.Max(claims.BelievedBy) is var believed && believed > purged.CounterOf(mark.Topic))
         {
-            _believed.Add(mark with { Counter = believed });
-            Drop(mark.Topic);
+            _believed[mark.Topic] = Math.Max(believed, _believed.GetValueOrDefault(mark.Topic));
         }
     }
 
@@ -82,16 +81,28 @@ internal sealed class PurgeExchange(PurgedTopics purged)
             effects.PeerPurges.Add((null, purged[(int)(_tick / RepeatTicks % purged.Count)]));
         }
 
-        PurgeMark[] believed = [.. _believed];
+        PurgeMark[] believed = [.. _believed.Select(one => new PurgeMark(one.Key, one.Value))];
         _believed.Clear();
         return believed;
     }
 
-    private void Drop(Topic topic)
+    /// <summary>Higher claims stay. Otherwise a liar could erase each of them by naming a low counter.</summary>
+    private void Drop(PurgeMark made)
     {
-        foreach (WitnessIndex peer in _claims.Remove(topic, out PurgeClaims? claims) ? claims.Witnesses : [])
+        if (!_claims.TryGetValue(made.Topic, out PurgeClaims? claims))
         {
+            return;
+        }
+
+        foreach (WitnessIndex peer in claims.Witnesses.Where(peer => claims.Of(peer) <= made.Counter).ToArray())
+        {
+            claims.Remove(peer);
             _claimCounts[peer.Value]--;
+        }
+
+        if (!claims.Witnesses.Any())
+        {
+            _claims.Remove(made.Topic);
         }
     }
 }
