@@ -267,6 +267,11 @@ public sealed partial class BftClient : IBftClient
         PublisherFolder? kept = journal is not null
             ? PublisherFolder.TryOpen(journal, damage => Notify(new JournalTrouble(topic, damage)))
             : null;
+        if (options.DropsPurgedBatches && this.LastPurgeOf(topic) is { } purge)
+        {
+            kept?.Journal.Found.DropUpTo(purge.Counter);
+        }
+
         MemoryShare memory = JoinMemory();
         (ClusterLimits limits, options) = WithinRates(options);
         BatchFiller filler = new(limits, options, memory);

@@ -36,10 +36,10 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
     {
         RefusalReason.NotAllowed =>
             "the witnesses' policy does not let this key publish. Add it under topics in every witness's cluster.yaml, "
-            + "or with `bft topic` if the cluster has a directory.",
+            + "or with `bft topic` or `bft group` if the cluster has a directory.",
         RefusalReason.UnknownTopic =>
             "the witnesses have no policy for this topic. Add one under topics in every witness's cluster.yaml, "
-            + "or with `bft topic` if the cluster has a directory.",
+            + "or with `bft topic` or `bft group` if the cluster has a directory.",
         RefusalReason.ProvenFaulty =>
             "the witnesses hold proof that this key signed two batches for one slot. Its journal was lost, or the key was "
             + "copied. Use a new key.",

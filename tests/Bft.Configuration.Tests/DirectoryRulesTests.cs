@@ -231,6 +231,28 @@ public sealed class DirectoryRulesTests
         Assert.Equal("globex/a", Assert.Single(edit.ToSteps().Removing).Entry.Name);
     }
 
+    [Fact]
+    public void A_new_client_inherits_no_right_from_an_interrupted_removal_of_its_name()
+    {
+        Change(edit => edit.AddClient(Client("alice@acme", 8)));
+        Change(edit => edit.SetTopic(new("acme/a", [], ["alice", "listed"])));
+        DirectoryEdit interrupted = new(Cluster, Acme, Ed25519.Instance);
+        interrupted.RemoveClient("alice");
+        _records.AddRange(interrupted.ToSteps().Closing.Select(record => (Acme, record)));
+
+        Change(edit => edit.AddClient(Client("alice@acme", 9)));
+
+        Assert.Equal([Listed], Cluster.PolicyFor(new("acme/a"))!.Readers);
+    }
+
+    [Fact]
+    public void Adopting_repeats_the_purges_of_another_admin_with_their_counters()
+    {
+        Raw(Second, 1234, new TopicPurge("acme/a"));
+
+        Assert.Equal([new DirectoryRecord(new TopicPurge("acme/a"), 1234)], Change(edit => edit.Adopt()).AdoptedPurges);
+    }
+
     private static DirectoryClient Client(string name, int key) => DirectoryClient.Sign(name, Keys[key], null);
 
     private static RetiredKey Retired(DirectoryClient client) => new(client.Name, client.Key, client.Proof);

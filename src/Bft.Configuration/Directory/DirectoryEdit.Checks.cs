@@ -154,8 +154,10 @@ public sealed partial class DirectoryEdit
             && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
             ? null
             : $"cluster.yaml already lists a client named {DirectoryNames.ShortOf(client.Name)}. Choose another name.");
-        if (Before(client.Id) is Removal)
+        if (old is null && Before(client.Id) is Removal)
         {
+            // An interrupted removal may have left rights and mail, which a new client of that name must not inherit.
+            Unlist(client.Name);
             _purges.AddRange(
                 BuiltInTopics.OfClient(client.Name).Select(name => new PurgeRequest(name, IsLeftMail) { IsFirst = true }));
         }
@@ -163,6 +165,14 @@ public sealed partial class DirectoryEdit
         Retire(old?.Key == client.Key ? null : old);
         Put(client);
         _newKeys[client.Key] = client.Name;
+    }
+
+    private void Unlist(string client)
+    {
+        foreach (DirectoryEntry entry in Entries.Where(entry => ListsOf(entry).Contains(client, StringComparer.Ordinal)).ToArray())
+        {
+            Put(WithLists(entry, names => [.. names.Where(other => other != client)]));
+        }
     }
 
     private bool IsLeftMail(Topic topic) =>

@@ -94,11 +94,7 @@ public sealed partial class DirectoryEdit
         DirectoryEntry known = Find(new(EntryKind.Client, Full(name))) ?? throw NoClient(name);
         Retire(known as DirectoryClient);
         RemoveWithTopics(known, BuiltInTopics.OfClient(known.Name));
-        foreach (DirectoryEntry entry in Entries.Where(
-            entry => ListsOf(entry).Contains(known.Name, StringComparer.Ordinal)).ToArray())
-        {
-            Put(WithLists(entry, names => [.. names.Where(other => other != known.Name)]));
-        }
+        Unlist(known.Name);
     }
 
     /// <summary>Adds or replaces the entry for a topic or prefix.</summary>

@@ -11,6 +11,8 @@ namespace Bft.Messaging;
 /// </remarks>
 internal static class DirectoryWaits
 {
+    private const int LearningTries = 4, DeletionTries = 20;
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan HeadInterval = TimeSpan.FromSeconds(1);
 
@@ -47,6 +49,29 @@ internal static class DirectoryWaits
     {
         await client.LearnAsync(cancellationToken).ConfigureAwait(false);
         return client.Cluster.GroupNamed(group, client.Identity);
+    }
+
+    /// <summary>
+    /// Returns a topic's last purge. A removal takes all rights away before it purges, so this waits for one that has
+    /// begun.
+    /// </summary>
+    public static async Task<TopicPurged?> AwaitDeletionAsync(this BftClient client, Topic topic, CancellationToken cancellationToken)
+    {
+        for (int tries = 0; tries < DeletionTries; tries++)
+        {
+            await ((Task)client.Directory.RefreshAsync(cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // The refusal of f + 1 witnesses may come before the change can be read.
+            bool isUnexplained = tries < LearningTries && client.Cluster.MayRead(topic, client.Identity);
+            if (!isUnexplained && client.Cluster.PolicyFor(topic) is not { Publishers.Count: 0, Readers.Count: 0 })
+            {
+                break;
+            }
+
+            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+        }
+
+        return client.LastPurgeOf(topic);
     }
 
     /// <summary>Waits until a reader has reached a head, and meanwhile names the streams that a purge took from it.</summary>

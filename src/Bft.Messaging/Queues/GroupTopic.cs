@@ -50,8 +50,9 @@ internal sealed class GroupTopic : IProgressStore
     public async Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken)
     {
         // The publisher is this consumer's own, because a new process on its stream shows that the old one is dead.
-        _publisher ??= await _client.OpenPublisherAsync(
-            _topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken).ConfigureAwait(false);
+        // A record from before a purge would make a group that starts over skip jobs.
+        PublisherOptions options = new() { DisposeTimeout = TimeSpan.Zero, DropsPurgedBatches = true };
+        _publisher ??= await _client.OpenPublisherAsync(_topic, options, cancellationToken).ConfigureAwait(false);
         List<Task> certified = [];
         foreach (byte[] part in record.Parts)
         {

@@ -39,7 +39,7 @@ public sealed class LastValueTable : IAsyncDisposable
     /// <summary>Whether no key can be missing.</summary>
     /// <remarks>
     /// After retention has deleted messages, it is false until each publisher has published all its keys again. It is also
-    /// false once a publisher's entries exceed 64 MiB.
+    /// false once a publisher's entries exceed 64 MiB, or the topic can no longer be read.
     /// </remarks>
     public bool IsComplete
     {
@@ -47,7 +47,7 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             lock (_gate)
             {
-                return !_isFull
+                return !_isFull && Failure is null
                     && (_gaps.Count == 0 || (_writers.Count > 0 && _writers.Values.All(writer => writer.HasWholeRound)));
             }
         }
@@ -151,7 +151,8 @@ public sealed class LastValueTable : IAsyncDisposable
                 yield return message;
             }
 
-            if (await Task.WhenAny(changed, _following).WaitAsync(cancellationToken).ConfigureAwait(false) != changed)
+            await Task.WhenAny(changed, _following).WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (!changed.IsCompleted)
             {
                 await (_ending.IsCancellationRequested ? Task.CompletedTask : _following).ConfigureAwait(false);
                 yield break;
@@ -226,7 +227,7 @@ public sealed class LastValueTable : IAsyncDisposable
             NameOf = key => observer is null && bus.Client.HasDirectory() ? bus.Client.Cluster.NameOf(key) : null,
         };
         HeadWatch head = new(await bus.Client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false));
-        table._following = Task.Run(() => table.FollowAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
+        table._following = Task.Run(() => table.RunAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
         try
         {
             Task reached = Task.WhenAny(head.Reached, table._following).Unwrap();
@@ -244,6 +245,23 @@ public sealed class LastValueTable : IAsyncDisposable
         ? [.. Enumerable.Range(1, (int)(_version - version))
             .Select(step => _byVersion.GetValueOrDefault(version + step)?.Value.Message).OfType<ReceivedMessage>()]
         : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Value.Message)];
+
+    private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, HeadWatch head)
+    {
+        try
+        {
+            await FollowAsync(bus, topic, filter, head).ConfigureAwait(false);
+        }
+        catch (SubscriptionRefusedException) when (bus.Client.HasDirectory())
+        {
+            if (await bus.Client.AwaitDeletionAsync(topic, _ending.Token).ConfigureAwait(false) is { } purge)
+            {
+                OnPurged(purge);
+            }
+
+            throw;
+        }
+    }
 
     /// <summary>The filter is applied here, because the marks of rounds have no subject and the head needs every batch.</summary>
     private async Task FollowAsync(MessageBus bus, Topic topic, SubjectFilter? filter, HeadWatch head)

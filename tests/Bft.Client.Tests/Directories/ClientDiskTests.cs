@@ -1,5 +1,6 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Storage;
 
 namespace Bft.Client.Tests;
 
@@ -40,8 +41,10 @@ public sealed class ClientDiskTests : DirectoryCluster
         Assert.Single((await writer.GetHeadAsync(new Topic("acme/a"), Token)).Positions);
     }
 
-    [Fact]
-    public async Task A_journal_with_an_uncertified_message_stays()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_uncertified_message_outlasts_a_removal_unless_its_publisher_drops_it(bool drops)
     {
         BftClient writer = Cluster.Connect("listed");
         await OpenAsync("acme/a");
@@ -55,9 +58,10 @@ public sealed class ClientDiskTests : DirectoryCluster
 
         await RestartAsync();
         await RemoveAsync(writer, "acme/a");
-        await PublishAsync(writer, "acme/a", "new");
+        await using Publisher again = await writer.OpenPublisherAsync(new Topic("acme/a"), new() { DropsPurgedBatches = drops }, Token);
+        await again.PublishAsync("new", Token);
 
-        Assert.Equal(["waiting", "new"], await ReadAsync(writer, "acme/a"));
+        Assert.Equal(drops ? ["new"] : ["waiting", "new"], await ReadAsync(writer, "acme/a"));
     }
 
     [Fact]
@@ -91,6 +95,33 @@ public sealed class ClientDiskTests : DirectoryCluster
         Assert.InRange(folder.Journal.Found.BatchCount, 1, 100);
         string cursors = Path.Combine(writer.DataDirectory!, "cursors");
         Assert.InRange(Directory.GetFiles(cursors, "*.journal", SearchOption.AllDirectories).Length, 1, 17);
+    }
+
+    [Fact]
+    public async Task X5_a_purged_message_does_not_return_from_the_journal_of_an_idle_publisher_that_was_killed()
+    {
+        BftClient writer = Cluster.Connect("listed");
+        string journal = Path.Combine(JournalOf(writer, "acme/a"), "run"), killed = journal + "-killed";
+        await using (Publisher publisher = await writer.OpenPublisherAsync(new Topic("acme/a"), null, Token))
+        {
+            await publisher.PublishAsync("old", Token);
+            await UntilAsync(() => Task.FromResult(CopyHasCertificate()));
+        }
+
+        Directory.Delete(journal, recursive: true);
+        Directory.Move(killed, journal);
+        await ChangeAsync(edit => edit.PurgeTopic("acme/a"));
+        await PublishAsync(writer, "acme/a", "new");
+
+        Assert.Equal(["new"], await ReadAsync(writer, "acme/a"));
+
+        bool CopyHasCertificate()
+        {
+            Array.ForEach(Directory.CreateDirectory(killed).GetFiles(), file => file.Delete());
+            Array.ForEach(Directory.GetFiles(journal), file => File.Copy(file, Path.Combine(killed, Path.GetFileName(file))));
+            using PublisherJournal copy = PublisherJournal.Open(FileDisk.At(killed), JournalId.FromRandom(Guid.NewGuid().ToByteArray()));
+            return copy.Found.IsSpent(writer.Cluster.Committee.Cluster, ulong.MaxValue);
+        }
     }
 
     private static string JournalOf(BftClient client, string topic) =>

@@ -190,6 +190,20 @@ public sealed class DirectoryTests : IAsyncLifetime
         Assert.Contains("\"new\"", await gateway.Http.GetStringAsync("/inbox"), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_gateway_whose_key_is_removed_ends_its_event_streams_and_serves_nothing_from_memory()
+    {
+        await AllowAsync(Site);
+        await using LocalGateway gateway = await StartAsync(Site);
+        await gateway.PostAsync($"/topics/{Site}?retain", "kept");
+        using StreamReader events = new(await gateway.Http.GetStreamAsync($"/topics/{Site}"));
+
+        await ChangeAsync(edit => edit.RemoveClient("gate"));
+
+        await events.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Equal(HttpStatusCode.Forbidden, (await gateway.Http.GetAsync($"/topics/{Site}")).StatusCode);
+    }
+
     private static async Task<string> LineAsync(StreamReader events, string start)
     {
         using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));

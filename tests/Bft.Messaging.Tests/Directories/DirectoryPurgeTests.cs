@@ -193,6 +193,22 @@ public sealed class DirectoryPurgeTests : DirectoryTest
         await UntilAsync(() => Directory.GetDirectories(journals).Length == 0);
     }
 
+    [Fact]
+    public async Task An_open_table_loses_its_values_when_its_topic_is_removed()
+    {
+        MessageBus ann = Start("ann");
+        await ann.PutAsync(Jobs, "key", Text("value"), Limit);
+        await using LastValueTable table = await ann.OpenTableAsync(Jobs, Limit);
+        await using IAsyncEnumerator<ReceivedMessage> watching = table.WatchAsync(Limit).GetAsyncEnumerator(Limit);
+        Assert.True(await watching.MoveNextAsync());
+
+        await ChangeAsync(edit => edit.RemoveTopic("acme/open/*"));
+
+        Assert.True(await watching.MoveNextAsync() && watching.Current.Envelope.IsDelete);
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => watching.MoveNextAsync().AsTask());
+        Assert.Equal((0, false), (table.Entries.Count, table.IsComplete));
+    }
+
     private static ProgressRecord RecordOf(ReadOnlyMemory<byte> payload)
     {
         RecordPart part = RecordCodec.TryParsePart(payload)!.Value;

@@ -95,6 +95,17 @@ internal sealed class PublisherReplay : IJournalReplay
         return new RestoredStream(covered, uncovered);
     }
 
+    /// <summary>Gives up the last incarnation with its batches, if a purge has covered it.</summary>
+    public void DropUpTo(ulong purgedUpTo)
+    {
+        if (Incarnation?.Counter <= purgedUpTo)
+        {
+            _unread.Clear();
+            _certificates.Clear();
+            IsAbandoned = true;
+        }
+    }
+
     /// <summary>
     /// Tells whether the journal has no batch that is uncertified, or that a purge up to a counter has spared.
     /// </summary>
