@@ -114,7 +114,8 @@ public sealed partial class ClusterFile
 
     private TopicPolicy? CombinedFor(Topic topic)
     {
-        ref CachedPolicy? place = ref (_policies ??= new CachedPolicy?[CachedPolicies])[topic.GetHashCode() & (CachedPolicies - 1)];
+        ref CachedPolicy? place =
+            ref (_policies ??= new CachedPolicy?[CachedPolicies])[topic.GetHashCode() & (CachedPolicies - 1)];
         CachedPolicy? cached = Volatile.Read(ref place);
         if (cached is null || cached.Topic != topic)
         {

@@ -232,7 +232,8 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
 
         Task unused = Task.WhenAny(entry.Unused.Task, _disposed.Task);
         ulong? known = Deletion();
-        while (_client.NextDirectory() is var changed && (Deletion() ?? known) == known && !unused.IsCompleted && !entry.HasFailed)
+        while (_client.NextDirectory() is var changed && (Deletion() ?? known) == known
+            && !unused.IsCompleted && !entry.HasFailed)
         {
             await Task.WhenAny(unused, changed, publisher.Completion).ConfigureAwait(false);
         }

@@ -127,7 +127,9 @@ internal sealed class Durability : Checker
             Fail($"{NameOf(from)} sent {batch.Batch} before its journal held it (P2).", from);
         }
 
-        if (seen.IsEmpty || !Facts.IsWitness(from) || Facts.Sightings.IsEcho(from, to, frame))
+        // A client's own certificate may come back only if a durable tip covers its slot.
+        if (seen.IsEmpty || !Facts.IsWitness(from) || (Facts.Sightings.IsEcho(from, to, frame)
+            && LogOf(from).HasCertificate(Facts.StoredTip(from, seen.Certificates.Single().Batch.Stream)!.Value)))
         {
             return;
         }

@@ -14,7 +14,7 @@ internal sealed class Sightings(RunFacts facts)
     private readonly Dictionary<ulong, SeenStatement?> _statementsByBytes = [];
     private readonly Dictionary<Digest, SeenStatement> _statements = [];
     private readonly Dictionary<StreamId, SeenStatement> _streams = [];
-    private readonly HashSet<(int From, int Certificate)> _handedOver = []; // by faulty clients
+    private readonly HashSet<(int From, int Certificate)> _handedOver = []; // by clients
     private readonly HashSet<SeenRoot> _shown = [];
     private (IFrame? Frame, int From) _last;
     private SeenFrame _lastSeen = SeenFrame.Empty;
@@ -54,7 +54,7 @@ internal sealed class Sightings(RunFacts facts)
 
         foreach (SeenCertificate certificate in seen.Certificates)
         {
-            if (frame is CertifiedFrame && facts.Plan.AdminCommands > 0 && !facts.IsWitness(from) && !facts.IsCorrect(from))
+            if (frame is CertifiedFrame && facts.Plan.AdminCommands > 0 && !facts.IsWitness(from))
             {
                 _handedOver.Add((from, certificate.Id));
             }

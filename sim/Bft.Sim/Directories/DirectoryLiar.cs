@@ -55,7 +55,8 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
     /// </summary>
     private void Undercut(IEnumerable<Connection> open)
     {
-        foreach (Topic topic in cluster.Topics.Where(topic => KeepsAll && _undercutsLeft > 0 && cluster.Purges.CounterOf(topic) > 0))
+        foreach (Topic topic in cluster.Topics.Where(topic => KeepsAll && _undercutsLeft > 0
+            && cluster.Purges.CounterOf(topic) > 0))
         {
             foreach (Connection call in open.Where(call => call.Kind == ChannelKind.Exchange && call.Client == witness).ToArray())
             {

@@ -295,8 +295,9 @@ public sealed class ClientDirectory
     }
 
     /// <summary>X1: collects the signatures of a quorum for the purges of one change.</summary>
-    private Task<PurgeConsent> ConsentAsync(DirectoryEdit edit, List<DirectoryRecord> purges, CancellationToken cancellationToken) =>
-        RetryAsync(_ => DirectoryCalls.CollectConsentAsync(_client.Committees, edit, purges, cancellationToken), cancellationToken);
+    private Task<PurgeConsent> ConsentAsync(
+        DirectoryEdit edit, List<DirectoryRecord> purges, CancellationToken cancellationToken) => RetryAsync(
+            _ => DirectoryCalls.CollectConsentAsync(_client.Committees, edit, purges, cancellationToken), cancellationToken);
 
     private Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
         DirectoryEdit edit, DirectoryQuestion question, DirectoryRecord[] records, CancellationToken cancellationToken) =>

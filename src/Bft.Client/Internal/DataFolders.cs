@@ -10,7 +10,8 @@ internal static class DataFolders
 {
     public static string JournalsIn(string folder) => Path.Combine(folder, "journal");
 
-    public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) => Path.Combine(JournalsIn(folder), NameOf(cluster, identity, topic.Name));
+    public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) =>
+        Path.Combine(JournalsIn(folder), NameOf(cluster, identity, topic.Name));
 
     public static string DirectoryOf(string folder, ClusterId cluster) =>
         Path.Combine(folder, $"directory-{NameOf(cluster)}.bft");

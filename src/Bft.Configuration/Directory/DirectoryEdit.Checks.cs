@@ -169,7 +169,8 @@ public sealed partial class DirectoryEdit
 
     private void Unlist(string client)
     {
-        foreach (DirectoryEntry entry in Entries.Where(entry => ListsOf(entry).Contains(client, StringComparer.Ordinal)).ToArray())
+        DirectoryEntry[] naming = [.. Entries.Where(entry => ListsOf(entry).Contains(client, StringComparer.Ordinal))];
+        foreach (DirectoryEntry entry in naming)
         {
             Put(WithLists(entry, names => [.. names.Where(other => other != client)]));
         }

@@ -45,9 +45,11 @@ internal sealed class GroupHistory : IRecordSink
     /// A gap is real only if it was there before a reading began.
     /// </remarks>
     /// <exception cref="PolicyException">This client may not read the group's topic.</exception>
-    public static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, CancellationToken cancellationToken) =>
-        await ReadFoundAsync(bus, await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false), cancellationToken)
-            .ConfigureAwait(false);
+    public static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, CancellationToken cancellationToken)
+    {
+        string found = await bus.Client.FindGroupAsync(group, cancellationToken).ConfigureAwait(false);
+        return await ReadFoundAsync(bus, found, cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>Reads the topic of a group whose full name is known.</summary>
     public static async Task<GroupHistory> ReadFoundAsync(MessageBus bus, string group, CancellationToken cancellationToken)

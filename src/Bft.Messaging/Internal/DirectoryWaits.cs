@@ -55,7 +55,8 @@ internal static class DirectoryWaits
     /// Returns a topic's last purge. A removal takes all rights away before it purges, so this waits for one that has
     /// begun.
     /// </summary>
-    public static async Task<TopicPurged?> AwaitDeletionAsync(this BftClient client, Topic topic, CancellationToken cancellationToken)
+    public static async Task<TopicPurged?> AwaitDeletionAsync(
+        this BftClient client, Topic topic, CancellationToken cancellationToken)
     {
         for (int tries = 0; tries < DeletionTries; tries++)
         {

@@ -227,7 +227,8 @@ public sealed class LastValueTable : IAsyncDisposable
             NameOf = key => observer is null && bus.Client.HasDirectory() ? bus.Client.Cluster.NameOf(key) : null,
         };
         HeadWatch head = new(await bus.Client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false));
-        table._following = Task.Run(() => table.RunAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
+        table._following =
+            Task.Run(() => table.RunAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
         try
         {
             Task reached = Task.WhenAny(head.Reached, table._following).Unwrap();

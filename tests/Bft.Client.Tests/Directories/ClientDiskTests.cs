@@ -58,7 +58,8 @@ public sealed class ClientDiskTests : DirectoryCluster
 
         await RestartAsync();
         await RemoveAsync(writer, "acme/a");
-        await using Publisher again = await writer.OpenPublisherAsync(new Topic("acme/a"), new() { DropsPurgedBatches = drops }, Token);
+        await using Publisher again =
+            await writer.OpenPublisherAsync(new Topic("acme/a"), new() { DropsPurgedBatches = drops }, Token);
         await again.PublishAsync("new", Token);
 
         Assert.Equal(drops ? ["new"] : ["waiting", "new"], await ReadAsync(writer, "acme/a"));
@@ -119,7 +120,8 @@ public sealed class ClientDiskTests : DirectoryCluster
         {
             Array.ForEach(Directory.CreateDirectory(killed).GetFiles(), file => file.Delete());
             Array.ForEach(Directory.GetFiles(journal), file => File.Copy(file, Path.Combine(killed, Path.GetFileName(file))));
-            using PublisherJournal copy = PublisherJournal.Open(FileDisk.At(killed), JournalId.FromRandom(Guid.NewGuid().ToByteArray()));
+            using PublisherJournal copy =
+                PublisherJournal.Open(FileDisk.At(killed), JournalId.FromRandom(Guid.NewGuid().ToByteArray()));
             return copy.Found.IsSpent(writer.Cluster.Committee.Cluster, ulong.MaxValue);
         }
     }

@@ -122,7 +122,8 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
         Notices.Where(one => one.Client == client.Identity).Select(one => one.Notice).OfType<T>();
 
     protected Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries) =>
-        PublishRawAsync(client, new DirectoryChange(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]));
+        PublishRawAsync(
+            client, new DirectoryChange(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]));
 
     private protected async Task PublishRawAsync(BftClient client, DirectoryChange change)
     {

@@ -100,7 +100,7 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
         Assert.False((await RunAsync(client, 0)).Sequence.IsFirst);
     }
 
-    /// <summary>One run in a thousand ends as if it were killed, without a release and with a second message on its way.</summary>
+    /// <summary>One run in a thousand ends as if killed: without a release, and with a second message on its way.</summary>
     [Fact]
     public async Task P9_many_short_runs_of_one_key_need_few_streams_and_lose_nothing()
     {

@@ -66,6 +66,10 @@ public sealed class SliceTests(ITestOutputHelper output)
         Assert.NotNull(result.Expected);
     }
 
+    [Fact]
+    public void R5_a_receiver_that_is_shown_a_tip_of_a_forbidden_topic_gets_its_own_certificate_back() =>
+        Assert.Null(Run.Perform(new RunRequest(448, Sim.Profiles.Draw("swarm", 448))).Violation);
+
     [Theory]
     [InlineData(3099)]
     [InlineData(3618)]

@@ -8,7 +8,8 @@ namespace Bft.Client;
 /// <summary>A publisher's journal for one topic (P2): its incarnation, its batches, and the certificates it got. Owned by its driver.</summary>
 /// <remarks>
 /// Bounded: once a segment is full, the next one begins with the incarnation, the certificate up to which all is covered, and the batches that are not; when
-/// those are durable, the segments before are dropped. A segment is full at 16 MiB or 512 batches, and not before it is eight times as long as what would have to be written again.
+/// those are durable, the segments before are dropped. A segment is full at 16 MiB or 512 batches, and not before
+/// it is eight times as long as what would have to be written again.
 /// </remarks>
 internal sealed class PublisherJournal : IDisposable
 {
