@@ -50,9 +50,8 @@ internal sealed class GroupTopic : IProgressStore
     public async Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken)
     {
         // The publisher is this consumer's own, because a new process on its stream shows that the old one is dead.
-        // A record from before a purge would make a group that starts over skip jobs.
-        PublisherOptions options = new() { DisposeTimeout = TimeSpan.Zero, DropsPurgedBatches = true };
-        _publisher ??= await _client.OpenPublisherAsync(_topic, options, cancellationToken).ConfigureAwait(false);
+        _publisher ??= await _client.OpenPublisherAsync(
+            _topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken).ConfigureAwait(false);
         List<Task> certified = [];
         foreach (byte[] part in record.Parts)
         {
@@ -62,27 +61,52 @@ internal sealed class GroupTopic : IProgressStore
         await Task.WhenAll(certified).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    public Task FollowAsync(IRecordSink sink, CancellationToken cancellationToken) => ReadAsync(sink, follows: true, cancellationToken);
+    /// <remarks>It tries the last records first, so that a start does not take longer as the topic fills.</remarks>
+    public async Task FollowAsync(IRecordSink sink, CancellationToken cancellationToken)
+    {
+        Cursor head = await TopicStreams.HeadAsync(_client, _topic, cancellationToken).ConfigureAwait(false);
+        if (RecentRecords.StartBefore(head) is { } start)
+        {
+            RecentRecords recent = new(sink);
+            foreach ((StreamId stream, CursorPosition first) in start.Positions)
+            {
+                recent.OnGap(StreamKey.Of(stream), first.Next.Value);
+            }
+
+            await ReadAsync(recent, start, head, follows: () => recent.IsReleased, cancellationToken).ConfigureAwait(false);
+            head = await TopicStreams.HeadAsync(_client, _topic, cancellationToken).ConfigureAwait(false);
+        }
+
+        await ReadAsync(sink, start: null, head, follows: () => true, cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>Passes on what the topic holds now.</summary>
-    public Task ReadHistoryAsync(IRecordSink sink, CancellationToken cancellationToken) => ReadAsync(sink, follows: false, cancellationToken);
+    public async Task ReadHistoryAsync(IRecordSink sink, CancellationToken cancellationToken)
+    {
+        Cursor head = await _client.GetHeadAsync(_topic, cancellationToken).ConfigureAwait(false);
+        await ReadAsync(sink, start: null, head, follows: () => false, cancellationToken).ConfigureAwait(false);
+    }
 
     public async Task CatchUpAsync(CancellationToken cancellationToken) =>
         await PassAsync(await TopicStreams.HeadAsync(_client, _topic, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
 
-    private async Task ReadAsync(IRecordSink sink, bool follows, CancellationToken cancellationToken)
+    private async Task ReadAsync(
+        IRecordSink sink, Cursor? start, Cursor head, Func<bool> follows, CancellationToken cancellationToken)
     {
-        Cursor head = await (follows ? TopicStreams.HeadAsync(_client, _topic, cancellationToken) : _client.GetHeadAsync(_topic, cancellationToken))
-            .ConfigureAwait(false);
+        lock (_gate)
+        {
+            _passed.Clear();
+        }
+
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task reading = ReadBatchesAsync(sink, head, over.Token);
+        Task reading = ReadBatchesAsync(sink, start, head, over.Token);
         try
         {
             await (await Task.WhenAny(reading, PassAsync(head, over.Token)).ConfigureAwait(false)).ConfigureAwait(false);
             sink.OnHistoryRead();
-            await (follows ? reading : Task.CompletedTask).ConfigureAwait(false);
+            await (follows() ? reading : Task.CompletedTask).ConfigureAwait(false);
         }
         finally
         {
@@ -91,10 +115,11 @@ internal sealed class GroupTopic : IProgressStore
         }
     }
 
-    private async Task ReadBatchesAsync(IRecordSink sink, Cursor head, CancellationToken cancellationToken)
+    private async Task ReadBatchesAsync(IRecordSink sink, Cursor? start, Cursor head, CancellationToken cancellationToken)
     {
         // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
-        SubscriptionOptions options = new() { KnownEnd = head, OnSkipped = OnSkipped, OnPurged = OnPurged, ExpectsGaps = true };
+        SubscriptionOptions options =
+            new() { StartAt = start, KnownEnd = head, OnSkipped = OnSkipped, OnPurged = OnPurged, ExpectsGaps = true };
         Subscription records = await _client.SubscribeAsync(_topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)records).ConfigureAwait(false))
         {

@@ -73,10 +73,6 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         await OkAsync($"topic add bulk --publish loader --read loader {Retention}");
         await OkAsync($"topic add jobs --publish gateway --read * {Retention}");
         await OkAsync("group add mill --members worker,client");
-
-        // The built-in retention would take hours to fill, so this topic gets one that fits the run.
-        await OkAsync("topic add group/mill --publish worker,client --read worker,client "
-            + "--retain-bytes 100000 --retain-history-age 2m");
         _clients["loader"] = Start("publish bulk --lines - --quiet --identity loader");
         _clients["reader"] = Start("subscribe jobs --cursor soak --raw --identity reader");
         _clients["worker"] = Start("consume jobs --group mill --raw --identity worker");

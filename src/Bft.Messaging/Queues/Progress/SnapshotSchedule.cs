@@ -8,12 +8,18 @@ internal readonly record struct GroupRetention(long? Bytes, long? AgeMs);
 /// <param name="run">Spreads the members' thresholds, so that they seldom write at the same time.</param>
 internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
 {
+    /// <summary>
+    /// A small snapshot is also written after so many messages, so that a member that starts need not read more.
+    /// </summary>
+    public const int MessagesMax = 256;
+
     /// <summary>The witnesses may have a limit that this client's cluster.yaml lacks, so the manual's is assumed.</summary>
     private const long AssumedBytes = 4_000_000;
 
     private readonly Dictionary<StreamKey, Written> _streams = []; // bound: the streams of the group's topic
     private readonly double _share = 0.75 + (run % 256 / 1024.0);
     private long _uncoveredBytes;
+    private int _uncoveredMessages;
     private long _oldestNeededMs = long.MaxValue;
     private long _snapshotMs = long.MinValue;
 
@@ -37,6 +43,7 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
             long bytes = isEnd ? stream.RecordBytes : 0;
             stream.Uncovered.Enqueue((message.Sequence, bytes, isEnd ? writtenMs : long.MaxValue));
             _uncoveredBytes += bytes;
+            _uncoveredMessages++;
             _oldestNeededMs = Math.Min(_oldestNeededMs, isEnd ? writtenMs : long.MaxValue);
         }
 
@@ -53,6 +60,7 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
         foreach (StreamKey key in streams)
         {
             _uncoveredBytes -= _streams.Remove(key, out Written? stream) ? stream.Uncovered.Sum(record => record.Bytes) : 0;
+            _uncoveredMessages -= stream?.Uncovered.Count ?? 0;
         }
     }
 
@@ -60,7 +68,8 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
     public bool IsDue(long wallMs)
     {
         long room = Math.Max(((retention.Bytes ?? AssumedBytes) - (2 * SnapshotBytes)) / 3, SnapshotBytes / 4);
-        return _uncoveredBytes > room * _share || HasAged(wallMs, _share / 3);
+        return _uncoveredBytes > room * _share || HasAged(wallMs, _share / 3)
+            || (_uncoveredMessages > MessagesMax * _share && _uncoveredBytes > 2 * SnapshotBytes);
     }
 
     /// <summary>A member that stops leaves the progress as safe as it can, because nobody may write for a long time.</summary>
@@ -79,6 +88,7 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
             while (stream.Uncovered.TryPeek(out (ulong Sequence, long Bytes, long) first) && first.Sequence < next)
             {
                 _uncoveredBytes -= stream.Uncovered.Dequeue().Bytes;
+                _uncoveredMessages--;
             }
         }
 

@@ -1,0 +1,47 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging.Tests;
+
+public sealed class GroupStartTests : DirectoryTest
+{
+    private const string Progress = "group/mill@acme";
+    private const int Padding = 900;
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_member_skips_old_records_only_if_a_recent_snapshot_covers_them(bool hasSnapshot)
+    {
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "first");
+        await WorkAsync(ann, "first");
+
+        // The padding continues the member's own stream, and so buries the record of the first job.
+        await using (Publisher padding = await ann.Client.OpenPublisherAsync(new Topic(Progress), null, Limit))
+        {
+            for (int i = 0; i < Padding; i++)
+            {
+                await padding.PublishAsync(Text("x"), Limit);
+            }
+        }
+
+        if (hasSnapshot)
+        {
+            await PublishAsync(ann, "second");
+            await WorkAsync(ann, "second");
+        }
+
+        await PublishAsync(ann, "last");
+        MessageBus ben = Start("ben");
+        await WorkAsync(ben, "last");
+
+        Assert.Equal(hasSnapshot, ben.Client.BatchesTransferred < Padding / 2);
+    }
+
+    private async Task WorkAsync(MessageBus bus, string expected)
+    {
+        await using Consumer consumer = await bus.OpenConsumerAsync(Jobs, Mill);
+        await (await TakeAsync(consumer, expected)).AckAsync();
+    }
+}
