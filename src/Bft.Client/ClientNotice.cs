@@ -76,7 +76,7 @@ public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floo
 /// <summary>The client found proof that a witness or publisher is faulty. Save it and tell the operators.</summary>
 public sealed record EvidenceSeen(VerifiedEvidence Evidence) : ClientNotice;
 
-/// <summary>A publisher's journal could not be closed, or could not be read and was moved aside.</summary>
+/// <summary>A publisher's journal could not be closed, was moved aside as unreadable, or lost messages to a purge.</summary>
 public sealed record JournalTrouble(Topic Topic, string What) : ClientNotice;
 
 /// <summary>The client has verified a change of committee, and talks to the new members from now on.</summary>

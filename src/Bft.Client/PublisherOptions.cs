@@ -100,10 +100,5 @@ public sealed record PublisherOptions
         : DisposeTimeout < TimeSpan.Zero || DisposeTimeout > TimeSpan.FromHours(1) ? "DisposeTimeout must be from 0 to 1 hour."
         : null;
 
-    /// <summary>
-    /// Whether an earlier run's uncertified batches are given up if their stream is purged, and not published again.
-    /// </summary>
-    internal bool DropsPurgedBatches { get; init; }
-
     internal int BatchBytesOf(ClusterLimits limits) => Math.Min(BatchBytesTarget, limits.BatchBytesMax);
 }

@@ -220,8 +220,13 @@ public sealed class ClientDirectory
             // X1: a counter that has outrun the clock shows a fast publisher's stream, which a lagging witness had missed.
             DirectoryRecord[] second = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
             ulong passedMs = (ulong)(Stopwatch.GetElapsedTime(begun) + Grace).TotalMilliseconds;
-            await StepAsync([.. second.Where((purge, place) => purge.Version > first[place].Version + passedMs)])
-                .ConfigureAwait(false);
+
+            // Nobody may publish to a topic that is being removed, so whatever it still has was missed.
+            TopicInfo[] left = closing.Length == 0 || found.Length == 0 ? [] : await FindAsync(
+                edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
+            HashSet<string> missed = new(left.Select(one => one.Topic.Name), StringComparer.Ordinal);
+            await StepAsync([.. second.Where((purge, place) =>
+                purge.Version > first[place].Version + passedMs || missed.Contains(purge.Entry.Name))]).ConfigureAwait(false);
         }
     }
 

@@ -42,14 +42,15 @@ public sealed class ClientDiskTests : DirectoryCluster
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task An_uncertified_message_outlasts_a_removal_unless_its_publisher_drops_it(bool drops)
+    [InlineData("acme/a", false)]
+    [InlineData("inbox/alice@acme", true)]
+    [InlineData("group/mill@acme", true)]
+    public async Task An_uncertified_message_outlasts_a_removal_except_in_a_mailbox_or_group(string topic, bool drops)
     {
-        BftClient writer = Cluster.Connect("listed");
-        await OpenAsync("acme/a");
+        BftClient writer = await AddAsync("alice@acme");
+        await OpenAsync(topic);
         await using (Publisher publisher =
-            await writer.OpenPublisherAsync(new Topic("acme/a"), new() { DisposeTimeout = TimeSpan.FromSeconds(2) }, Token))
+            await writer.OpenPublisherAsync(new Topic(topic), new() { DisposeTimeout = TimeSpan.FromSeconds(2) }, Token))
         {
             await publisher.PublishAsync("old", Token);
             await Task.WhenAll(Enumerable.Range(0, 4).Select(Cluster.StopWitnessAsync));
@@ -57,12 +58,13 @@ public sealed class ClientDiskTests : DirectoryCluster
         }
 
         await RestartAsync();
-        await RemoveAsync(writer, "acme/a");
-        await using Publisher again =
-            await writer.OpenPublisherAsync(new Topic("acme/a"), new() { DropsPurgedBatches = drops }, Token);
-        await again.PublishAsync("new", Token);
+        await ChangeAsync(edit => edit.PurgeTopic(topic));
+        await RemoveAsync(writer, topic);
+        await OpenAsync(topic);
+        await PublishAsync(writer, topic, "new");
 
-        Assert.Equal(drops ? ["new"] : ["waiting", "new"], await ReadAsync(writer, "acme/a"));
+        Assert.Equal(drops ? ["new"] : ["waiting", "new"], await ReadAsync(writer, topic));
+        Assert.Equal(drops, NoticesOf<JournalTrouble>(writer).Any());
     }
 
     [Fact]

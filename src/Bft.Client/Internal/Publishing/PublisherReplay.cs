@@ -95,15 +95,18 @@ internal sealed class PublisherReplay : IJournalReplay
         return new RestoredStream(covered, uncovered);
     }
 
-    /// <summary>Gives up the last incarnation with its batches, if a purge has covered it.</summary>
-    public void DropUpTo(ulong purgedUpTo)
+    /// <summary>Gives up the last incarnation if a purge has covered it. Returns true if it had uncertified batches.</summary>
+    public bool DropUpTo(ClusterId cluster, ulong purgedUpTo)
     {
-        if (Incarnation?.Counter <= purgedUpTo)
+        if (Incarnation?.Counter > purgedUpTo || IsSpent(cluster, purgedUpTo))
         {
-            _unread.Clear();
-            _certificates.Clear();
-            IsAbandoned = true;
+            return false;
         }
+
+        _batches.Clear();
+        _certificates.Clear();
+        IsAbandoned = true;
+        return true;
     }
 
     /// <summary>
