@@ -39,6 +39,34 @@ public sealed class GroupStartTests : DirectoryTest
         Assert.Equal(hasSnapshot, ben.Client.BatchesTransferred < Padding / 2);
     }
 
+    [Fact]
+    public void A_removed_topic_keeps_the_generation_of_its_reset_and_calls_for_one_snapshot()
+    {
+        GroupLog log = new();
+        log.ProgressOf("reset").Reset(7);
+        foreach (string subject in (string[])["reset", "plain"])
+        {
+            log.ProgressOf(subject).Finish(new JobRange(default, default, new Offset(3, 0)));
+            Assert.Equal((true, false), (log.Remove(subject), log.Remove(subject)));
+        }
+
+        ProgressSection left = Assert.Single(log.Snapshot(new MemberState()).Sections);
+        Assert.Equal(("reset", 7), (left.Subject, left.Generation));
+        Assert.Empty(left.Finished);
+    }
+
+    [Fact]
+    public void A_dropped_member_is_named_until_another_run_continues_its_stream()
+    {
+        Membership members = new(run: 1, new MemberClock());
+        members.OnRecord(default, new MemberState { Dropped = [2] }, isLive: false);
+        members.OnRecord(default, new MemberState { Run = 2, Number = 1 }, isLive: false);
+        Assert.Equal([2UL], members.DeadWriters);
+
+        members.OnRecord(default, new MemberState { Run = 3, Number = 1 }, isLive: false);
+        Assert.Empty(members.DeadWriters);
+    }
+
     private async Task WorkAsync(MessageBus bus, string expected)
     {
         await using Consumer consumer = await bus.OpenConsumerAsync(Jobs, Mill);

@@ -32,6 +32,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
     private readonly Queue<(long Number, long AtMs)> _unheard = new(); // bound: the records of one lease
     private readonly Queue<(long CatchUp, ulong Partitions)> _taking = new(); // bound: the catch-ups in progress
     private readonly List<ulong> _dropped = []; // bound: PeersMax
+    private readonly Dictionary<StreamKey, ulong> _lastWriters = []; // bound: the streams of the group's topic
     private readonly long[] _heldSince = new long[Partitions.Count]; // the number of the first record that holds each
     private long _leaseFromMs = long.MinValue / 2;
     private long _leaseCatchUp; // the catch-up that followed the lease's last lapse
@@ -51,6 +52,11 @@ internal sealed class Membership(ulong run, MemberClock clock)
     public long Written { get; private set; }
 
     public IEnumerable<Peer> Peers => _peers.Values;
+
+    /// <summary>
+    /// The dropped runs whose record is the last of a stream. A newcomer would wait for them unless a snapshot names them.
+    /// </summary>
+    public IEnumerable<ulong> DeadWriters => _lastWriters.Values.Where(one => HasLeftCleanly(one) == false).Take(PeersMax);
 
     /// <summary>The partitions whose jobs this member may assign.</summary>
     public ulong Owned => _confirmed & ~HeldByOthers;
@@ -135,6 +141,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
             return;
         }
 
+        _lastWriters[from] = state.Run;
         if (_gone.ContainsKey(state.Run))
         {
             // The member has missed the news that it was dropped. This member's own former runs need none.

@@ -155,11 +155,7 @@ internal sealed class QueueMember : IProgressListener
     }
 
     /// <summary>Another topic of the group was removed with all its jobs.</summary>
-    public void OnTopicRemoved(string subject)
-    {
-        _log.Remove(subject);
-        _owesSnapshot = true;
-    }
+    public void OnTopicRemoved(string subject) => _owesSnapshot |= _log.Remove(subject);
 
     /// <summary>All that the group's topic held when this member started was passed on.</summary>
     /// <param name="hasJobs">False if the topic of the jobs has never had one, so that no progress in it can be lost.</param>
@@ -334,6 +330,7 @@ internal sealed class QueueMember : IProgressListener
             Capacity = Capacity,
             Prefetch = Dispatcher.Prefetch,
             IsLeaving = isLeaving,
+            Dropped = isSnapshot ? [.. state.Dropped.Union(_members.DeadWriters)] : state.Dropped,
             WantsSnapshot = state.IsRollCall && !_isWhole && !isLeaving,
         };
         (_recordedAtMs, _owesSnapshot, _awaitsOwnSnapshot) = (_clock.NowMs, _owesSnapshot && !isSnapshot, _awaitsOwnSnapshot || isSnapshot);

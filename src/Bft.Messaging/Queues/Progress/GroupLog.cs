@@ -58,8 +58,19 @@ internal sealed class GroupLog
         }
     }
 
-    /// <summary>Forgets a topic that was removed with all its jobs.</summary>
-    public void Remove(string subject) => _topics.Remove(subject);
+    /// <summary>Forgets a topic that was removed with all its jobs, and returns whether snapshots become smaller.</summary>
+    public bool Remove(string subject)
+    {
+        if (_topics.GetValueOrDefault(subject)?.Progress is not { Generation: > 0 } progress)
+        {
+            return _topics.Remove(subject);
+        }
+
+        // The name may be used again, and a reader of the old reset would ignore all progress of a lower generation.
+        bool hadProgress = !progress.IsEmpty;
+        progress.Reset(progress.Generation);
+        return hadProgress;
+    }
 
     /// <summary>All that the topic held at the start was read, so every gap in it is known.</summary>
     public void OnHistoryRead()
