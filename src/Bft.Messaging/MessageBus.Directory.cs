@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Bft.Client;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
@@ -12,6 +13,10 @@ public sealed partial class MessageBus
 
     internal ValueTask LearnPolicyAsync(Topic topic, CancellationToken cancellationToken) =>
         IsFollowing && Client.Cluster.MayPublish(topic, Client.Identity) ? default : LearnAsync(cancellationToken);
+
+    /// <summary>A subscription waits only briefly for a new sender's name, but no answer can be sent without it.</summary>
+    internal ValueTask LearnSenderAsync(PublicKey sender, CancellationToken cancellationToken) =>
+        Client.LearnUnlessAsync(cluster => cluster.NameOf(sender) is not null, cancellationToken);
 
     private async ValueTask LearnAsync(CancellationToken cancellationToken)
     {

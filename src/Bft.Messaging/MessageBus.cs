@@ -315,8 +315,12 @@ public sealed partial class MessageBus : IAsyncDisposable
         await Publishers.SendAsync(replies, sealer.Wrap(envelope, answer), cancellationToken).ConfigureAwait(false);
     }
 
-    internal Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken) =>
-        UnlessSenderIsGoneAsync(message, SendConfirmationAsync(message, cancellationToken), cancellationToken);
+    internal async Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken)
+    {
+        await LearnSenderAsync(message.Sender, cancellationToken).ConfigureAwait(false);
+        await UnlessSenderIsGoneAsync(message, SendConfirmationAsync(message, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
+    }
 
     /// <summary>A sender that cannot be answered must not keep its message from being acknowledged.</summary>
     private Task SendConfirmationAsync(ReceivedMessage message, CancellationToken cancellationToken) => CanAnswer(message)

@@ -37,6 +37,11 @@ internal static class TopicReader
         {
             LinkedListNode<CommitPoint> pending = acks.Add(delivery.CommitPoint);
             await room.WaitAsync(cancellationToken).ConfigureAwait(false);
+            if (isWanted is not null)
+            {
+                await bus.LearnSenderAsync(delivery.Publisher, cancellationToken).ConfigureAwait(false);
+            }
+
             ReceivedMessage? message = reader.Next(delivery, isDelivered);
             if (message is null)
             {

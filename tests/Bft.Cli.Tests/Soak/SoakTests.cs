@@ -53,7 +53,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         {
             output.WriteLine(string.Join('\n', _growth.Results.Select(result => result.Line)));
             output.WriteLine(string.Join('\n', _clients.Keys.SelectMany(name =>
-                LinesOf(name).Where(line => !IsJob(line)).TakeLast(2).Select(line => $"{name}: {line}"))));
+                LinesOf(name).Where(line => !IsJob(line)).TakeLast(10).Select(line => $"{name}: {line}"))));
         }
     }
 
