@@ -32,7 +32,8 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
         {
             if (!_isOver)
             {
-                _over.Cancel();
+                // The call must not unwind under the lock, where it could wait for a timeout that wants the lock too.
+                _ = _over.CancelAsync();
             }
         }
     }
