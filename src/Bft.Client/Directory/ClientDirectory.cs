@@ -222,8 +222,8 @@ public sealed class ClientDirectory
             ulong passedMs = (ulong)(Stopwatch.GetElapsedTime(begun) + Grace).TotalMilliseconds;
 
             // Nobody may publish to a topic that is being removed, so whatever it still has was missed.
-            TopicInfo[] left = closing.Length == 0 || found.Length == 0 ? [] : await FindAsync(
-                edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
+            TopicInfo[] left = isFirst || found.Length == 0 ? [] : await FindAsync(
+                edit, edit.Purges.Where(one => one.IsRemoval), cancellationToken).ConfigureAwait(false);
             HashSet<string> missed = new(left.Select(one => one.Topic.Name), StringComparer.Ordinal);
             await StepAsync([.. second.Where((purge, place) =>
                 purge.Version > first[place].Version + passedMs || missed.Contains(purge.Entry.Name))]).ConfigureAwait(false);

@@ -61,7 +61,7 @@ internal static class DirectoryCalls
                 return answer.Value is null || (answer.Value.Answer.Consent is { } signature
                     && PurgeConsent.IsGiven(view.Committee, statement, answer.Witness, signature, Ed25519.Instance))
                     ? answer
-                    : answer with { Value = null, Problem = "It does not agree to the purge. Check its organisations and clock." };
+                    : answer with { Value = null, Problem = "It refuses the purge. Check its organisations and clock." };
             }
         });
 

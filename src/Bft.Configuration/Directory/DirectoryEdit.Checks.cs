@@ -214,7 +214,7 @@ public sealed partial class DirectoryEdit
             _closed.Add(known.Id);
             _purges.Add(new PurgeRequest(pattern, topic =>
                 Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory
-                    && !IsSpared(topic.Name)));
+                    && !IsSpared(topic.Name), IsRemoval: true));
         }
 
         bool IsSpared(string name) => spared.Any(other => TopicPatterns.Covers(other, name));
@@ -253,7 +253,7 @@ public sealed partial class DirectoryEdit
                 Put(new Removal(EntryKind.Topic, name));
             }
 
-            _purges.Add(new PurgeRequest(name, _ => known is not Removal { Kind: EntryKind.Group }));
+            _purges.Add(new PurgeRequest(name, _ => known is not Removal { Kind: EntryKind.Group }, IsRemoval: true));
         }
     }
 

@@ -193,7 +193,7 @@ public sealed partial class DirectoryEdit
 }
 
 /// <summary>Asks to purge some of the stored topics that match a pattern.</summary>
-internal sealed record PurgeRequest(string Pattern, Predicate<Topic> Includes)
+internal sealed record PurgeRequest(string Pattern, Predicate<Topic> Includes, bool IsRemoval = false)
 {
     /// <summary>Whether it comes before the other changes, because it clears what an interrupted removal has left.</summary>
     public bool IsFirst { get; init; }

@@ -27,7 +27,8 @@ internal sealed class DirectoryWatch(Hub hub)
         for (bool isFirst = true; client.Cluster.Directory.IsUsed; isFirst = false)
         {
             Task<bool?> reading = TryRefreshAsync(client, cancellationToken);
-            await ((Task)reading).WaitAsync(ReadTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)reading).WaitAsync(ReadTimeout, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             bool isRefused = reading.IsCompleted && await reading == false;
             if (cancellationToken.IsCancellationRequested || (!isRefused && client.Cluster.ClientOf(client.Identity) is not null))
             {

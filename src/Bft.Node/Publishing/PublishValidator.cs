@@ -41,10 +41,14 @@ internal sealed class PublishValidator(
 
     public DirectoryKeeper? Directory { get; init; }
 
+#if PLANTED
+    private ClusterFile? _beforeRemoval;
+#endif
+
     private ClusterFile Rules =>
 #if PLANTED
         Planted.Is("removed-client-acked") && Present?.Invoke() is { } now
-            ? cluster = now.ClientOf(client) is null ? cluster : now :
+            ? _beforeRemoval = now.ClientOf(client) is null ? _beforeRemoval ?? cluster : now :
 #endif
         Present?.Invoke() ?? cluster;
 

@@ -98,15 +98,16 @@ internal sealed class PublisherReplay : IJournalReplay
     /// <summary>Gives up the last incarnation if a purge has covered it. Returns true if it had uncertified batches.</summary>
     public bool DropUpTo(ClusterId cluster, ulong purgedUpTo)
     {
-        if (Incarnation?.Counter > purgedUpTo || IsSpent(cluster, purgedUpTo))
+        if (Incarnation is not { } last || last.Counter > purgedUpTo)
         {
             return false;
         }
 
+        bool hadUncertified = !IsSpent(cluster, purgedUpTo);
         _batches.Clear();
         _certificates.Clear();
         IsAbandoned = true;
-        return true;
+        return hadUncertified;
     }
 
     /// <summary>
