@@ -325,6 +325,25 @@ public sealed class Journal : IDisposable
     /// <summary>The segment is only in the object store. On any thread.</summary>
     internal bool IsEvicted(long segment) => Tier?.Evicted.Contains(segment) == true;
 
+    /// <summary>Returns the bytes of an archived segment, or 0 if its file cannot be opened.</summary>
+    internal long LengthOf(long segment)
+    {
+        if (IsEvicted(segment))
+        {
+            return Tier!.Manifest.Segments.GetValueOrDefault(segment).Length;
+        }
+
+        try
+        {
+            using IDiskFile file = _disk.Open(SegmentName.Of(segment));
+            return file.Length;
+        }
+        catch (DiskException)
+        {
+            return 0; // The scrub reports such a file.
+        }
+    }
+
     /// <summary>The segment is not given up. On any thread.</summary>
     internal bool Holds(long segment) => !IsDropped(segment);
 

@@ -79,9 +79,8 @@ internal sealed class Compaction(BatchStore store, Journal journal)
             }
         }
 
-        // The index has forgotten where moved batches were, and those whose history was cut. Whole unused segments show.
-        return !isHistoryCut && !wasCompacted ? bytes
-            : bytes + (segmentBytes * journal.Archive.Except(Live().Keys).Except(PageSegments()).Except(journal.CheckpointSegments).Count());
+        // The index has forgotten where moved batches were, and those whose history was cut.
+        return !isHistoryCut && !wasCompacted ? bytes : bytes + UnusedBytes(segmentBytes);
     }
 
     /// <summary>Segments that hold pages, in either copy.</summary>
@@ -166,6 +165,16 @@ internal sealed class Compaction(BatchStore store, Journal journal)
         Commit();
         moved.ForEach(apply => apply());
         return room < 0 && moved.Count > 0;
+    }
+
+    /// <summary>Adds up the old segments that nothing needs, and the unused parts of those that are at least half empty.</summary>
+    private long UnusedBytes(long segmentBytes)
+    {
+        SortedDictionary<long, long> live = Live();
+        return journal.Archive.Except(PageSegments()).Except(journal.CheckpointSegments).Sum(segment =>
+            !live.TryGetValue(segment, out long used) ? segmentBytes
+            : 2 * used > segmentBytes ? 0
+            : Math.Max(0, journal.LengthOf(segment) - used));
     }
 
     /// <summary>

@@ -81,6 +81,25 @@ public sealed class QuietRestartTests : IDisposable
         Assert.InRange(DiskBytes(), 0, before - (2 * SegmentBytes));
     }
 
+    [Theory]
+    [InlineData(100)]
+    [InlineData(60_000)]
+    public void S2_a_witness_that_restarts_often_frees_segments_that_also_hold_lasting_data(int lastingBytes)
+    {
+        const int SegmentBytes = 1 << 20, Runs = 40;
+        (TestStream brief, TestStream lasting) = (_cluster.Stream(), _cluster.Stream(topic: "lasting"));
+        RetentionPolicy policy = new() { Age = TimeSpan.FromSeconds(1), HistoryAge = TimeSpan.FromSeconds(1) };
+        for (int run = 0; run < Runs; run++)
+        {
+            using StoringWitness witness = new(_cluster, _disk, policy, SegmentBytes, run: ++_run, keptTopic: "lasting");
+            Store(witness, lasting, batches: 1, lastingBytes);
+            Store(witness, brief, batches: 4, bytes: SegmentBytes / 12);
+            witness.Pass(20_000);
+        }
+
+        Assert.InRange(DiskBytes(), 0, (2 * Runs * lastingBytes) + (4 * SegmentBytes));
+    }
+
     private long DiskBytes() => _disk.List().Sum(name =>
     {
         using IDiskFile file = _disk.Open(name);

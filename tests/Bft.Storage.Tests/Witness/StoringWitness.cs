@@ -16,12 +16,15 @@ internal sealed class StoringWitness : IDisposable
     private readonly WitnessEffects _effects = new();
     private long _now = 1_000_000;
 
-    public StoringWitness(TestCluster cluster, IDisk disk, RetentionPolicy? policy = null, int segmentBytes = 4096, NodeLimits? limits = null, ulong run = 1)
+    public StoringWitness(
+        TestCluster cluster, IDisk disk, RetentionPolicy? policy = null, int segmentBytes = 4096, NodeLimits? limits = null,
+        ulong run = 1, string? keptTopic = null)
     {
         Store = new BatchStore(pageRows: 2); // so that a few batches fill pages
         Role = new WitnessRole(cluster.Committee, Self, cluster.SignerOf(Self), limits ?? NodeLimits.Default);
         JournalOptions options = new() { NewId = new JournalId(7), SegmentBytes = segmentBytes };
-        Journal = WitnessJournal.Open(disk, options, cluster.Committee, Self, Ed25519.Instance, Role, Store, policy is null ? null : _ => policy);
+        Journal = WitnessJournal.Open(disk, options, cluster.Committee, Self, Ed25519.Instance, Role, Store,
+            policy is null ? null : topic => topic.Name == keptTopic ? RetentionPolicy.KeepAll : policy);
         Role.OnTick(_now, _effects);
         Journal.OnTick(_now);
         Do((role, effects) => role.Start(new Run(run), effects));
