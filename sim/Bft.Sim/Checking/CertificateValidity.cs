@@ -20,7 +20,7 @@ internal sealed class CertificateValidity : Checker
     public override void OnSent(int from, int to, IFrame frame, int bytes)
     {
         SeenFrame seen = Facts.Sightings.Of(from, frame);
-        if (seen.IsEmpty || !Facts.IsCorrect(from) || Facts.Sightings.IsEcho(from, to, frame))
+        if (seen.IsEmpty || !Facts.IsCorrect(from))
         {
             return;
         }

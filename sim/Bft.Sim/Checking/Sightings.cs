@@ -29,7 +29,7 @@ internal sealed class Sightings(RunFacts facts)
     /// <summary>Returns some statement of a stream, which shows its topic and incarnation.</summary>
     public SeenStatement? AnyOf(StreamId stream) => _streams.GetValueOrDefault(stream);
 
-    /// <summary>R5: a client that may not read a topic gets its own bytes back, unverified, for a slot that is stored.</summary>
+    /// <summary>R5: a client that may not read a topic gets its own certificate back for a slot that is stored.</summary>
     public bool IsEcho(int witness, int client, IFrame frame) => _handedOver.Count > 0 && frame is TipFrame tip
         && Certificate(tip.Certificate.Span) is { } seen && _handedOver.Contains((client, seen.Id))
         && facts.StoredTip(witness, seen.Batch.Stream)?.Sequence >= seen.Batch.Sequence;

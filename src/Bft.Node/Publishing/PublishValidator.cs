@@ -184,11 +184,8 @@ internal sealed class PublishValidator(
                 : doubt != RejectReason.None ? ValidatedFrame.Faulty(
                     $"The certificate fails verification: {RejectSentence.Of(doubt)}.")
                 : log is null || !log.TryReadTip(out VerifiedCertificate? tip) ? default
-
-                // A key that may not read the topic gets its own certificate back, and does not learn how far the stream is.
-                : TipAnswer(new TopicVisibility(Rules, client).MaySee(log.Header)
-                    ? tip.Certificate.Bytes
-                    : frame.Certificate.ToArray());
+                : new TopicVisibility(Rules, client).MaySee(log.Header) ? TipAnswer(tip.Certificate.Bytes)
+                : Echo(frame.Certificate);
         }
 
         if (isOwn && store.IsCertified(parsed.Batch))
@@ -219,6 +216,15 @@ internal sealed class PublishValidator(
 
         return ValidatedFrame.Of(new CertificateInput(certificate, statements));
     }
+
+    /// <summary>
+    /// R5: a key that may not read the topic gets its own certificate back, and does not learn how far the stream is.
+    /// It is verified first, because a witness never sends a forgery as its tip.
+    /// </summary>
+    private ValidatedFrame Echo(ReadOnlyMemory<byte> certificate) =>
+        _ranges.TryVerify(new CertifiedFrame(certificate, []), out _, out _, out RejectReason reason)
+            ? TipAnswer(certificate.ToArray())
+            : ValidatedFrame.Faulty($"The certificate fails verification: {RejectSentence.Of(reason)}.");
 
     private static ValidatedFrame TipAnswer(ReadOnlyMemory<byte> certificate) =>
         ValidatedFrame.Answer(new TipFrame(certificate), FrameBytes.Overhead + certificate.Length);

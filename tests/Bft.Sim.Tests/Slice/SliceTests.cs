@@ -67,6 +67,10 @@ public sealed class SliceTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void R5_a_forged_certificate_is_not_returned_to_a_key_that_may_not_read() =>
+        Assert.Null(Run.Perform(new RunRequest(9995, Sim.Profiles.Draw("swarm", 9995))).Violation);
+
+    [Fact]
     public void R5_a_receiver_that_is_shown_a_tip_of_a_forbidden_topic_gets_its_own_certificate_back() =>
         Assert.Null(Run.Perform(new RunRequest(448, Sim.Profiles.Draw("swarm", 448))).Violation);
 
