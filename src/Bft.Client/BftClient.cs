@@ -272,7 +272,8 @@ public sealed partial class BftClient : IBftClient
         if (BuiltInTopics.Split(topic.Name) is (not BuiltInTopics.Dead, _) && this.LastPurgeOf(topic) is { } purge
             && kept?.Journal.Found.DropUpTo(Committee.Cluster, purge.Counter) == true)
         {
-            Notify(new JournalTrouble(topic, "It held uncertified messages from before a purge. They are not published again."));
+            Notify(new JournalTrouble(
+                topic, $"The journal of '{topic}' held uncertified messages from before a purge. They are not published again."));
         }
 
         MemoryShare memory = JoinMemory();

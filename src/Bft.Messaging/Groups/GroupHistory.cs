@@ -34,7 +34,7 @@ internal sealed class GroupHistory : IRecordSink
     public HashSet<PublicKey> Writers { get; } = []; // bound: the streams of the group's topic
 
     /// <summary>Whether no progress is lost, not even in a topic of which no record is left.</summary>
-    public bool IsWhole => Log.IsWhole(subject: "");
+    public bool IsWhole => Log.HasAllTopics;
 
     /// <summary>An operator is no member, so its record has no run.</summary>
     private MemberState Operator => new() { TimeMs = Math.Max(_bus.Now.ToUnixTimeMilliseconds(), 0) };

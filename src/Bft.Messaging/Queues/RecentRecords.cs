@@ -19,6 +19,7 @@ internal sealed class RecentRecords(IRecordSink reader) : IRecordSink
     private readonly List<Action> _held = []; // bound: BytesMax
     private GroupLog? _log = new(); // null once the reader has got the records
     private long _bytes;
+    private bool _hasPurge;
 
     /// <summary>Whether the reader has got the records, and gets all further ones.</summary>
     public bool IsReleased => _log is null;
@@ -45,13 +46,13 @@ internal sealed class RecentRecords(IRecordSink reader) : IRecordSink
 
     /// <summary>A purge hides the gaps of its streams, so nothing that was held back can be trusted to be whole.</summary>
     public void OnPurged(IReadOnlyList<StreamKey> streams) =>
-        Pass(_ => { }, () => reader.OnPurged(streams), streams.Count > 0 ? BytesMax : 0);
+        Pass(_ => _hasPurge |= streams.Count > 0, () => reader.OnPurged(streams));
 
     public void OnHistoryRead()
     {
         lock (_gate)
         {
-            if (_bytes <= BytesMax && _log!.IsWhole(subject: ""))
+            if (_bytes <= BytesMax && !_hasPurge && _log!.HasAllTopics)
             {
                 _held.ForEach(pass => pass());
                 _held.Clear();

@@ -175,6 +175,17 @@ internal sealed class Membership(ulong run, MemberClock clock)
 
     public void OnSnapshot(ulong writer) => _mayBeDeleted |= writer != Run;
 
+    /// <summary>A purge has deleted these streams of the group's topic.</summary>
+    public void OnPurged(IEnumerable<StreamKey> streams)
+    {
+        foreach (StreamKey stream in streams)
+        {
+            _lastWriters.Remove(stream);
+        }
+
+        OnGap();
+    }
+
     /// <summary>Retention has deleted records before they were read, and this member's own may be among them.</summary>
     public void OnGap()
     {

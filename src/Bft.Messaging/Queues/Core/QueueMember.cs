@@ -140,7 +140,7 @@ internal sealed class QueueMember : IProgressListener
     {
         _log.OnPurged(streams);
         _snapshots.OnPurged(streams);
-        _members.OnGap();
+        _members.OnPurged(streams);
         _owesSnapshot |= streams.Count > 0 || _awaitsOwnSnapshot;
         (_lastChance, _awaitsOwnSnapshot, _needsReview) = (null, false, true);
     }

@@ -28,6 +28,9 @@ internal sealed class GroupLog
 
     public bool HasHistory { get; private set; }
 
+    /// <summary>Whether nothing that the group has recorded can be missing, in any topic.</summary>
+    public bool HasAllTopics => CoversGaps(null);
+
     /// <summary>The subjects of the topics that the group is known to have worked on.</summary>
     public IEnumerable<string> Subjects => _topics.Keys;
 
@@ -98,7 +101,7 @@ internal sealed class GroupLog
     {
         Dictionary<StreamKey, ulong> covers = new(_heard);
         Raise(covers, _floors);
-        bool hasAllTopics = CoversGaps(null);
+        bool hasAllTopics = HasAllTopics;
         return new ProgressRecord(
             member,
             [.. _topics.Where(topic => hasAllTopics || IsWhole(topic.Key)).Select(topic => topic.Value.Progress.ToSection(topic.Key))],
