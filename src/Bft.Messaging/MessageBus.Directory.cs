@@ -14,7 +14,7 @@ public sealed partial class MessageBus
     internal ValueTask LearnPolicyAsync(Topic topic, CancellationToken cancellationToken) =>
         IsFollowing && Client.Cluster.MayPublish(topic, Client.Identity) ? default : LearnAsync(cancellationToken);
 
-    /// <summary>A subscription waits only briefly for a new sender's name, but no answer can be sent without it.</summary>
+    /// <summary>A subscription waits only briefly for a new sender's name, but answers and tables depend on it.</summary>
     internal ValueTask LearnSenderAsync(PublicKey sender, CancellationToken cancellationToken) =>
         Client.LearnUnlessAsync(cluster => cluster.NameOf(sender) is not null, cancellationToken);
 

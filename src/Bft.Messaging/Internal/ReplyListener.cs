@@ -80,7 +80,7 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
             {
                 await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
                 {
-                    Route(delivery);
+                    await RouteAsync(delivery).ConfigureAwait(false);
                 }
             }
         }
@@ -101,11 +101,16 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
     }
 
     /// <summary>Anybody may write to a reply topic, so everything but an expected responder's first answer is dropped.</summary>
-    private void Route(in Delivery delivery)
+    private async ValueTask RouteAsync(Delivery delivery)
     {
         _ = Envelope.Read(delivery.Message, out Envelope envelope);
-        if (envelope.InReplyTo is { } id && _expected.TryGetValue(id, out Expectation? expectation)
-            && expectation.Accepts(envelope.Type, delivery.Publisher, bus.Client.Cluster))
+        Expectation? expectation = envelope.InReplyTo is { } id ? _expected.GetValueOrDefault(id) : null;
+        if (expectation?.WaitsFor(delivery.Publisher) == false)
+        {
+            await bus.LearnSenderAsync(delivery.Publisher, _ending.Token).ConfigureAwait(false);
+        }
+
+        if (expectation?.Accepts(envelope.Type, delivery.Publisher, bus.Client.Cluster) == true)
         {
             expectation.Add(new Reply(
                 MessageDecoder.DecodeWhole(bus, delivery),
@@ -125,6 +130,8 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
         private readonly Channel<Reply> _replies = Channel.CreateUnbounded<Reply>(); // bound: one for each responder
 
         public ChannelReader<Reply> Replies => _replies.Reader;
+
+        public bool WaitsFor(PublicKey sender) => missing.Contains(sender);
 
         /// <summary>A responder may have been rotated since the request. It has one answer under either key.</summary>
         public bool Accepts(MessageType answer, PublicKey sender, ClusterFile cluster) => answer == type

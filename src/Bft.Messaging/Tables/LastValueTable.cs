@@ -267,6 +267,8 @@ public sealed class LastValueTable : IAsyncDisposable
     /// <summary>The filter is applied here, because the marks of rounds have no subject and the head needs every batch.</summary>
     private async Task FollowAsync(MessageBus bus, Topic topic, SubjectFilter? filter, HeadWatch head)
     {
+        HashSet<PublicKey> nameless = []; // bound: the topic's publishers
+
         // A claimed time can come while nothing is published, and a watcher must then learn of the change.
         ITimer ticks = _time.CreateTimer(_ => Advance(), null, Tick, Tick);
         await using ConfiguredAsyncDisposable ticking = ticks.ConfigureAwait(false);
@@ -277,6 +279,7 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
             {
+                await LearnNameAsync(delivery).ConfigureAwait(false);
                 if (delivery.Position == delivery.Batch.FirstPosition && StreamLink.Of(delivery.Batch) is { } link)
                 {
                     lock (_gate)
@@ -299,6 +302,13 @@ public sealed class LastValueTable : IAsyncDisposable
                 }
             }
         }
+
+        // An unknown key may continue a rotated one. One reading of the directory names all writers up to the head.
+        ValueTask LearnNameAsync(in Delivery delivery) =>
+            Observer is null && NameOf(delivery.Publisher) is null && nameless.Add(delivery.Publisher)
+            && (nameless.Count == 1 || delivery.Sequence >= head.Head.PositionOf(delivery.Stream).Next)
+                ? bus.LearnSenderAsync(delivery.Publisher, _ending.Token)
+                : default;
 
         void OnSkipped(SlotsSkipped gap)
         {
