@@ -48,6 +48,13 @@ internal sealed class BoundedTransport(IConnectionListenerFactory transport, int
     {
         lock (_lock)
         {
+            // Closed sockets make room before the list grows, so that its size follows the open connections.
+            if (_accepted.Count == _accepted.Capacity)
+            {
+                _accepted.RemoveAll(socket => socket.SafeHandle.IsClosed);
+                _accepted.EnsureCapacity(2 * _accepted.Count);
+            }
+
             _accepted.Add(connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket);
         }
     }

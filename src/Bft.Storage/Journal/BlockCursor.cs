@@ -9,6 +9,9 @@ namespace Bft.Storage;
 /// <param name="buffers">Of cursors that are used one after the other. Default: its own.</param>
 internal sealed class BlockCursor(IDiskFile file, long segment, BlockCursor.Buffers? buffers = null)
 {
+    /// <summary>A pooled buffer ends with its thread, and a larger one would then wait for a full garbage collection.</summary>
+    private const int ScanBytes = 64 * 1024;
+
     private readonly Buffers _buffers = buffers ?? new Buffers();
 
     private readonly byte[] _headerBytes = new byte[BlockHeader.Bytes];
@@ -89,7 +92,7 @@ internal sealed class BlockCursor(IDiskFile file, long segment, BlockCursor.Buff
     /// <returns>Whether all bodies of the current block match their checksums.</returns>
     public bool AreBodiesSound()
     {
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(1 << 20);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(ScanBytes);
         long offset = Offset + BlockHeader.Bytes;
         bool areSound = true;
         for (int record = 0; record < Header.Records && areSound; record++)
@@ -117,7 +120,7 @@ internal sealed class BlockCursor(IDiskFile file, long segment, BlockCursor.Buff
     /// <remarks>A commit is written only after the one before is durable, so a later header proves that what lacks here was durable.</remarks>
     public long? FindLaterHeader(JournalId? id)
     {
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(1 << 20);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(ScanBytes);
         int chunk = buffer.Length & -BlockHeader.Alignment;
         long? found = null;
         int got = chunk;
