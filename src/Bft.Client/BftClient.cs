@@ -267,15 +267,6 @@ public sealed partial class BftClient : IBftClient
         PublisherFolder? kept = journal is not null
             ? PublisherFolder.TryOpen(journal, damage => Notify(new JournalTrouble(topic, damage)))
             : null;
-
-        // A mailbox or group may have a new owner by now, who must not get what was meant for the old one.
-        if (BuiltInTopics.Split(topic.Name) is (not BuiltInTopics.Dead, _) && this.LastPurgeOf(topic) is { } purge
-            && kept?.Journal.Found.DropUpTo(Committee.Cluster, purge.Counter) == true)
-        {
-            Notify(new JournalTrouble(
-                topic, $"The journal of '{topic}' held uncertified messages from before a purge. They are not published again."));
-        }
-
         MemoryShare memory = JoinMemory();
         (ClusterLimits limits, options) = WithinRates(options);
         BatchFiller filler = new(limits, options, memory);

@@ -55,6 +55,46 @@ public sealed class PublisherDriverTests : IAsyncDisposable
         Assert.Equal(4, _outputs.Asked);
     }
 
+    [Theory]
+    [InlineData("inbox/bob@acme", true, 1)]
+    [InlineData("inbox/bob@acme", false, 1)]
+    [InlineData("orders", true, 0)]
+    [InlineData("orders", false, 0)]
+    public void X5_the_witnesses_word_of_a_purge_drops_an_earlier_runs_mail(string name, bool isToldFirst, int expectedDrops)
+    {
+        (Topic topic, int drops) = (new(name), 0);
+        using (PublisherJournal earlier = OpenJournal())
+        {
+            PublisherDriver first = Start(earlier);
+            Tell(first, new StandingFrame(topic, [], []));
+            Submit(first, "old");
+            Commit(first);
+        }
+
+        using PublisherJournal journal = OpenJournal();
+        PublisherDriver driver = Start(journal);
+        Tell(driver, new PurgeFrame(topic, isToldFirst ? 5000UL : 0));
+        Tell(driver, new StandingFrame(topic, [], []));
+        Submit(driver, "new");
+        Tell(driver, new PurgeFrame(topic, 5000));
+
+        Assert.Equal(expectedDrops, drops);
+        Assert.Equal(expectedDrops == 1 ? ["new"] : [null, "new"], driver.End().Select(one => (string?)one.Ticket));
+
+        PublisherDriver Start(PublisherJournal kept)
+        {
+            PublisherDriver started = new(_cluster.Committee, topic, _cluster.Publisher, Ed25519.Instance, Patience, kept, () => 1, 1000, _outputs)
+            {
+                OnDropped = () => drops++,
+            };
+            ConnectAll(started);
+            return started;
+        }
+
+        static void Tell(PublisherDriver to, IPublishReply frame) =>
+            Array.ForEach([0, 1, 2], witness => to.OnFrame(new WitnessIndex(witness), frame));
+    }
+
     [Fact]
     public void P2_no_batch_leaves_before_the_commit_that_holds_it()
     {

@@ -1,6 +1,8 @@
+using Bft.Configuration;
 using Bft.Protocol.Certifying;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
@@ -11,6 +13,10 @@ internal sealed partial class PublisherDriver
 
     private PurgeClaims _purges = new();
     private long? _certifiedAt;
+    private bool _isPurgeClaimed;
+
+    /// <summary>Is called when an earlier run's batches are given up because of a purge.</summary>
+    public Action? OnDropped { get; init; }
 
     /// <summary>Tells whether the cluster has a directory.</summary>
     public Func<bool>? MayBePurged { get; set; }
@@ -21,6 +27,7 @@ internal sealed partial class PublisherDriver
     private void OnPurge(WitnessIndex witness, ulong counter)
     {
         _purges.Set(witness, counter);
+        _isPurgeClaimed |= counter > 0;
         if (IsEnded || _purges.BelievedBy(_committee) is not (> 0 and var believed))
         {
             return;
@@ -34,5 +41,25 @@ internal sealed partial class PublisherDriver
             BeginAgain();
             _recovery.OnPurged(believed);
         }
+    }
+
+    /// <summary>
+    /// Gives up an earlier run's batches of a purged mailbox or group, which may have a new owner by now. Returns false
+    /// in other topics, where they are published again.
+    /// </summary>
+    private bool TryDrop(IReadOnlyList<VerifiedBatch> earlier)
+    {
+        if (earlier.Count == 0 || BuiltInTopics.Split(_topic.Name) is not (not BuiltInTopics.Dead, _))
+        {
+            return false;
+        }
+
+        foreach (VerifiedBatch batch in earlier)
+        {
+            batch.BodyOwner?.Dispose();
+        }
+
+        OnDropped?.Invoke();
+        return true;
     }
 }

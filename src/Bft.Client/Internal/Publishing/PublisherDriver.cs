@@ -352,7 +352,10 @@ internal sealed partial class PublisherDriver
         else if (_recovery.WhyNotContinued() is { } why)
         {
             Begin(why);
-            foreach (VerifiedBatch batch in heldBack)
+
+            // A purge that faulty witnesses hide looks like a reset of the cluster.
+            bool isPurged = why == PublisherRecovery.Purged || (why == PublisherRecovery.ClusterReset && _isPurgeClaimed);
+            foreach (VerifiedBatch batch in isPurged && TryDrop(heldBack) ? [] : heldBack)
             {
                 PublishAgain(batch, null);
             }
@@ -535,13 +538,17 @@ internal sealed partial class PublisherDriver
         }
 
         _recovery.Leave(old, _covered);
-        Begin(_recovery.IsPurged(old.Header.Incarnation)
-            ? PublisherRecovery.Purged
-            : $"The witnesses refused the previous session ({reason}).");
+        bool isPurged = _recovery.IsPurged(old.Header.Incarnation);
+        Begin(isPurged ? PublisherRecovery.Purged : $"The witnesses refused the previous session ({reason}).");
+        bool dropsEarlier = isPurged && TryDrop([.. again.Where(one => one.Ticket is null).Select(one => one.Batch)]);
         foreach ((VerifiedBatch batch, object? ticket) in again)
         {
             // Each is in flight until it is signed anew: a key that fails meanwhile leaves nobody waiting.
-            PublishAgain(batch, ticket);
+            if (!dropsEarlier || ticket is not null)
+            {
+                PublishAgain(batch, ticket);
+            }
+
             _inFlight.Dequeue();
         }
     }

@@ -62,6 +62,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
             () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this)
         {
             Reuse = reuse,
+            OnDropped = () => notify(new JournalTrouble(
+                topic, $"The journal of '{topic}' held uncertified messages from before a purge. They are not published again.")),
         };
         _fits = length => _driver.WhyMustWait(length) is null;
         _lastInJournal = _driver.Uncovered.LastOrDefault()?.Reference.Slot;

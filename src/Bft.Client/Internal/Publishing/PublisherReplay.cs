@@ -95,21 +95,6 @@ internal sealed class PublisherReplay : IJournalReplay
         return new RestoredStream(covered, uncovered);
     }
 
-    /// <summary>Gives up the last incarnation if a purge has covered it. Returns true if it had uncertified batches.</summary>
-    public bool DropUpTo(ClusterId cluster, ulong purgedUpTo)
-    {
-        if (Incarnation is not { } last || last.Counter > purgedUpTo)
-        {
-            return false;
-        }
-
-        bool hadUncertified = !IsSpent(cluster, purgedUpTo);
-        _batches.Clear();
-        _certificates.Clear();
-        IsAbandoned = true;
-        return hadUncertified;
-    }
-
     /// <summary>
     /// Tells whether the journal has no batch that is uncertified, or that a purge up to a counter has spared.
     /// </summary>
