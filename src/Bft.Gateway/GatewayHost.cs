@@ -11,6 +11,7 @@ namespace Bft.Gateway;
 internal static class GatewayHost
 {
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan TidyInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs until the token is cancelled.</summary>
@@ -21,7 +22,7 @@ internal static class GatewayHost
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
         using Monitoring monitoring = new(LogTo(lines));
         options.OnLogOpened?.Invoke(monitoring.Log);
-        if (!await DirectoryWatch.LearnNameAsync(client, monitoring.Log, cancellationToken))
+        if (!await LearnNameAsync(client, options, monitoring, cancellationToken))
         {
             return;
         }
@@ -60,6 +61,20 @@ internal static class GatewayHost
         await (hub.Failed.IsCompleted ? hub.Failed : Task.CompletedTask);
         monitoring.ReportOmitted();
         monitoring.Log.Stopped();
+    }
+
+    /// <summary>Answers the health checks if the wait is long, so that a supervisor does not take it for a hang.</summary>
+    private static async Task<bool> LearnNameAsync(
+        BftClient client, GatewayOptions options, Monitoring monitoring, CancellationToken cancellationToken)
+    {
+        Task<bool> learning = DirectoryWatch.LearnNameAsync(client, monitoring.Log, cancellationToken);
+        await ((Task)learning).WaitAsync(QuietWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using TelemetryExport? telemetry = learning.IsCompleted || options.Metrics is null
+            ? null
+            : TelemetryExport.Start("bft-gateway", null, monitoring.Meter, isScraped: true, null);
+        await using WebApplication? metrics =
+            await MetricsServer.StartAsync(options.Metrics, telemetry, () => new(true, false, "waiting for its key to be admitted"));
+        return await learning;
     }
 
     private static (Broker Broker, HttpApi Api) Load(Hub hub)

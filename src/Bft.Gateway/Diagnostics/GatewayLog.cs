@@ -121,6 +121,7 @@ internal static partial class GatewayLog
     public static partial void TopicPurged(this ILogger log, string topic);
 
     [LoggerMessage(737, LogLevel.Warning,
-        "Waiting until the directory shows this key. Check the witnesses with `bft status`, or add it with `bft client add NAME`.")]
+        "Waiting until the directory shows this key. Check the witnesses with `bft status`, or add it with `bft client add NAME`. "
+        + "A key that was removed cannot be added again.")]
     public static partial void WaitingForName(this ILogger log);
 }

@@ -86,6 +86,7 @@ internal sealed class Readiness(Hub hub)
 
     private string? WhyNotReady() =>
         hub.Stopping.IsCancellationRequested ? "stopping"
+        : hub.Directory.IsRefused ? "its key is refused"
         : !_hasQuorum ? "no quorum"
         : !AreTopicsReady() ? "reading its topics"
         : hub.State.Failure is not null || hub.Writer.IsDiskFailing ? "cannot write to its disk"
