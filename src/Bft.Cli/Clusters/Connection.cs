@@ -29,6 +29,7 @@ internal sealed class Connection : IAsyncDisposable
         Watch = watch;
         watch.Transferred = () => Moved.By(client);
         watch.Cluster = client.Cluster;
+        watch.Directory = client.Directory;
         Evidence = evidence;
     }
 

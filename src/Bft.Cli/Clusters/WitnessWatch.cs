@@ -22,11 +22,13 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>The settings, with the newest committee.</summary>
     public ClusterFile Cluster { get; set; } = cluster;
 
-    /// <summary>Witnesses with an open session.</summary>
-    public int Answering => Cluster.Witnesses.Count(witness => _answering.ContainsKey(witness.Index.Value));
+    /// <summary>Witnesses with an open session or, before the first one, those that have answered for the directory.</summary>
+    public int Answering => Cluster.Witnesses.Count(IsAnswering);
 
     /// <summary>Some witness answered at some time.</summary>
-    public bool WasReached => Volatile.Read(ref _everReached) != 0;
+    public bool WasReached => Volatile.Read(ref _everReached) != 0 || Answering > 0;
+
+    public ClientDirectory? Directory { get; set; }
 
     public int Quorum => Cluster.Committee.Size.Quorum;
 
@@ -165,6 +167,10 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private static bool IsNews(ConcurrentDictionary<int, FailureCauses> causes, int witness, string reason) =>
         causes.GetOrAdd(witness, static _ => new FailureCauses()).IsNews(reason, Environment.TickCount64);
 
+    private bool IsAnswering(WitnessEntry witness) => _answering.ContainsKey(witness.Index.Value)
+        || (Volatile.Read(ref _everReached) == 0 && !_problems.ContainsKey(witness.Index.Value)
+            && Directory?.HasAnswered(witness.Index) == true);
+
     private void Note(LogLevel level, TerminalText text)
     {
         if (Log is { } log)
@@ -204,7 +210,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     }
 
     private string Missing() => string.Join(' ', Cluster.Witnesses
-        .Where(witness => !_answering.ContainsKey(witness.Index.Value))
+        .Where(witness => !IsAnswering(witness))
         .Select(witness => $"Witness {witness.Index.Value} ({witness.Address.Authority}): {Sentence(_problems.GetValueOrDefault(witness.Index.Value) ?? "no answer.")}"));
 
     /// <summary>Ends the text with a full stop. The runtime's messages often have none.</summary>

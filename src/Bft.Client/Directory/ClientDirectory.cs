@@ -79,6 +79,9 @@ public sealed class ClientDirectory
         }
     }
 
+    /// <summary>Tells whether a witness answered when it was last asked for changes. It explains why a reading waits.</summary>
+    public bool HasAnswered(WitnessIndex witness) => Follower.HasAnswered(witness);
+
     /// <summary>
     /// Returns everything that was ever published to the directory, in the order of the times that the signers claim.
     /// </summary>

@@ -19,7 +19,7 @@ internal static class DirectoryCalls
     /// <exception cref="TooFewAnswersException">Fewer witnesses answered.</exception>
     public static Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
         CommitteeTracker committees, DirectoryQuestion question, TimeSpan grace, CancellationToken cancellationToken,
-        Func<DirectoryAnswer, string?>? whyNot = null) =>
+        Func<DirectoryAnswer, string?>? whyNot = null, Action<WitnessAnswer<DirectoryReport>>? onAnswer = null) =>
         committees.AskAsync(view => QuorumCalls.AskAsync(
             view.Connections,
             view.Committee.Size,
@@ -29,6 +29,7 @@ internal static class DirectoryCalls
                 {
                     WitnessAnswer<DirectoryReport> answer =
                         await AskAsync(connection, view.Session, question, enough).ConfigureAwait(false);
+                    onAnswer?.Invoke(answer);
                     string? problem = answer.Value is null ? null : whyNot?.Invoke(answer.Value.Answer);
                     if (whyNot is null || problem is not null || answer.Value is not { Answer.HasApplied: false })
                     {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
@@ -30,6 +31,7 @@ internal sealed class DirectoryFollower
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _turn = new(1);
     private readonly Dictionary<WitnessIndex, Announcer> _announcers = []; // bound: the witnesses
+    private readonly ConcurrentDictionary<WitnessIndex, bool> _hasAnswered = new(); // bound: the witnesses
     private DirectoryCopy _copy;
     private Task _following = Task.CompletedTask;
     private TaskCompletionSource? _next; // completes when what is announced by now has been read
@@ -61,6 +63,8 @@ internal sealed class DirectoryFollower
 
     /// <summary>Ends after the client was disposed.</summary>
     public Task Following => Volatile.Read(ref _following);
+
+    public bool HasAnswered(WitnessIndex witness) => _hasAnswered.GetValueOrDefault(witness);
 
     public void OnShown(WitnessIndex witness, Digest digest)
     {
@@ -154,7 +158,8 @@ internal sealed class DirectoryFollower
     {
         List<WitnessAnswer<DirectoryReport>> reports = hasPublished ? []
             : await DirectoryCalls.AskAsync(
-                _client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+                _client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken,
+                onAnswer: answer => _hasAnswered[answer.Witness] = answer.Value is not null).ConfigureAwait(false);
         (Committee committee, ClusterDirectory known) = (_client.Cluster.Committee, _client.Cluster.Directory);
         Ownership ownership =
             DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);

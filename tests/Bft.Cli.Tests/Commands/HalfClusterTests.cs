@@ -1,0 +1,22 @@
+using Bft.Cli.Tests.Support;
+
+namespace Bft.Cli.Tests.Commands;
+
+public sealed class HalfClusterTests
+{
+    [Fact]
+    public async Task A_command_that_waits_for_the_directory_names_only_the_missing_witnesses()
+    {
+        using TestCluster cluster = new();
+        await cluster.StartAsync(0, 1);
+
+        string[] commands = ["send bob -m hello", "inbox", "consume jobs --group mill"];
+        BftResult[] results = await Task.WhenAll(commands.Select(line => cluster.RunAsync([.. line.Split(' '), "-t", "20"])));
+
+        Assert.All(results, result =>
+        {
+            Assert.True(result.ExitCode == 12, result.ToString());
+            Assert.DoesNotContain("Witness 0", result.ToString(), StringComparison.Ordinal);
+        });
+    }
+}
