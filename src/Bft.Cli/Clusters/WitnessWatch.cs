@@ -18,6 +18,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly ConcurrentDictionary<int, FailureCauses> _outages = new(); // of the witnesses that were reported lost
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private int _everReached;
+    private bool _wasAnswered;
 
     /// <summary>The settings, with the newest committee.</summary>
     public ClusterFile Cluster { get; set; } = cluster;
@@ -26,7 +27,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     public int Answering => Cluster.Witnesses.Count(IsAnswering);
 
     /// <summary>Some witness answered at some time.</summary>
-    public bool WasReached => Volatile.Read(ref _everReached) != 0 || Answering > 0;
+    public bool WasReached => Volatile.Read(ref _everReached) != 0 || (_wasAnswered |= Answering > 0);
 
     public ClientDirectory? Directory { get; set; }
 
@@ -169,7 +170,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 
     private bool IsAnswering(WitnessEntry witness) => _answering.ContainsKey(witness.Index.Value)
         || (Volatile.Read(ref _everReached) == 0 && !_problems.ContainsKey(witness.Index.Value)
-            && Directory?.HasAnswered(witness.Index) == true);
+            && Directory?.HasAnswered(witness.Index, out _) == true);
 
     private void Note(LogLevel level, TerminalText text)
     {
@@ -209,9 +210,12 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         _problems[witness] = reason;
     }
 
+    private string ProblemOf(WitnessEntry witness) => _problems.GetValueOrDefault(witness.Index.Value)
+        ?? (Directory?.HasAnswered(witness.Index, out string? problem) == false ? problem : null) ?? "no answer.";
+
     private string Missing() => string.Join(' ', Cluster.Witnesses
         .Where(witness => !IsAnswering(witness))
-        .Select(witness => $"Witness {witness.Index.Value} ({witness.Address.Authority}): {Sentence(_problems.GetValueOrDefault(witness.Index.Value) ?? "no answer.")}"));
+        .Select(witness => $"Witness {witness.Index.Value} ({witness.Address.Authority}): {Sentence(ProblemOf(witness))}"));
 
     /// <summary>Ends the text with a full stop. The runtime's messages often have none.</summary>
     public static string Sentence(string text) => text.EndsWith('.') ? text : text + ".";

@@ -80,7 +80,9 @@ public sealed class ClientDirectory
     }
 
     /// <summary>Tells whether a witness answered when it was last asked for changes. It explains why a reading waits.</summary>
-    public bool HasAnswered(WitnessIndex witness) => Follower.HasAnswered(witness);
+    /// <param name="witness">The witness.</param>
+    /// <param name="problem">Why it did not, if that is known.</param>
+    public bool HasAnswered(WitnessIndex witness, out string? problem) => Follower.HasAnswered(witness, out problem);
 
     /// <summary>
     /// Returns everything that was ever published to the directory, in the order of the times that the signers claim.
@@ -212,10 +214,11 @@ public sealed class ClientDirectory
 
         async Task PurgeAsync(bool isFirst)
         {
-            TopicInfo[] found = await FindAsync(
-                edit, edit.Purges.Where(one => one.IsFirst == isFirst), cancellationToken).ConfigureAwait(false);
+            PurgeRequest[] due = [.. edit.Purges.Where(one => one.IsFirst == isFirst)];
+            TopicInfo[] found = await FindAsync(edit, due, cancellationToken).ConfigureAwait(false);
             purged.AddRange(found);
-            IEnumerable<Topic> topics = found.Select(one => one.Topic).Union(isFirst ? [] : edit.NamedPurges);
+            IEnumerable<Topic> topics = found.Select(one => one.Topic).Union(isFirst ? [] : edit.NamedPurges)
+                .Union(due.Where(one => one.IncludesEmpty).Select(one => new Topic(one.Pattern)));
             long begun = Stopwatch.GetTimestamp();
             DirectoryRecord[] first = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
             await StepAsync(first).ConfigureAwait(false);

@@ -31,7 +31,7 @@ internal sealed class DirectoryFollower
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _turn = new(1);
     private readonly Dictionary<WitnessIndex, Announcer> _announcers = []; // bound: the witnesses
-    private readonly ConcurrentDictionary<WitnessIndex, bool> _hasAnswered = new(); // bound: the witnesses
+    private readonly ConcurrentDictionary<WitnessIndex, string?> _problems = new(); // null after an answer; bound: the witnesses
     private DirectoryCopy _copy;
     private Task _following = Task.CompletedTask;
     private TaskCompletionSource? _next; // completes when what is announced by now has been read
@@ -64,7 +64,8 @@ internal sealed class DirectoryFollower
     /// <summary>Ends after the client was disposed.</summary>
     public Task Following => Volatile.Read(ref _following);
 
-    public bool HasAnswered(WitnessIndex witness) => _hasAnswered.GetValueOrDefault(witness);
+    public bool HasAnswered(WitnessIndex witness, out string? problem) =>
+        _problems.TryGetValue(witness, out problem) && problem is null;
 
     public void OnShown(WitnessIndex witness, Digest digest)
     {
@@ -159,7 +160,7 @@ internal sealed class DirectoryFollower
         List<WitnessAnswer<DirectoryReport>> reports = hasPublished ? []
             : await DirectoryCalls.AskAsync(
                 _client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken,
-                onAnswer: answer => _hasAnswered[answer.Witness] = answer.Value is not null).ConfigureAwait(false);
+                onAnswer: answer => _problems[answer.Witness] = answer.Value is null ? answer.Problem : null).ConfigureAwait(false);
         (Committee committee, ClusterDirectory known) = (_client.Cluster.Committee, _client.Cluster.Directory);
         Ownership ownership =
             DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);

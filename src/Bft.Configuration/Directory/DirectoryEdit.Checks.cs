@@ -158,8 +158,12 @@ public sealed partial class DirectoryEdit
         {
             // An interrupted removal may have left rights and mail, which a new client of that name must not inherit.
             Unlist(client.Name);
-            _purges.AddRange(
-                BuiltInTopics.OfClient(client.Name).Select(name => new PurgeRequest(name, IsLeftMail) { IsFirst = true }));
+        }
+
+        if (Find(client.Id) is Removal)
+        {
+            _purges.AddRange(BuiltInTopics.OfClient(client.Name).Select(name =>
+                new PurgeRequest(name, _ => true) { IsFirst = Before(client.Id) is Removal, IncludesEmpty = true }));
         }
 
         Retire(old?.Key == client.Key ? null : old);

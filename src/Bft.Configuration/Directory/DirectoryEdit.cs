@@ -197,4 +197,7 @@ internal sealed record PurgeRequest(string Pattern, Predicate<Topic> Includes, b
 {
     /// <summary>Whether it comes before the other changes, because it clears what an interrupted removal has left.</summary>
     public bool IsFirst { get; init; }
+
+    /// <summary>Whether the pattern is one topic that is purged even if it is empty, because a sender may hold mail for it.</summary>
+    public bool IncludesEmpty { get; init; }
 }

@@ -16,6 +16,7 @@ public sealed class HalfClusterTests
         Assert.All(results, result =>
         {
             Assert.True(result.ExitCode == 12, result.ToString());
+            Assert.Contains("refused", result.ToString(), StringComparison.Ordinal);
             Assert.DoesNotContain("Witness 0", result.ToString(), StringComparison.Ordinal);
         });
     }

@@ -68,6 +68,33 @@ public sealed class ClientDiskTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task X5_the_new_owner_of_a_mailbox_that_was_empty_gets_no_mail_of_the_old_one()
+    {
+        const string Inbox = "inbox/bob@acme";
+        await AddAsync("bob@acme");
+        BftClient writer = await AddAsync("alice@acme");
+        await using (Publisher publisher =
+            await writer.OpenPublisherAsync(new Topic(Inbox), new() { DisposeTimeout = TimeSpan.FromSeconds(2) }, Token))
+        {
+            while (!NoticesOf<IncarnationOpened>(writer).Any())
+            {
+                await Task.Delay(20, Token);
+            }
+
+            await Task.WhenAll(Enumerable.Range(0, 4).Select(Cluster.StopWitnessAsync));
+            await publisher.SendAsync(new Message("old"u8.ToArray()), Token);
+        }
+
+        await RestartAsync();
+        await ChangeAsync(edit => edit.RemoveClient("bob"));
+        BftClient successor = await AddAsync("bob@acme");
+        await PublishAsync(writer, Inbox, "new");
+
+        Assert.Equal(["new"], await ReadAsync(successor, Inbox));
+        Assert.Single(NoticesOf<JournalTrouble>(writer));
+    }
+
+    [Fact]
     public async Task A_publisher_gets_its_journal_although_deletions_run_at_the_same_time()
     {
         string folder = JournalOf(Connect(), "acme/a");
