@@ -8,9 +8,6 @@ namespace Bft.Client;
 /// </summary>
 public sealed class Publisher : IPublisher
 {
-    /// <summary>A release that is lost only costs a stream, so the end does not wait long for it.</summary>
-    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(1);
-
     private readonly PublisherOptions _options;
     private readonly BatchFiller _filler;
     private readonly PublisherLoop _loop;
@@ -95,7 +92,7 @@ public sealed class Publisher : IPublisher
             await certified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        await _loop.LeaveAsync().WaitAsync(ReleaseTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _loop.LeaveAsync().WaitAsync(_loop.ReleaseTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _ending.CancelAsync().ConfigureAwait(false);
         await _running.ConfigureAwait(false);
         _folder?.Dispose();

@@ -95,6 +95,29 @@ public sealed class PublisherDriverTests : IAsyncDisposable
             Array.ForEach([0, 1, 2], witness => to.OnFrame(new WitnessIndex(witness), frame));
     }
 
+    [Theory]
+    [InlineData(0, 20)]
+    [InlineData(8, 32)]
+    [InlineData(1000, 40)]
+    public void P9_a_claim_waits_longer_for_witnesses_that_were_slow(int standingTicks, int claimTicks)
+    {
+        PublisherDriver driver = new(_cluster.Committee, Topic, _cluster.Publisher, Ed25519.Instance, Patience, null, () => 1, 1000, _outputs)
+        {
+            Reuse = StreamReuse.Allowed,
+        };
+        StreamHeader old = driver.Recovery.HeaderOf(new Incarnation(1, 1));
+        Release release = Release.Sign(old, _cluster.Committee.Epoch, new BatchRef(old.Id, Sequence.Zero, default), 1, _cluster.Publisher);
+        StandingFrame standing = new(Topic, [], []) { Offer = new OfferFields([release.Encode()], default) };
+        ConnectAll(driver);
+        Tick(driver, standingTicks);
+        Array.ForEach([0, 1, 2], witness => driver.OnFrame(new WitnessIndex(witness), standing));
+
+        Tick(driver, claimTicks - 1);
+        Assert.Null(driver.Header);
+        Tick(driver, 1);
+        Assert.NotNull(driver.Header);
+    }
+
     [Fact]
     public void P2_no_batch_leaves_before_the_commit_that_holds_it()
     {

@@ -101,6 +101,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <inheritdoc cref="Publisher.Completion"/>
     public Task Completion => _completion.Task;
 
+    /// <summary>P8: a lost release only costs a stream, so the end waits long only for witnesses that were slow.</summary>
+    public TimeSpan ReleaseTimeout => TimeSpan.FromSeconds(Math.Clamp(4 * _certifyTime.TotalSeconds, 1, 10));
+
     /// <inheritdoc cref="Publisher.Resumed"/>
     public Task<bool> Resumed => _resumed.Task;
 

@@ -21,6 +21,7 @@ internal sealed class StreamClaims(
     private Request? _open;
     private WitnessSet _unable; // witnesses of an earlier version, which answer no claim
     private long _ticks;
+    private long? _slowestRound; // the most ticks that n − f answers have taken, beginning with the standings
 
     /// <summary>The request that waits for answers. A witness that connects late is sent it too.</summary>
     public ClaimFrame? Open => _open?.Frame;
@@ -50,6 +51,7 @@ internal sealed class StreamClaims(
         {
             // The others may be down, so they get only as long again.
             open.Deadline = _ticks + Math.Max(timeouts.HandOverTicks, _ticks - open.SentAt);
+            _slowestRound = Math.Max(_slowestRound ?? 0, _ticks - open.SentAt);
         }
 
         if (reply.Offer is { } offer)
@@ -128,9 +130,11 @@ internal sealed class StreamClaims(
 
     private void Send(ClaimStep step, Release release, Digest nonce)
     {
+        // A new stream stays for ever and needs the same witnesses, so slow ones are given more time.
+        _slowestRound ??= _ticks;
         _open = new Request(new ClaimFrame(step, release.Encode(), nonce), release, _ticks)
         {
-            Deadline = _ticks + (2L * timeouts.ResendFirstTicks),
+            Deadline = _ticks + Math.Max(2L * timeouts.ResendFirstTicks, Math.Min(4 * _slowestRound.Value, timeouts.ResendMaxTicks)),
         };
         send(_open.Frame);
     }
