@@ -78,7 +78,7 @@ public sealed class Publisher : IPublisher
     /// </summary>
     /// <remarks>
     /// The tickets of messages that are not certified by then fail with <see cref="PublisherClosedException"/>.
-    /// A publisher without a journal then takes up to a second to release its stream.
+    /// A publisher without a journal then takes up to 1 s to release its stream, or up to 10 s if its last batch was slow.
     /// </remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
 
