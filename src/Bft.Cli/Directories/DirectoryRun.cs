@@ -12,8 +12,9 @@ internal static class DirectoryRun
 {
     private const int ShownMax = 50;
 
-    private static readonly Option<TimeSpan?> Timeout =
-        Options.Timeout("Give up after this long without progress. Default: 30s.");
+    private static readonly Option<TimeSpan?> Timeout = Options.Timeout(
+        "Give up after this long without progress. Default: 30s. "
+        + "A witness may stay silent for 10s, or with this option for up to 60s.");
 
     public static Option<bool> DryRun { get; } =
         new("--dry-run") { Description = "Check the change and show it, but do not make it." };
@@ -60,8 +61,9 @@ internal static class DirectoryRun
             Show(session, connection.Cluster, result);
         };
 
-    public static Connection Open(Session session) =>
-        Connection.Open(session, TimeSpan.FromSeconds(10), reloads: false, prefersAdmin: true);
+    public static Connection Open(Session session) => Connection.Open(
+        session, TimeSpan.FromSeconds(Math.Clamp(session.Get(Timeout)?.TotalSeconds ?? 0, 10, 60)),
+        reloads: false, prefersAdmin: true);
 
     public static Task<T> ReadAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call) =>
         CallAsync(session, connection, call, outcome: null);
