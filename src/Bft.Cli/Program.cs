@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Bft.Cli.Commands;
 using Bft.Cli.Output;
+using Bft.ServiceDefaults;
 
 namespace Bft.Cli;
 
@@ -32,6 +33,8 @@ internal static class Program
             new Session(parse, interruption).Report(ExitCode.Usage, problem);
             return (int)ExitCode.Usage;
         }
+
+        using Timer trimming = NativeHeap.KeepTrimmed();
 
         // Signals are ours (Interruption) and so are exceptions (Session), both with exit codes of their own.
         Subcommand.Invocation invocation = new(interruption) { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false };

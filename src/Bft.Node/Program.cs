@@ -9,6 +9,7 @@ if (args is not [string cluster, string key, string data])
     return NodeExitCode.Settings;
 }
 
+using Timer trimming = NativeHeap.KeepTrimmed();
 using CancellationTokenSource stop = new();
 void OnSignal(PosixSignalContext context)
 {
