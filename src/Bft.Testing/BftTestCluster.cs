@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Messaging;
@@ -118,6 +118,7 @@ public sealed class BftTestCluster : IAsyncDisposable
         File.WriteAllText(ClusterFilePath, cluster.ToYaml() + string.Concat(topics.Select(line => $"  {line}\n")));
         _ = ClusterFile.Load(ClusterFilePath);
 
-        static string Policy(string topic, string reader) => $"{JsonSerializer.Serialize(topic)}: {{publish: ['*'], read: [{JsonSerializer.Serialize(reader)}]}}";
+        static string Policy(string topic, string reader) => $"{Quoted(topic)}: {{publish: ['*'], read: [{Quoted(reader)}]}}";
+        static string Quoted(string text) => JsonValue.Create(text).ToJsonString();
     }
 }

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using Bft.Cli.Files;
 using Bft.Protocol.Model;
 
@@ -13,20 +14,13 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
 {
     public const string Variable = "BFT_CONTEXT";
 
-    private static readonly JsonSerializerOptions Format = new(JsonSerializerDefaults.Web)
-    {
-        WriteIndented = true,
-        AllowTrailingCommas = true,
-        ReadCommentHandling = JsonCommentHandling.Skip,
-        RespectNullableAnnotations = true,
-        RespectRequiredConstructorParameters = true,
-    };
-
-    private static readonly JsonSerializerOptions Strict = new(Format)
+    private static readonly ContextFileJson Strict = new(new JsonSerializerOptions(ContextFileJson.Default.Options)
     {
         UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
         AllowDuplicateProperties = false,
-    };
+    });
+
+    private static JsonTypeInfo<ContextFile> Format => ContextFileJson.Default.ContextFile;
 
     public static string FilePath => Path.Combine(
         ClusterFolder.Variable("XDG_CONFIG_HOME")
@@ -87,11 +81,11 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
     {
         try
         {
-            return JsonSerializer.Deserialize<ContextFile>(text, Strict);
+            return JsonSerializer.Deserialize(text, Strict.ContextFile);
         }
         catch (JsonException error)
         {
-            ContextFile? file = JsonSerializer.Deserialize<ContextFile>(text, Format);
+            ContextFile? file = JsonSerializer.Deserialize(text, Format);
             Session.Warn(PlainText.Escape(
                 $"warning: {FilePath}: {error.Path} is unknown or appears twice, so a setting has no effect. "
                 + "A context has the settings cluster, identity and data."));
@@ -99,3 +93,9 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
         }
     }
 }
+
+[JsonSourceGenerationOptions(
+    JsonSerializerDefaults.Web, WriteIndented = true, AllowTrailingCommas = true, ReadCommentHandling = JsonCommentHandling.Skip,
+    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(ContextFile))]
+internal sealed partial class ContextFileJson : JsonSerializerContext;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Bft.Cli.Clusters;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -44,7 +44,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
                 ObjectDisposedException => (StatusCodes.Status503ServiceUnavailable, "The dashboard has just reloaded its settings. Try again."),
                 _ => (StatusCodes.Status502BadGateway, Failures.Of(error).Message),
             };
-            answer = new { Error = message };
+            answer = new JsonObject { ["error"] = message };
         }
 
         if (answer is Download download)
@@ -55,7 +55,8 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
             return;
         }
 
-        await http.Response.WriteAsJsonAsync(answer, JsonSerializerOptions.Web, http.RequestAborted);
+        http.Response.ContentType = "application/json; charset=utf-8";
+        await http.Response.WriteAsync(((JsonObject)answer).ToJsonString(), http.RequestAborted);
     }
 
     public ValueTask DisposeAsync() => _status.DisposeAsync();

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Nodes;
 using Bft.Cli.Directories;
 using Bft.Cli.Output;
 using Bft.Client;
@@ -15,24 +16,24 @@ internal sealed class DirectoryViews(BftClient client)
 
     private volatile History? _history;
 
-    public async Task<object> PageAsync(string filter, CancellationToken cancellationToken)
+    public async Task<JsonObject> PageAsync(string filter, CancellationToken cancellationToken)
     {
         ClusterFile cluster = client.Cluster.Directory.IsUsed
             ? await client.Directory.RefreshAsync(cancellationToken)
             : client.Cluster;
         IReadOnlyList<DirectoryEvent> events = await HistoryAsync(cluster.Directory, cancellationToken);
-        return new
+        return new JsonObject
         {
-            Clients = Page(cluster.AllClients.Select(one => (string[])
+            ["clients"] = Page(cluster.AllClients.Select(one => (string[])
                 [one.Name, one.Key.ToString()[..16], Amounts.Number(one.Weight), EntryFields.RatesOf(one),
                     EntryFields.SourceOf(cluster, one)])),
-            Rights = Page(EntryFields.TopicsOf(cluster).Concat(GroupsOf(cluster)).Select(one => (string[])
+            ["rights"] = Page(EntryFields.TopicsOf(cluster).Concat(GroupsOf(cluster)).Select(one => (string[])
             [
                 one.Entry.Name, EntryFields.List(one.Entry.Publishers), EntryFields.List(one.Entry.Readers),
                 EntryFields.RetentionOf(one.Entry),
                 EntryFields.NameOf(one.Source),
             ])),
-            History = Page(events.Reverse().Select(one => (string[])
+            ["history"] = Page(events.Reverse().Select(one => (string[])
             [
                 one.Time?.ToString("O", CultureInfo.InvariantCulture) ?? "",
                 cluster.NameOf(one.Signer) ?? one.Signer.ToString()[..16],
@@ -40,12 +41,16 @@ internal sealed class DirectoryViews(BftClient client)
             ])),
         };
 
-        object Page(IEnumerable<string[]> rows)
+        JsonObject Page(IEnumerable<string[]> rows)
         {
             string[][] found =
                 [.. rows.Where(row => row.Any(cell => cell.Contains(filter, StringComparison.OrdinalIgnoreCase)))
                     .Take(RowsMax + 1)];
-            return new { Rows = found.Take(RowsMax).Select(row => row.Select(PlainText.Escape)), HasMore = found.Length > RowsMax };
+            return new JsonObject
+            {
+                ["rows"] = found.Take(RowsMax).Select(row => row.Select(PlainText.Escape).ToJson()).ToJson(),
+                ["hasMore"] = found.Length > RowsMax,
+            };
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json.Nodes;
 using Bft.Cli.Groups;
 using Bft.Client;
 using Bft.Messaging;
@@ -40,60 +41,60 @@ internal sealed class GroupViews(BftClient client)
         }
     }
 
-    public async Task<object> PageAsync(CancellationToken cancellationToken)
+    public async Task<JsonObject> PageAsync(CancellationToken cancellationToken)
     {
         (GroupReading[] groups, bool hasMore) = await ReadAsync(cancellationToken);
-        return new
+        return new JsonObject
         {
-            HasMore = hasMore,
-            Groups = groups.Select(group => new
+            ["hasMore"] = hasMore,
+            ["groups"] = groups.Select(group => new JsonObject
             {
-                group.Name,
-                Shown = PlainText.Escape(group.Name),
-                group.Problem,
-                MayLackTopics = group.Status?.MayLackTopics == true,
-                Topics = (group.Status?.Topics ?? []).Select(ViewOf),
-            }),
+                ["name"] = group.Name,
+                ["shown"] = PlainText.Escape(group.Name),
+                ["problem"] = group.Problem,
+                ["mayLackTopics"] = group.Status?.MayLackTopics == true,
+                ["topics"] = (group.Status?.Topics ?? []).Select(ViewOf).ToJson(),
+            }).ToJson(),
         };
     }
 
-    public async Task<object> DeadLettersAsync(string group, CancellationToken cancellationToken)
+    public async Task<JsonObject> DeadLettersAsync(string group, CancellationToken cancellationToken)
     {
         await using MessageBus bus = client.CreateBus();
         DeadLetterList list = await new GroupAdmin(bus, group).ListDeadLettersAsync(null, cancellationToken);
-        return new
+        return new JsonObject
         {
-            list.Letters.Count,
-            Letters = list.Letters.Take(LettersMax).Select(letter => new
+            ["count"] = list.Letters.Count,
+            ["letters"] = list.Letters.Take(LettersMax).Select(letter => new JsonObject
             {
-                letter.Id,
-                Topic = PlainText.Escape(letter.Topic.Name),
-                Sender = PlainText.Escape(DeadLetterView.SenderOf(letter)),
-                letter.Deliveries,
-                Job = DeadLetterView.PreviewOf(letter),
-                Reason = PlainText.Escape(DeadLetterView.ReasonOf(letter)),
-            }),
+                ["id"] = letter.Id,
+                ["topic"] = PlainText.Escape(letter.Topic.Name),
+                ["sender"] = PlainText.Escape(DeadLetterView.SenderOf(letter)),
+                ["deliveries"] = letter.Deliveries,
+                ["job"] = DeadLetterView.PreviewOf(letter),
+                ["reason"] = PlainText.Escape(DeadLetterView.ReasonOf(letter)),
+            }).ToJson(),
         };
     }
 
-    private static object ViewOf(GroupTopicStatus topic) => new
+    private static JsonObject ViewOf(GroupTopicStatus topic) => new()
     {
-        Name = PlainText.Escape(topic.Topic.Name),
-        topic.IsProgressLost,
-        topic.IsExact,
-        topic.Open,
-        topic.Running,
-        topic.Delayed,
-        topic.DeadLetters,
-        OldestSeconds = (DateTimeOffset.UtcNow - topic.Oldest)?.TotalSeconds,
-        Members = topic.Members.Select(member => new
+        ["name"] = PlainText.Escape(topic.Topic.Name),
+        ["isProgressLost"] = topic.IsProgressLost,
+        ["isExact"] = topic.IsExact,
+        ["open"] = topic.Open,
+        ["running"] = topic.Running,
+        ["delayed"] = topic.Delayed,
+        ["deadLetters"] = topic.DeadLetters,
+        ["oldestSeconds"] = (DateTimeOffset.UtcNow - topic.Oldest)?.TotalSeconds,
+        ["members"] = topic.Members.Select(member => new JsonObject
         {
-            Name = PlainText.Escape(GroupShowCommand.NameOf(member)),
-            State = GroupShowCommand.StateOf(member),
-            member.Jobs,
-            member.Partitions,
-            AgeSeconds = (DateTimeOffset.UtcNow - member.LastHeard).TotalSeconds,
-        }),
+            ["name"] = PlainText.Escape(GroupShowCommand.NameOf(member)),
+            ["state"] = GroupShowCommand.StateOf(member),
+            ["jobs"] = member.Jobs,
+            ["partitions"] = member.Partitions,
+            ["ageSeconds"] = (DateTimeOffset.UtcNow - member.LastHeard).TotalSeconds,
+        }).ToJson(),
     };
 
     private async Task<(GroupReading[], bool)> ReadAllAsync()

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Nodes;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Configuration;
@@ -14,29 +15,30 @@ internal static class MessageView
 {
     private const int PreviewBytes = 2048;
 
-    public static object Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster)
+    public static JsonObject Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster)
     {
         Message message = shown.Message;
         _ = Envelope.Read(message, out Envelope envelope);
-        return new
+        return new JsonObject
         {
-            Topic = shown.Header.Topic.Name,
-            Position = new MessagePosition(shown.Stream, shown.Sequence, shown.Position).ToString(),
-            Publisher = cluster.NameOf(shown.Publisher) ?? shown.Publisher.ToString(),
-            PublisherKey = shown.Publisher.ToString(),
-            Subject = PlainText.Escape(message.Subject),
-            Key = TextOf(message.Key.Span),
-            Headers = (message.Headers ?? []).Select(header => $"{PlainText.Escape(header.Name)}: {TextOf(header.Value.Span)}").ToArray(),
-            Sent = envelope.Time,
-            Bytes = message.Payload.Length,
-            Payload = shown.Error != DecodeError.None ? "" : TextOf(message.Payload.Span),
-            Note = shown.Error != DecodeError.None ? $"malformed ({shown.Error})"
+            ["topic"] = shown.Header.Topic.Name,
+            ["position"] = new MessagePosition(shown.Stream, shown.Sequence, shown.Position).ToString(),
+            ["publisher"] = cluster.NameOf(shown.Publisher) ?? shown.Publisher.ToString(),
+            ["publisherKey"] = shown.Publisher.ToString(),
+            ["subject"] = PlainText.Escape(message.Subject),
+            ["key"] = TextOf(message.Key.Span),
+            ["headers"] = (message.Headers ?? [])
+                .Select(header => $"{PlainText.Escape(header.Name)}: {TextOf(header.Value.Span)}").ToJson(),
+            ["sent"] = envelope.Time,
+            ["bytes"] = message.Payload.Length,
+            ["payload"] = shown.Error != DecodeError.None ? "" : TextOf(message.Payload.Span),
+            ["note"] = shown.Error != DecodeError.None ? $"malformed ({shown.Error})"
                 : envelope.IsEncrypted ? "encrypted"
                 : envelope.IsLarge ? "part of a large message"
                 : null,
-            Signers = certificate.Certificate.Entries.Select(entry => entry.Witness.Value).ToArray(),
-            CertifiedBatch = certificate.Batch.Sequence.ToString(),
-            CertifiedDigest = certificate.Batch.Digest.ToString(),
+            ["signers"] = certificate.Certificate.Entries.Select(entry => (int)entry.Witness.Value).ToJson(),
+            ["certifiedBatch"] = certificate.Batch.Sequence.ToString(),
+            ["certifiedDigest"] = certificate.Batch.Digest.ToString(),
         };
     }
 

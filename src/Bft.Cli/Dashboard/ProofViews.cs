@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Bft.Cli.Proofs;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -15,20 +16,21 @@ internal sealed class ProofViews(BftClient client)
 
     private ClusterFile Cluster => client.Cluster;
 
-    public async Task<object> EvidenceAsync(CancellationToken cancellationToken)
+    public async Task<JsonObject> EvidenceAsync(CancellationToken cancellationToken)
     {
         WitnessEvidence[] answers = await client.GetEvidenceAsync(cancellationToken);
-        return new
+        return new JsonObject
         {
-            Answering = answers.Count(answer => answer.Problem is null),
-            FaultyClients = answers.SelectMany(answer => answer.Evidence)
+            ["answering"] = answers.Count(answer => answer.Problem is null),
+            ["faultyClients"] = answers.SelectMany(answer => answer.Evidence)
                 .Select(piece => Cluster.ClientOf(piece.Offender)?.Name).OfType<string>()
-                .Distinct(StringComparer.Ordinal).Select(PlainText.Escape),
-            Evidence = answers.SelectMany(answer => answer.Evidence).DistinctBy(piece => (piece.Offender, piece.Slot)).Select(ViewOf),
+                .Distinct(StringComparer.Ordinal).Select(PlainText.Escape).ToJson(),
+            ["evidence"] = answers.SelectMany(answer => answer.Evidence).DistinctBy(piece => (piece.Offender, piece.Slot))
+                .Select(ViewOf).ToJson(),
         };
     }
 
-    public async Task<object> VerifyAsync(Stream upload, CancellationToken cancellationToken)
+    public async Task<JsonObject> VerifyAsync(Stream upload, CancellationToken cancellationToken)
     {
         using MemoryStream file = new(); // bound: the server's limit on a request
         await upload.CopyToAsync(file, cancellationToken);
@@ -42,14 +44,14 @@ internal sealed class ProofViews(BftClient client)
         }
         catch (Exception invalid) when (invalid is CommandException or InvalidDataException)
         {
-            return new Verdict(IsValid: false, char.ToUpperInvariant(invalid.Message[0]) + invalid.Message[1..]);
+            return Verdict(isValid: false, char.ToUpperInvariant(invalid.Message[0]) + invalid.Message[1..]);
         }
     }
 
-    private Verdict VerifyReceipts(Stream file)
+    private JsonObject VerifyReceipts(Stream file)
     {
         ReceiptReader receipts = new(file, Cluster.Committee);
-        List<object> shown = []; // bound: MessagesShown
+        List<JsonObject> shown = []; // bound: MessagesShown
         long count = 0;
         while (receipts.ReadNext() is { } verified)
         {
@@ -59,11 +61,11 @@ internal sealed class ProofViews(BftClient client)
         }
 
         return count == 0
-            ? new Verdict(IsValid: false, "The file is empty.")
-            : new Verdict(IsValid: true, $"A quorum of witnesses certified {Output.Counted.Messages(count)}.", shown);
+            ? Verdict(isValid: false, "The file is empty.")
+            : Verdict(isValid: true, $"A quorum of witnesses certified {Output.Counted.Messages(count)}.", shown.ToJson());
     }
 
-    private Verdict VerifyExport(Stream file)
+    private JsonObject VerifyExport(Stream file)
     {
         ExportReader reader = new(file, Cluster.Committee);
         long count = 0;
@@ -73,19 +75,19 @@ internal sealed class ProofViews(BftClient client)
         }
 
         return reader.Problems.Count > 0
-            ? new Verdict(IsValid: false, string.Join(' ', reader.Problems.Take(5).Select(problem => problem.Description)))
-            : new Verdict(
-                IsValid: true,
+            ? Verdict(isValid: false, string.Join(' ', reader.Problems.Take(5).Select(problem => problem.Description)))
+            : Verdict(
+                isValid: true,
                 $"The export has {Output.Counted.Messages(count)} of topic {PlainText.Escape(reader.Topic!.Value.Name)}. "
                 + "Each stream is complete and in order between its first and last batch.");
     }
 
-    private Verdict VerifyEvidence(Evidence evidence) =>
+    private JsonObject VerifyEvidence(Evidence evidence) =>
         new EvidenceVerifier(Cluster.Committee, Ed25519.Instance).TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason)
-            ? new Verdict(IsValid: true, "The file proves a fault.", Evidence: ViewOf(verified))
-            : new Verdict(IsValid: false, $"The evidence is invalid: {RejectSentence.Of(reason)}.");
+            ? Verdict(isValid: true, "The file proves a fault.", evidence: ViewOf(verified))
+            : Verdict(isValid: false, $"The evidence is invalid: {RejectSentence.Of(reason)}.");
 
-    private object ViewOf(VerifiedEvidence verified)
+    private JsonObject ViewOf(VerifiedEvidence verified)
     {
         EvidenceReport report = EvidenceReport.Of(verified, Cluster);
         Dictionary<string, string>[] sides = verified.Evidence switch
@@ -94,13 +96,13 @@ internal sealed class ProofViews(BftClient client)
             WitnessEquivocation witness => [SideOf(witness.First, report.First), SideOf(witness.Second, report.Second)],
             _ => [],
         };
-        return new
+        return new JsonObject
         {
-            Sentence = PlainText.Escape(char.ToUpperInvariant(report.Sentence[0]) + report.Sentence[1..]),
-            report.Witness,
-            report.IsKeyRetired,
-            Offender = report.Offender.ToString(),
-            Rows = sides[0].Select(row => (string[])[row.Key, row.Value, sides[1][row.Key]]),
+            ["sentence"] = PlainText.Escape(char.ToUpperInvariant(report.Sentence[0]) + report.Sentence[1..]),
+            ["witness"] = report.Witness,
+            ["isKeyRetired"] = report.IsKeyRetired,
+            ["offender"] = report.Offender.ToString(),
+            ["rows"] = sides[0].Select(row => new JsonArray(row.Key, row.Value, sides[1][row.Key])).ToJson(),
         };
     }
 
@@ -124,5 +126,6 @@ internal sealed class ProofViews(BftClient client)
         ["Signature"] = side.Ack.Signature.ToString(),
     };
 
-    private sealed record Verdict(bool IsValid, string Text, IReadOnlyList<object>? Messages = null, object? Evidence = null);
+    private static JsonObject Verdict(bool isValid, string text, JsonArray? messages = null, JsonObject? evidence = null) =>
+        new() { ["isValid"] = isValid, ["text"] = text, ["messages"] = messages, ["evidence"] = evidence };
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json.Nodes;
 using Bft.Cli.Commands;
 using Bft.Client;
 using Bft.Protocol.Membership;
@@ -29,27 +30,34 @@ internal sealed class StatusHistory : IAsyncDisposable
 
     private CommitteeSize Size => _client.Cluster.Committee.Size;
 
-    public async Task<object> NowAsync(CancellationToken cancellationToken)
+    public async Task<JsonObject> NowAsync(CancellationToken cancellationToken)
     {
         await _answered.Task.WaitAsync(cancellationToken);
-        return new
+        return new JsonObject
         {
-            _client.Cluster.Genesis.Name,
-            Id = _client.Cluster.Genesis.Cluster.ToString(),
-            Identity = _client.Cluster.NameOf(_client.Identity) ?? _client.Identity.ToString(),
-            Size.Quorum,
-            Epoch = _client.Cluster.Committee.Epoch.Value,
-            Witnesses = _answers.Select(answer => new
+            ["name"] = _client.Cluster.Genesis.Name,
+            ["id"] = _client.Cluster.Genesis.Cluster.ToString(),
+            ["identity"] = _client.Cluster.NameOf(_client.Identity) ?? _client.Identity.ToString(),
+            ["quorum"] = Size.Quorum,
+            ["epoch"] = _client.Cluster.Committee.Epoch.Value,
+            ["witnesses"] = _answers.Select(answer => new JsonObject
             {
-                Index = answer.Witness.Value,
-                Address = _client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
-                State = answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
-                Text = answer.Status?.Text ?? answer.Problem,
-                Behind = answer.Status?.Load.BehindBatches,
-                answer.Status?.JournalBytes,
-                Peers = answer.Status?.Peers.Where(peer => peer.IsConnected).Select(peer => peer.Witness.Value) ?? [],
-            }),
-            Samples = _samples,
+                ["index"] = answer.Witness.Value,
+                ["address"] = _client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
+                ["state"] = answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
+                ["text"] = answer.Status?.Text ?? answer.Problem,
+                ["behind"] = answer.Status?.Load.BehindBatches,
+                ["journalBytes"] = answer.Status?.JournalBytes,
+                ["peers"] = (answer.Status?.Peers ?? []).Where(peer => peer.IsConnected)
+                    .Select(peer => (int)peer.Witness.Value).ToJson(),
+            }).ToJson(),
+            ["samples"] = _samples.Select(sample => new JsonObject
+            {
+                ["time"] = sample.Time,
+                ["rate"] = sample.Rate,
+                ["latency"] = sample.Latency,
+                ["queue"] = sample.Queue,
+            }).ToJson(),
         };
     }
 

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Bft.Cli.Directories;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -19,7 +20,7 @@ internal sealed class TopicViews(BftClient client)
 
     private readonly TopicRates _rates = new(client);
 
-    public async Task<object> PageAsync(string prefix, string? after, GroupViews groups, CancellationToken cancellationToken)
+    public async Task<JsonObject> PageAsync(string prefix, string? after, GroupViews groups, CancellationToken cancellationToken)
     {
         TopicPage page = await client.GetTopicsAsync(prefix, after, PageLength, cancellationToken);
         HashSet<Topic> shown = [.. page.Topics.Select(topic => topic.Topic)];
@@ -27,29 +28,34 @@ internal sealed class TopicViews(BftClient client)
         readers.AddRange((await groups.ReadAsync(cancellationToken)).Groups.SelectMany(group => (group.Status?.Topics ?? []).Select(
             jobs => new Reader(jobs.Topic, "group", PlainText.Escape(group.Name), jobs.IsProgressLost ? null : jobs.Open))));
         double?[] rates = await Task.WhenAll(page.Topics.Select(topic => _rates.MeasureAsync(topic, cancellationToken)));
-        return new
+        return new JsonObject
         {
-            page.Next,
-            Topics = page.Topics.Zip(rates, (topic, rate) => new
+            ["next"] = page.Next,
+            ["topics"] = page.Topics.Zip(rates, (topic, rate) => new JsonObject
             {
-                topic.Topic.Name,
-                Shown = PlainText.Escape(topic.Topic.Name),
-                topic.Publishers,
-                topic.Messages,
-                topic.Bytes,
-                topic.IsEstimate,
-                Rate = rate,
-                Policy = client.Cluster.EntryFor(topic.Topic, out _) is not { } entry ? "" : PlainText.Escape(
+                ["name"] = topic.Topic.Name,
+                ["shown"] = PlainText.Escape(topic.Topic.Name),
+                ["publishers"] = topic.Publishers,
+                ["messages"] = topic.Messages,
+                ["bytes"] = topic.Bytes,
+                ["isEstimate"] = topic.IsEstimate,
+                ["rate"] = rate,
+                ["policy"] = client.Cluster.EntryFor(topic.Topic, out _) is not { } entry ? "" : PlainText.Escape(
                     $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} · keeps {EntryFields.RetentionOf(entry)}"),
-                AgeSeconds = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
-                Readers = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new { reader.Kind, reader.Name, reader.Lag }),
-            }),
+                ["ageSeconds"] = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
+                ["readers"] = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new JsonObject
+                {
+                    ["kind"] = reader.Kind,
+                    ["name"] = reader.Name,
+                    ["lag"] = reader.Lag,
+                }).ToJson(),
+            }).ToJson(),
         };
     }
 
-    public async Task<object> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
+    public async Task<JsonObject> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
     {
-        List<(Slot Batch, object View)> messages = []; // bound: count
+        List<(Slot Batch, JsonObject View)> messages = []; // bound: count
         await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
@@ -61,7 +67,13 @@ internal sealed class TopicViews(BftClient client)
         messages.Reverse();
         Dictionary<Slot, StoredTime> times =
             await StoredTimes.FindAsync(client, topic, messages.Select(one => one.Batch), cancellationToken);
-        return new { Messages = messages.Select(one => one.View), Stored = messages.Select(one => times.GetValueOrDefault(one.Batch)) };
+        return new JsonObject
+        {
+            ["messages"] = messages.Select(one => one.View).ToJson(),
+            ["stored"] = messages.Select(one => times.GetValueOrDefault(one.Batch) is { } stored
+                ? new JsonObject { ["time"] = stored.Time, ["isExact"] = stored.IsExact }
+                : null).ToJson(),
+        };
     }
 
     public async Task<Download> ReceiptAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken)

@@ -83,7 +83,7 @@ internal sealed class TopicSet : IDisposable
             TopicFeed.Kind,
             file =>
             {
-                Cursor head = Cursors.Parse(file.Deserialize<Version1>(StateLog.Json)!.Cursor);
+                Cursor head = Cursors.Parse(file.Deserialize(StateJson.Default.Version1)!.Cursor);
                 if (!_feeds.ContainsKey(head.Topic))
                 {
                     _hub.Retained.Migrate(head.Topic, file);
@@ -229,7 +229,7 @@ internal sealed class TopicSet : IDisposable
         return feed;
     }
 
-    private sealed record Version1(string Topic, byte[] Cursor);
+    internal sealed record Version1(string Topic, byte[] Cursor);
 }
 
 internal sealed class TooManyTopicsException(string message) : Exception(message);

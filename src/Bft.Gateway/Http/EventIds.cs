@@ -118,7 +118,7 @@ internal sealed class EventIds
         }
     }
 
-    private sealed record Saved(byte[] Cursor, DateTimeOffset Time);
+    internal sealed record Saved(byte[] Cursor, DateTimeOffset Time);
 
     /// <summary>Makes the ids of one event stream from its reader's position.</summary>
     internal sealed class Source(EventIds ids, Cursor position)

@@ -59,5 +59,5 @@ internal sealed class NamedCursors
     private void Set(string user, string name, Cursor cursor) =>
         _hub.State.Put(Kind, $"{user}:{name}", new Saved(user, name, (_cursors[(user, name)] = cursor).Encode()));
 
-    private sealed record Saved(string User, string Name, byte[] Cursor);
+    internal sealed record Saved(string User, string Name, byte[] Cursor);
 }

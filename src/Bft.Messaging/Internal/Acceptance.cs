@@ -1,4 +1,6 @@
+using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
@@ -10,12 +12,12 @@ internal static class Acceptance
 {
     /// <summary>The payload's hash is included, so that the receipt alone shows what was accepted.</summary>
     public static Message Of(string topic, MessagePosition position, Digest payload) =>
-        new(JsonSerializer.SerializeToUtf8Bytes(new
+        new(Encoding.UTF8.GetBytes(new JsonObject
         {
-            accepted = position.ToString(),
-            topic,
-            sha256 = payload.ToString(),
-        }))
+            ["accepted"] = position.ToString(),
+            ["topic"] = topic,
+            ["sha256"] = payload.ToString(),
+        }.ToJsonString()))
         {
             ContentType = "application/json",
         };

@@ -1,5 +1,6 @@
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -15,7 +16,7 @@ internal static class PolicyLines
 
     private static readonly JsonSerializerOptions YamlString = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    public static string Quoted(string text) => PlainText.Escape(JsonSerializer.Serialize(text, YamlString));
+    public static string Quoted(string text) => PlainText.Escape(JsonValue.Create(text).ToJsonString(YamlString));
 
     public static PolicyException ForMailbox(string problem, string owner) => new(
         $"{problem} {Put}\n"

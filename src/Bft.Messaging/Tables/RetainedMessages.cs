@@ -30,12 +30,6 @@ public interface IRetainedMessage
 public sealed class RetainedMessages<T>
     where T : class, IRetainedMessage
 {
-    private static readonly JsonSerializerOptions Json = new(JsonSerializerOptions.Web)
-    {
-        RespectNullableAnnotations = true,
-        RespectRequiredConstructorParameters = true,
-    };
-
     private readonly StreamLinks _links = new();
     private readonly LastWrites<T> _last;
     private readonly Func<PublicKey, Message, T> _restore;
@@ -132,7 +126,7 @@ public sealed class RetainedMessages<T>
     /// <summary>Reads a snapshot. It throws a <see cref="JsonException"/>, or a format or argument exception, if that is damaged.</summary>
     public void Restore(JsonObject snapshot)
     {
-        Saved saved = snapshot.Deserialize<Saved>(Json)!;
+        RetainedSnapshot saved = snapshot.Deserialize(RetainedJson.Default.RetainedSnapshot)!;
         Array.ForEach(saved.Links ?? [], link => _links.Add(new(KeyOf(link.Publisher), link.Incarnation, link.Target, new(link.Sequence))));
         foreach (SavedMessage one in saved.Retained.Concat(saved.Others ?? []))
         {
@@ -150,9 +144,9 @@ public sealed class RetainedMessages<T>
         // An earlier version takes all of "retained" for values, so the markers and the other candidates stand apart.
         ILookup<bool, SavedMessage> messages = rows.SelectMany(row => row.Select((each, place) => (each, place)))
             .ToLookup(one => one.place == 0 && !IsEmpty(one.each.Value), one => Save(one.each.Write, one.each.Value.Message));
-        Saved saved = new([.. messages[true]], [.. messages[false]], [.. links.Select(
+        RetainedSnapshot saved = new([.. messages[true]], [.. messages[false]], [.. links.Select(
             link => new SavedLink(link.Publisher.ToString(), link.Incarnation, link.Target, link.TargetSequence.Value))]);
-        return new(() => JsonSerializer.SerializeToNode(saved, Json)!.AsObject());
+        return new(() => JsonSerializer.SerializeToNode(saved, RetainedJson.Default.RetainedSnapshot)!.AsObject());
     }
 
     private static bool IsEmpty(T message) => message.Message.Payload.IsEmpty;
@@ -199,12 +193,4 @@ public sealed class RetainedMessages<T>
             _markers.Add(now.Value.Name!);
         }
     }
-
-    private sealed record Saved(SavedMessage[] Retained, SavedMessage[]? Others = null, SavedLink[]? Links = null);
-
-    private sealed record SavedMessage(
-        string Publisher, string Subject, string ContentType, IReadOnlyList<MessageHeader> Headers, ReadOnlyMemory<byte> Payload,
-        Incarnation Incarnation = default, ulong Sequence = 0, int Index = 0, long? TimeMs = null, bool IsRepeat = false);
-
-    private sealed record SavedLink(string Publisher, Incarnation Incarnation, Incarnation Target, ulong Sequence);
 }

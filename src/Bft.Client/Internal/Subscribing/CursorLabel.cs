@@ -1,4 +1,6 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -10,12 +12,14 @@ internal sealed record CursorLabel(string Topic, string Name, IReadOnlyList<stri
 {
     private const string FileName = "label.json";
 
+    private static JsonTypeInfo<CursorLabel> Format => CursorLabelJson.Default.CursorLabel;
+
     /// <summary>Returns null if the label is missing or damaged.</summary>
     public static CursorLabel? TryRead(string folder)
     {
         try
         {
-            CursorLabel? label = JsonSerializer.Deserialize<CursorLabel>(File.ReadAllBytes(Path.Combine(folder, FileName)), JsonSerializerOptions.Web);
+            CursorLabel? label = JsonSerializer.Deserialize(File.ReadAllBytes(Path.Combine(folder, FileName)), Format);
             return label is { Name: not null } && Protocol.Model.Topic.WhyIllegal(label.Topic) is null
                 && (label.Subjects is null || (label.Subjects.All(pattern => pattern is not null) && SubjectFilter.WhyIllegal(label.Subjects) is null))
                     ? label
@@ -34,7 +38,7 @@ internal sealed record CursorLabel(string Topic, string Name, IReadOnlyList<stri
             if (TryRead(folder) is null)
             {
                 CursorLabel label = new(topic.Name, name, filter is null ? null : [.. filter.SortedPatterns]);
-                File.WriteAllBytes(Path.Combine(folder, FileName), JsonSerializer.SerializeToUtf8Bytes(label, JsonSerializerOptions.Web));
+                File.WriteAllBytes(Path.Combine(folder, FileName), JsonSerializer.SerializeToUtf8Bytes(label, Format));
             }
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -43,3 +47,7 @@ internal sealed record CursorLabel(string Topic, string Name, IReadOnlyList<stri
         }
     }
 }
+
+[JsonSourceGenerationOptions(JsonSerializerDefaults.Web)]
+[JsonSerializable(typeof(CursorLabel))]
+internal sealed partial class CursorLabelJson : JsonSerializerContext;

@@ -23,12 +23,6 @@ internal sealed class StateLog(string folder) : IDisposable
     private long _length; // up to the end of the last commit
     private long _liveBytes;
 
-    public static JsonSerializerOptions Json { get; } = new(JsonSerializerOptions.Web)
-    {
-        RespectNullableAnnotations = true,
-        RespectRequiredConstructorParameters = true,
-    };
-
     public string Path { get; } = System.IO.Path.Combine(folder, Name);
 
     /// <summary>The lines that the last reading could not use.</summary>
@@ -107,7 +101,7 @@ internal sealed class StateLog(string folder) : IDisposable
     private static byte[] Encode(string? key, object? value)
     {
         object[] parts = key is null ? [] : value is null ? [key] : [key, value];
-        byte[] json = JsonSerializer.SerializeToUtf8Bytes(parts, Json);
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(parts, StateJson.Default.ObjectArray);
         byte[] line = [.. "00000000 "u8, .. json, (byte)'\n'];
         _ = Utf8Formatter.TryFormat(Checksum.Of(json), line, out _, new StandardFormat('x', HeadBytes - 1));
         return line;

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -73,11 +74,13 @@ internal sealed class StateStore(string folder, ILogger log) : IDisposable
     /// </summary>
     public void Load<T>(string kind, Action<string, T> restore)
     {
+        // A type that cannot be saved fails here at every start, and not only once it has a value.
+        JsonTypeInfo<T> format = StateJson.Of<T>();
         foreach ((string name, ReadOnlyMemory<byte> json) in _loaded![kind])
         {
             try
             {
-                T value = JsonSerializer.Deserialize<T>(json.Span, StateLog.Json) ?? throw new FormatException("It is null.");
+                T value = JsonSerializer.Deserialize(json.Span, format) ?? throw new FormatException("It is null.");
                 restore(name[(kind.Length + 1)..], value);
             }
             catch (Exception error) when (error is JsonException or FormatException or ArgumentException)

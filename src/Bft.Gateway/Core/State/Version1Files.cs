@@ -23,7 +23,7 @@ internal sealed class Version1Files(string folder, ILogger log)
         {
             try
             {
-                T saved = JsonSerializer.Deserialize<T>(File.ReadAllBytes(path), StateLog.Json)
+                T saved = JsonSerializer.Deserialize(File.ReadAllBytes(path), StateJson.Of<T>())
                     ?? throw new FormatException("It is null.");
                 if (isWanted?.Invoke(saved) ?? !AreOutdated)
                 {

@@ -156,8 +156,8 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         }
     }
 
-    private sealed record Version1Group(Filter Filter, byte[][] Cursors);
+    internal sealed record Version1Group(Filter Filter, byte[][] Cursors);
 
-    private sealed record Version1Session(
+    internal sealed record Version1Session(
         string ClientId, string User, uint ExpirySeconds, DateTimeOffset? OfflineSince, byte[] Origin, Filter[] Filters, byte[][] Cursors);
 }
