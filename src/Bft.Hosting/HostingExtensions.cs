@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Bft.Client;
 using Bft.Messaging;
 using Microsoft.Extensions.DependencyInjection;
@@ -12,6 +13,8 @@ namespace Bft.Hosting;
 /// <summary>Adds Bft to an application's host.</summary>
 public static class HostingExtensions
 {
+    private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
+
     /// <summary>Adds one <see cref="BftClient"/> and one <see cref="MessageBus"/>. Their notices go to the log.</summary>
     public static IServiceCollection AddBft(this IServiceCollection services, Action<BftOptions>? configure = null)
     {
@@ -44,7 +47,8 @@ public static class HostingExtensions
     /// <see cref="ConsumeOptions.StopAfter"/> ends only the consumer, because the host may run other services.
     /// </remarks>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
-    public static IServiceCollection AddBftConsumer<THandler>(this IServiceCollection services, string topic, ConsumeOptions? options = null)
+    public static IServiceCollection AddBftConsumer<[DynamicallyAccessedMembers(Constructors)] THandler>(
+        this IServiceCollection services, string topic, ConsumeOptions? options = null)
         where THandler : class, IJobHandler
     {
         AddConsumer(services, topic, (scope, job, token) => scope.GetRequiredService<THandler>().HandleAsync(job, token), options, typeof(THandler));
@@ -54,7 +58,8 @@ public static class HostingExtensions
 
     /// <summary>Runs a consumer of values. A job that is no <typeparamref name="TJob"/> becomes a dead letter at once.</summary>
     /// <inheritdoc cref="AddBftConsumer{THandler}(IServiceCollection, string, ConsumeOptions?)"/>
-    public static IServiceCollection AddBftConsumer<TJob, THandler>(this IServiceCollection services, string topic, ConsumeOptions? options = null)
+    public static IServiceCollection AddBftConsumer<TJob, [DynamicallyAccessedMembers(Constructors)] THandler>(
+        this IServiceCollection services, string topic, ConsumeOptions? options = null)
         where THandler : class, IJobHandler<TJob>
     {
         AddConsumer(

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization.Metadata;
+
 namespace Bft.Messaging;
 
 /// <summary>A verified message with the value in its payload.</summary>
@@ -13,9 +15,11 @@ public sealed class ReceivedMessage<T> : ReceivedMessage
     /// <exception cref="InvalidOperationException">The message has an error.</exception>
     public T Value => Error is null ? _value! : throw new InvalidOperationException($"The message {Position} has no value. {Error.Description}");
 
-    internal static ReceivedMessage<T> Of(ReceivedMessage message)
+    internal static ReceivedMessage<T> Of(ReceivedMessage message) => Of(message, type: null);
+
+    internal static ReceivedMessage<T> Of(ReceivedMessage message, JsonTypeInfo<T>? type)
     {
-        MessageError? error = Values.Read(message, out T? value);
+        MessageError? error = Values.Read(message, out T? value, type);
         return new ReceivedMessage<T>(message, value, error);
     }
 }

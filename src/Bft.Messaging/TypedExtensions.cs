@@ -14,18 +14,7 @@ public static class TypedExtensions
     /// <summary>Deserializes the content of any message or job, with the settings of its bus.</summary>
     /// <exception cref="RequestFailedException">The message is an answer that reports a failure.</exception>
     /// <exception cref="InvalidMessageException">The message has an error, or is not such a value.</exception>
-    public static T GetValue<T>(this ReceivedMessage message)
-    {
-        if (message.TryGetValue<T>(out T? value, out MessageError? error))
-        {
-            return value;
-        }
-
-        string sender = PlainText.Escape(message.SenderName ?? message.Sender.ToString());
-        throw error.Kind == MessageErrorKind.RequestFailed
-            ? new RequestFailedException($"{error.Description} (answered by {sender})", message)
-            : new InvalidMessageException($"The message {message.Position} from {sender} has no value. {error.Description}", error);
-    }
+    public static T GetValue<T>(this ReceivedMessage message) => Values.Get<T>(message, type: null);
 
     /// <summary>Deserializes the content of any message or job, or returns false with the reason.</summary>
     public static bool TryGetValue<T>(

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -11,9 +12,10 @@ namespace Bft.Messaging;
 internal sealed class JsonMemberCheck(JsonSerializerOptions options, bool requireAllMembers)
 {
     /// <exception cref="JsonException">An object in the payload does not fit its type.</exception>
-    public void Run(ReadOnlyMemory<byte> payload, Type type)
+    public void Run(ReadOnlyMemory<byte> payload, JsonTypeInfo declared)
     {
-        if (InfoOf(type).Kind == JsonTypeInfoKind.None)
+        JsonTypeInfo type = Nullable.GetUnderlyingType(declared.Type) is { } inner ? InfoOf(inner) : declared;
+        if (type.Kind == JsonTypeInfoKind.None)
         {
             return;
         }
@@ -24,7 +26,7 @@ internal sealed class JsonMemberCheck(JsonSerializerOptions options, bool requir
             CommentHandling = options.ReadCommentHandling,
             MaxDepth = options.MaxDepth,
         });
-        Check(json.RootElement, InfoOf(type), isMember: false);
+        Check(json.RootElement, type, isMember: false);
     }
 
     private JsonTypeInfo InfoOf(Type type) => options.GetTypeInfo(Nullable.GetUnderlyingType(type) ?? type);
@@ -86,7 +88,7 @@ internal sealed class JsonMemberCheck(JsonSerializerOptions options, bool requir
             }
         }
 
-        if (members.Count == 0 && type.Type.GetFields(BindingFlags.Public | BindingFlags.Instance).Length > 0)
+        if (members.Count == 0 && HasFields(type.Type))
         {
             throw new JsonException($"{type.Type.Name} has only fields, which JSON leaves out. Make them properties, or set IncludeFields.");
         }
@@ -177,6 +179,9 @@ internal sealed class JsonMemberCheck(JsonSerializerOptions options, bool requir
     private bool MayBeLeftOut(JsonPropertyInfo member) => member.ShouldSerialize is not null || member.Get is null
         || options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault
         || (options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingNull && AllowsNull(member));
+
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "An object with data is refused in either case.")]
+    private static bool HasFields(Type type) => type.GetFields(BindingFlags.Public | BindingFlags.Instance).Length > 0;
 
     private static bool AllowsNull(JsonPropertyInfo member) => member.AssociatedParameter?.IsNullable ?? member.IsSetNullable;
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Google.Protobuf;
 
 namespace Bft.Messaging;
@@ -20,6 +21,7 @@ public sealed class ProtobufMessageSerializer : IMessageSerializer
 
     /// <inheritdoc/>
     /// <exception cref="InvalidDataException">The payload has fields, but none that the type knows.</exception>
+    [UnconditionalSuppressMessage("Trimming", "IL2091", Justification = "A generated class's parser keeps its constructor.")]
     public T Deserialize<T>(ReadOnlyMemory<byte> payload)
     {
         T value = Activator.CreateInstance<T>();

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization.Metadata;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -14,9 +15,23 @@ internal static class Values
         return new Message(serializer.Serialize(value)) { ContentType = serializer.ContentType };
     }
 
+    public static T Get<T>(ReceivedMessage message, JsonTypeInfo<T>? type)
+    {
+        ArgumentNullException.ThrowIfNull(message);
+        if (Read(message, out T? value, type) is not { } error)
+        {
+            return value!;
+        }
+
+        string sender = PlainText.Escape(message.SenderName ?? message.Sender.ToString());
+        throw error.Kind == MessageErrorKind.RequestFailed
+            ? new RequestFailedException($"{error.Description} (answered by {sender})", message)
+            : new InvalidMessageException($"The message {message.Position} from {sender} has no value. {error.Description}", error);
+    }
+
     /// <summary>Returns why the message has no such value, or null.</summary>
     /// <exception cref="IOException">The parts of a large message cannot be read, which is not the message's fault.</exception>
-    public static MessageError? Read<T>(ReceivedMessage message, out T? value)
+    public static MessageError? Read<T>(ReceivedMessage message, out T? value, JsonTypeInfo<T>? type = null)
     {
         value = default;
         BusOptions options = message.Bus.Options;
@@ -25,12 +40,12 @@ internal static class Values
             return error;
         }
 
-        IMessageSerializer serializer = options.SerializerFor<T>();
+        IMessageSerializer serializer = type is null ? options.SerializerFor<T>() : JsonMessageSerializer.Default;
         ReadOnlyMemory<byte> content = message.IsLarge ? ContentOf(message) : message.Payload;
         try
         {
-            value = serializer is JsonMessageSerializer json
-                ? json.Deserialize<T>(content, options.RequireAllMembers)
+            value = type is not null ? JsonMessageSerializer.Deserialize(content, type, options.RequireAllMembers)
+                : serializer is JsonMessageSerializer json ? json.Deserialize<T>(content, options.RequireAllMembers)
                 : serializer.Deserialize<T>(content);
             return null;
         }
