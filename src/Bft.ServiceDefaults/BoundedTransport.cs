@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
@@ -25,7 +26,8 @@ internal sealed class BoundedTransport(IConnectionListenerFactory transport, int
     public static void AddTo(IServiceCollection services, int socketsMax) => AddTo<SocketTransportFactory>(services, socketsMax);
 
     /// <summary>Does so with another transport, whose connections must have their sockets as a feature.</summary>
-    public static void AddTo<TTransport>(IServiceCollection services, int socketsMax)
+    public static void AddTo<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TTransport>(
+        IServiceCollection services, int socketsMax)
         where TTransport : IConnectionListenerFactory => services
         .RemoveAll<IConnectionListenerFactory>()
         .AddSingleton<IConnectionListenerFactory>(provider =>

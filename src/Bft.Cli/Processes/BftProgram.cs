@@ -31,8 +31,13 @@ public static class BftProgram
     {
         string program = Environment.ProcessPath ?? throw new InvalidOperationException("The path of this program is not known.");
         bool isHosted = string.Equals(Path.GetFileNameWithoutExtension(program), "dotnet", StringComparison.Ordinal);
-        IEnumerable<string> all = isHosted ? [entry.Location, .. arguments] : arguments;
-        ProcessStartInfo start = new(program, all) { UseShellExecute = false, RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true };
+        string assembly = Path.Combine(AppContext.BaseDirectory, $"{entry.GetName().Name}.dll");
+        return StartFile(program, isHosted ? [assembly, .. arguments] : arguments);
+    }
+
+    internal static ProcessStartInfo StartFile(string program, IEnumerable<string> arguments)
+    {
+        ProcessStartInfo start = new(program, arguments) { UseShellExecute = false, RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true };
 
         // A runtime that is killed leaves its debugging sockets in the temporary folder.
         start.Environment["DOTNET_EnableDiagnostics"] = "0";

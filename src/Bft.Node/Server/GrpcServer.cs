@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using Bft.Wire;
 using Grpc.AspNetCore.Server;
+using Grpc.Reflection;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -39,7 +40,7 @@ internal static class GrpcServer
 
         // The size limit does not cover what a compressed message expands to. AddGrpc puts gzip back if it is cleared there.
         builder.Services.PostConfigure<GrpcServiceOptions>(grpc => grpc.CompressionProviders.Clear());
-        builder.Services.AddGrpcReflection();
+        AddReflection(builder.Services);
         builder.Services.AddSingleton<CallStreams>();
         builder.Services.AddSingleton<HealthService>();
         builder.Services.AddSingleton(witness);
@@ -49,7 +50,8 @@ internal static class GrpcServer
         app.MapGrpcService<WitnessService>();
         app.MapGrpcService<PeerService>();
         app.MapGrpcService<HealthService>();
-        app.MapGrpcReflectionService();
+        app.MapGrpcService<ReflectionServiceImpl>();
+        app.MapGrpcService<ReflectionV1ServiceImpl>();
         return app;
     }
 
@@ -151,4 +153,19 @@ internal static class GrpcServer
     }
 
     private sealed record GuardedTransport(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+
+    /// <summary>AddGrpcReflection looks for the descriptors in a way that trimming breaks, so they are listed here.</summary>
+    private static void AddReflection(IServiceCollection services)
+    {
+        services.AddSingleton(_ => new ReflectionServiceImpl(Descriptors()));
+        services.AddSingleton(_ => new ReflectionV1ServiceImpl(Descriptors()));
+
+        static Google.Protobuf.Reflection.ServiceDescriptor[] Descriptors() =>
+        [
+            .. Wire.Services.Contracts.Files.SelectMany(file => file.Services),
+            Grpc.Health.V1.Health.Descriptor,
+            Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
+            Grpc.Reflection.V1.ServerReflection.Descriptor,
+        ];
+    }
 }
