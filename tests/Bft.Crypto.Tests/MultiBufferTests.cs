@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Bft.Crypto.MultiBuffer;
 
@@ -7,6 +8,15 @@ namespace Bft.Crypto.Tests;
 public sealed class MultiBufferTests
 {
     private static readonly byte[] Data = RandomBytes(256 * 1024);
+
+    private static readonly MultiHash[] Linked = OutsideProgram.IsOnPath("cc") && OperatingSystem.IsLinux()
+        && RuntimeInformation.ProcessArchitecture == Architecture.X64 ? CompileLinkedKernels() : [];
+
+    private static readonly MultiHash[] Kernels = [.. MultiHash.Supported, .. Linked];
+
+    [ProgramFact("cc")]
+    public void The_native_program_has_the_same_kernels() =>
+        Assert.Equal(MultiHash.Supported.Select(hash => hash.Name), Linked.Select(hash => hash.Name));
 
     [Fact]
     public void All_lengths_around_block_boundaries_match_alone_and_among_equals()
@@ -73,7 +83,7 @@ public sealed class MultiBufferTests
         Digest[] chosen = new Digest[ranges.Length];
         Merkle.LeafHashes(Data, ranges, chosen);
         Assert.Equal(expected, chosen);
-        foreach (MultiHash hash in MultiHash.Supported.SelectMany(hash => new[] { hash, hash with { BreakEven = 4 } }))
+        foreach (MultiHash hash in Kernels.SelectMany(hash => new[] { hash, hash with { BreakEven = 4 } }))
         {
             Digest[] digests = new Digest[ranges.Length];
             hash.Hash(0, Data, ranges, digests);
@@ -86,5 +96,13 @@ public sealed class MultiBufferTests
         byte[] bytes = new byte[length];
         new Random(7).NextBytes(bytes);
         return bytes;
+    }
+
+    private static MultiHash[] CompileLinkedKernels()
+    {
+        string source = Path.Combine(AppContext.BaseDirectory, "sha256.c");
+        string library = Path.Combine(AppContext.BaseDirectory, $"lib{LinkedKernels.Library}.so");
+        Assert.Null(OutsideProgram.ErrorOf("cc", "-O2", "-Wall", "-Wextra", "-Werror", "-fPIC", "-shared", source, "-o", library));
+        return LinkedKernels.Supported;
     }
 }

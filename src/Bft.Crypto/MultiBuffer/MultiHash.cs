@@ -14,11 +14,12 @@ internal delegate void LaneHash(byte prefix, ReadOnlySpan<byte> data, ReadOnlySp
 internal sealed record MultiHash(string Name, int Lanes, LaneHash Kernel)
 {
     /// <summary>The kernels that this processor can run, the widest first.</summary>
-    public static MultiHash[] Supported => Avx512BW.IsSupported ? [Wide, Narrow] : Avx2.IsSupported ? [Narrow] : [];
+    public static MultiHash[] Supported => LinkedKernels.ArePresent ? LinkedKernels.Supported
+        : Avx512BW.IsSupported ? [Wide, Narrow] : Avx2.IsSupported ? [Narrow] : [];
 
-    private static MultiHash Wide => new("AVX-512", 16, LaneKernel<Vector512<uint>, Avx512Lanes>.Hash);
+    private static MultiHash Wide => new("AVX-512", 16, LaneKernel<VectorCompression<Vector512<uint>, Avx512Lanes>>.Hash);
 
-    private static MultiHash Narrow => new("AVX2", 8, LaneKernel<Vector256<uint>, Avx2Lanes>.Hash);
+    private static MultiHash Narrow => new("AVX2", 8, LaneKernel<VectorCompression<Vector256<uint>, Avx2Lanes>>.Hash);
 
     /// <summary>How many blocks the framework hashes while the kernel hashes one in each lane. Zero always chooses the kernel.</summary>
     public double BreakEven { get; init; }
