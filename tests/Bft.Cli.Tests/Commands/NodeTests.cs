@@ -105,13 +105,14 @@ public sealed class NodeTests : IDisposable
     {
         // This copy of the program has a damaged libsodium. One that the system may have must not stand in for it.
         using TemporaryDirectory copy = new();
-        foreach (string file in Directory.EnumerateFiles(AppContext.BaseDirectory))
+        foreach (string file in Directory.EnumerateFiles(Path.GetDirectoryName(BftProcess.Program)!))
         {
             File.Copy(file, Path.Combine(copy.Root, Path.GetFileName(file)));
         }
 
         string native = Directory.CreateDirectory(Path.Combine(copy.Root, "runtimes", RuntimeInformation.RuntimeIdentifier, "native")).FullName;
         await File.WriteAllTextAsync(Path.Combine(native, "libsodium.so"), "x");
+        await File.WriteAllTextAsync(Path.Combine(copy.Root, "libsodium.so"), "x");
         ProcessStartInfo start = BftProcess.StartInfo(["node", "--cluster", _cluster.Yaml, option, value]);
         start.FileName = Path.Combine(copy.Root, "bft");
         using BftProcess process = BftProcess.Start(start);

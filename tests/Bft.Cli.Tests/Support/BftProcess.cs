@@ -34,7 +34,7 @@ public sealed partial class BftProcess : IDisposable
         _reading = Task.WhenAll(ReadOutputAsync(), ReadErrorAsync());
     }
 
-    public static string Program { get; } = Path.Combine(AppContext.BaseDirectory, "bft");
+    public static string Program { get; } = TestedProgram.Override ?? Path.Combine(AppContext.BaseDirectory, "bft");
 
     public int Id => _process.Id;
 

@@ -18,7 +18,8 @@ internal sealed class Image : IDisposable
     {
         // The image's user may be unable to enter the checkout, so it gets a copy of the program.
         DirectoryInfo framework = new(AppContext.BaseDirectory);
-        string built = Path.Combine(Repository.Root, "src", "Bft.Cli", "bin", framework.Parent!.Name, framework.Name);
+        string built = Path.GetDirectoryName(TestedProgram.Override)
+            ?? Path.Combine(Repository.Root, "src", "Bft.Cli", "bin", framework.Parent!.Name, framework.Name);
         Assert.Null(OutsideProgram.ErrorOf("cp", "-R", built, Path.Combine(Folder, "bin")));
         Assert.Null(OutsideProgram.ErrorOf("chmod", "-R", "a+rX", Folder));
     }

@@ -7,7 +7,7 @@ namespace Bft.Testing;
 internal static class Programs
 {
     /// <summary>Today's <c>bft</c>.</summary>
-    public static string Bft { get; } = PathOf("BftProgram");
+    public static string Bft { get; } = TestedProgram.Override ?? PathOf("BftProgram");
 
     /// <summary>The events of one kind in the output of a command that ran with --json.</summary>
     public static IEnumerable<JsonElement> Events(this IEnumerable<string> lines, string kind) =>
