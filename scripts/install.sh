@@ -18,6 +18,7 @@ Usage: ./bft install --prefix DIR
 
 Builds bft and bft-bench, copies them to DIR/lib/bft, and links them from DIR/bin.
 The installed programs need neither this checkout nor .NET.
+With clang or gcc, bft is a native program, which is faster and needs less memory.
 
 To upgrade, run the command again and restart the witnesses that run from DIR.
 To uninstall, delete DIR/lib/bft, DIR/bin/bft and DIR/bin/bft-bench.
@@ -60,6 +61,10 @@ say "bft: building …"
 cd "$root"
 runtime=$(property NETCoreSdkPortableRuntimeIdentifier)
 publish tools/Bft.Bench "$runtime" "$stage/new" # This includes bft, which it references.
+if can_publish_native; then
+  publish_native "$runtime" "$stage/native"
+  mv "$stage/native/bft" "$stage/new/bft"
+fi
 
 [ ! -e "$home" ] || mv "$home" "$stage/old"
 mv "$stage/new" "$home"

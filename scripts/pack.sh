@@ -13,6 +13,7 @@ Writes these files to artifacts/:
   Bft.Client.VERSION.nupkg     the client library, with the Bft.* packages that it depends on
   Bft.Messaging.VERSION.nupkg  messaging patterns. Bft.Hosting adds them to a host, and Bft.Testing runs a cluster in a test
   Bft.Cli.VERSION.nupkg        the .NET tool with the command bft
+  Bft.Cli.RUNTIME.*.nupkg      with clang or gcc: that tool as a native program for this platform, and portable for others
   Bft.Bench.VERSION.nupkg      the .NET tool bft-bench, which `bft bench` and `bft plan` start
   *.snupkg                     the symbols of each package
   bft-VERSION-RUNTIME.tar.gz   bft for Linux, which runs without .NET
@@ -31,11 +32,28 @@ cd "$root"
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
+# Replaces the package Bft.Cli with one that names a package for each runtime, among which `dotnet tool` chooses.
+pack_native_tool() { # RUNTIME
+  # Systems with musl would otherwise get the package for glibc.
+  local others=(any) other
+  [[ $1 == linux-musl-* ]] || others+=("linux-musl-${1##*-}")
+  local pack=(env "ToolPackageRuntimeIdentifiers=$1$(printf ';%s' "${others[@]}")"
+    dotnet pack src/Bft.Cli --output "$stage/artifacts")
+  rm "$stage"/artifacts/Bft.Cli.*
+  quietly "${pack[@]}" "${native_options[@]}" --runtime "$1" -p:IncludeSymbols=false \
+    -p:ValidateExecutableReferencesMatchSelfContained=false # bft uses bft-node only as a library.
+  for other in "${others[@]}"; do
+    quietly "${pack[@]}" "${portable[@]}" --runtime "$other"
+  done
+  # With PublishAot, the SDK writes only the package that names the others.
+  quietly "${pack[@]}" "${portable[@]}" --no-build -p:PublishAot=true -p:IncludeSymbols=false
+}
+
 say "bft: building the packages …"
 # The tools run on every platform, so they contain no Linux executable.
 portable=("${packaging_options[@]}" -p:UseAppHost=false)
 # A tool package takes everything in its publish folder, including files from earlier builds.
-rm -rf "$packaging/publish"
+rm -rf "$packaging/publish" "$packaging/native/publish"
 quietly dotnet build tools/Bft.Bench "${portable[@]}"
 quietly dotnet build src/Bft.Hosting "${portable[@]}"
 for project in src/*/*.csproj tools/*/*.csproj; do
@@ -46,7 +64,12 @@ say "bft: building the Linux archive …"
 runtime=$(property NETCoreSdkPortableRuntimeIdentifier)
 [[ $runtime == linux-* ]] || runtime=linux-x64
 name=bft-$(property Version)-$runtime
-publish src/Bft.Cli "$runtime" "$stage/$name"
+if can_publish_native; then
+  publish_native "$runtime" "$stage/$name"
+  pack_native_tool "$runtime"
+else
+  publish src/Bft.Cli "$runtime" "$stage/$name"
+fi
 tar --owner=0 --group=0 -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
 
 mkdir -p artifacts

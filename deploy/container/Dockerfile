@@ -3,14 +3,14 @@
 
 FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
 ENV DOTNET_CLI_TELEMETRY_OPTOUT=1
+RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev
 WORKDIR /source
 COPY . .
-# The normal build runs the analyzers, and ReadyToRun takes the place of its native code.
-RUN dotnet publish src/Bft.Cli -c Release --use-current-runtime --self-contained --output /opt/bft \
-    -p:RunAnalyzers=false -p:NativeCode=false -p:PublishReadyToRun=true \
-    -p:PublishDocumentationFile=false -p:PublishReferencesDocumentationFiles=false
+# The normal build runs the analyzers.
+RUN dotnet publish src/Bft.Cli -c Release --use-current-runtime --output /opt/bft \
+    -p:RunAnalyzers=false -p:Packaging=true -p:PublishAot=true
 
-# The program brings its own .NET runtime, and needs only the system's libraries, such as OpenSSL.
+# The program is native, and needs only the system's libraries, such as OpenSSL.
 FROM mcr.microsoft.com/dotnet/runtime-deps:10.0
 COPY --from=build /opt/bft /opt/bft
 COPY LICENSE /opt/bft/
