@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace Bft.Cli.Commands;
@@ -16,6 +17,9 @@ internal sealed partial class BenchLauncher(string name, string description) : C
     /// <summary>As the first argument, tells `bft-bench` that the user typed `bft`, so that its hints say so too.</summary>
     public const string StartedByBft = "--started-by-bft";
 
+    /// <summary>The variable that names the `bft` whose witnesses and gateway the benchmarks measure.</summary>
+    public const string ProgramVariable = "BFT_BENCH_PROGRAM";
+
     private const string NotInstalled = "This command needs the program bft-bench, which is not installed. "
         + "Install it with `dotnet tool install --global Bft.Bench --source DIR`, where DIR holds the packages "
         + "that `./bft pack` wrote. In a source checkout, `./bft bench` and `./bft plan` build it.";
@@ -26,6 +30,12 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         string program = Folders().Select(folder => Path.Combine(folder, "bft-bench")).FirstOrDefault(File.Exists)
             ?? throw new CommandException(ExitCode.Machine, NotInstalled);
         session.Interrupted.ThrowIfCancellationRequested();
+        if (!RuntimeFeature.IsDynamicCodeSupported && Environment.ProcessPath is { } native)
+        {
+            // Environment.SetEnvironmentVariable changes only the runtime's copy, which exec does not pass on.
+            _ = SetVariable(ProgramVariable, native, overwrite: 0);
+        }
+
         throw new CommandException(ExitCode.Machine, $"Could not start {program}: {ReplaceProcess(program, [StartedByBft, .. args])}.");
     }
 
@@ -38,6 +48,12 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         if (Path.GetDirectoryName(Environment.ProcessPath) is { } executables)
         {
             yield return executables;
+        }
+
+        // A native tool is linked from that folder, and lies in .store below it.
+        if (AppContext.BaseDirectory.LastIndexOf("/.store/", StringComparison.Ordinal) is > 0 and int store)
+        {
+            yield return AppContext.BaseDirectory[..store];
         }
 
         // In a checkout, this program is in ROOT/src/Bft.Cli/bin/CONFIGURATION/FRAMEWORK.
@@ -92,4 +108,7 @@ internal sealed partial class BenchLauncher(string name, string description) : C
 
     [LibraryImport("libc", EntryPoint = "execv", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Exec(string path, nint[] arguments);
+
+    [LibraryImport("libc", EntryPoint = "setenv", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int SetVariable(string name, string value, int overwrite);
 }

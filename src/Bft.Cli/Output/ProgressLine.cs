@@ -31,16 +31,23 @@ internal sealed class ProgressLine : IAsyncDisposable
         }
     }
 
+    /// <summary>Erases the progress line, and keeps it away while <paramref name="write"/> writes to the terminal.</summary>
+    public static void Suspend(Action write)
+    {
+        lock (Gate)
+        {
+            Console.Error.Write(_isShown ? ToLineStart : "");
+            _isShown = false;
+            write();
+        }
+    }
+
     /// <summary>Takes the line away.</summary>
     public async ValueTask DisposeAsync()
     {
         _timer.Dispose();
         await _showing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        lock (Gate)
-        {
-            Console.Error.Write(_isShown ? ToLineStart : "");
-            _isShown = false;
-        }
+        Suspend(() => { });
     }
 
     private async Task ShowAsync(Func<string> describe)

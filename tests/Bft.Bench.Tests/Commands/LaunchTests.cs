@@ -76,6 +76,36 @@ public sealed class LaunchTests : IDisposable
         Assert.Empty(Directory.EnumerateFileSystemEntries(_folder.Root));
     }
 
+    [Fact]
+    public async Task The_witnesses_run_the_program_that_the_variable_names()
+    {
+        string[] arguments = ["bench", "receipt", "--seconds", "0.2", "--warm-up", "0.2"];
+        (string, string) variable = ("BFT_BENCH_PROGRAM", _folder["other"]);
+        BftResult missing = await RunAsync(Bench, arguments, variable);
+        Assert.Equal((int)ExitCode.Usage, missing.ExitCode);
+        Assert.Contains("is not a file", missing.Error, StringComparison.Ordinal);
+
+        await File.WriteAllTextAsync(_folder["other"], $"#!/bin/sh\necho $1 >>\"$0.log\"\nexec '{Bench}' \"$@\"\n");
+        Assert.Null(OutsideProgram.ErrorOf("chmod", "+x", _folder["other"]));
+
+        Assert.Equal(0, (await RunAsync(Bench, arguments, variable)).ExitCode);
+        Assert.Equal(["init", "node", "node", "node", "node"], await File.ReadAllLinesAsync(_folder["other.log"]));
+    }
+
+    [Fact]
+    public async Task A_table_is_printed_once_and_before_the_next_workload_ends()
+    {
+        using BftProcess bft = BftProcess.Start(
+            ["bench", "receipt", "recovery", "--rounds", "100", "--seconds", "0.5", "--warm-up", "0.2"]);
+
+        await bft.SeenAsync("──");
+        bft.Interrupt();
+
+        BftResult result = await bft.EndAsync();
+        Assert.Equal((int)ExitCode.Interrupted, result.ExitCode);
+        Assert.Single(result.Output.Split('\n'), line => line.Contains("──", StringComparison.Ordinal));
+    }
+
     private static async Task<BftResult> RunAsync(string program, string[] arguments, params (string, string)[] environment)
     {
         ProcessStartInfo start = BftProcess.StartInfo(arguments, environment);

@@ -3,6 +3,7 @@ using Bft.Bench.Faults;
 using Bft.Bench.Floors;
 using Bft.Bench.Peers;
 using Bft.Bench.Results;
+using Bft.Bench.Running;
 using Bft.Cli;
 using Bft.Cli.Commands;
 using Bft.Cli.Output;
@@ -300,7 +301,12 @@ internal static class BenchCommand
             IsCompressed = session.Get(Compress),
         };
         Published? published = session.Has(Compare) ? PublishedIn(session.Get(Compare) ?? Path.Combine(AppContext.BaseDirectory, "figures.json")) : null;
-        BenchView view = new(session);
+        BenchView view = new(session) { LogsSteps = hasPeers && (session.IsJson || Console.IsErrorRedirected) };
+        if (!MeasuredProgram.IsNative)
+        {
+            session.Note("The measured bft is not the native program, which `./bft install` builds and which is faster.");
+        }
+
         try
         {
             await using (new ProgressLine(session, () => view.Progress))

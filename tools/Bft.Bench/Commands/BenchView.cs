@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Bft.Bench.Results;
+using Bft.Bench.Running;
 using Bft.Cli;
 using Bft.Cli.Output;
 using Bft.Crypto;
@@ -8,7 +9,7 @@ using Spectre.Console;
 
 namespace Bft.Bench.Commands;
 
-/// <summary>What a bench measured: a line of JSON per case as it comes, or a table per workload at the end, a column per case.</summary>
+/// <summary>What a bench measured: a line of JSON per case as it comes, or a table when a workload ends, a column per case.</summary>
 internal sealed class BenchView : IBenchOutput
 {
     private const int BarWidth = 24;
@@ -16,6 +17,7 @@ internal sealed class BenchView : IBenchOutput
     private readonly Session _session;
     private readonly List<BenchCase> _cases = [];
     private volatile Step _step = new("", null, 0);
+    private int _shownCases;
 
     public BenchView(Session session, bool isMachineShown = true)
     {
@@ -23,6 +25,7 @@ internal sealed class BenchView : IBenchOutput
         if (session.IsJson && isMachineShown)
         {
             Machine here = Machine.Here();
+            bool isNative = MeasuredProgram.IsNative;
             session.Json.Write("machine", fields =>
             {
                 fields.WriteString("processor", here.Processor);
@@ -32,9 +35,13 @@ internal sealed class BenchView : IBenchOutput
                 fields.WriteString("commit", here.Commit);
                 fields.WriteString("date", here.Date);
                 fields.WriteString("hashing", Merkle.HashMethod);
+                fields.WriteBoolean("native", isNative);
             });
         }
     }
+
+    /// <summary>Whether each step gets a line on standard error, for a long run that has no progress line.</summary>
+    public bool LogsSteps { get; init; }
 
     public IReadOnlyList<BenchCase> Cases => _cases;
 
@@ -50,7 +57,16 @@ internal sealed class BenchView : IBenchOutput
         }
     }
 
-    public void Doing(string what, TimeSpan? time = null) => _step = new Step(what + " …", time, Stopwatch.GetTimestamp());
+    public void Doing(string what, TimeSpan? time = null)
+    {
+        _step = new Step(what + " …", time, Stopwatch.GetTimestamp());
+        if (LogsSteps)
+        {
+            _session.Note(_step.What);
+        }
+    }
+
+    public void EndTables() => ProgressLine.Suspend(() => Show());
 
     public void Noted(string sentence)
     {
@@ -92,7 +108,9 @@ internal sealed class BenchView : IBenchOutput
             return;
         }
 
-        foreach (IGrouping<string, BenchCase> workload in _cases.GroupBy(one => one.Workload, StringComparer.Ordinal))
+        List<BenchCase> unshown = _cases[_shownCases..];
+        _shownCases = _cases.Count;
+        foreach (IGrouping<string, BenchCase> workload in unshown.GroupBy(one => one.Workload, StringComparer.Ordinal))
         {
             Screen.Out.Write(TableOf(workload.Key, [.. workload]));
             Screen.Out.WriteLine();

@@ -32,6 +32,11 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
             {
                 found.Add(new Peer("nats-flushed", "NatsFlushed", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: true, payloads, token)));
             }
+            else
+            {
+                output.Noted("This nats-server is several times slower than a current one, so do not quote ratios against it. "
+                    + "Put a current release from nats.io first on the PATH.");
+            }
         }
 
         if (RabbitNodes.Program is null)

@@ -13,4 +13,9 @@ public interface IBenchOutput
 
     /// <summary>A case is measured.</summary>
     void Measured(BenchCase measured);
+
+    /// <summary>The cases so far form whole tables, which can be shown now.</summary>
+    void EndTables()
+    {
+    }
 }

@@ -210,7 +210,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     private async Task MakeAsync(bool hasSlowLinks, bool hasSockets, IReadOnlyList<string> names, CancellationToken cancellationToken)
     {
         IEnumerable<string> clients = names.SelectMany(name => new[] { "--client", name });
-        using Process init = Process.Start(BenchProgram.Start(["init", "--witnesses", string.Create(CultureInfo.InvariantCulture, $"{Count}"), "--out", _root, .. clients]))!;
+        using Process init = Process.Start(MeasuredProgram.Start(["init", "--witnesses", string.Create(CultureInfo.InvariantCulture, $"{Count}"), "--out", _root, .. clients]))!;
         _ = init.StandardOutput.ReadToEndAsync(cancellationToken);
         string problem = await init.StandardError.ReadToEndAsync(cancellationToken);
         await init.WaitForExitAsync(cancellationToken);
@@ -250,7 +250,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
                 "--listen", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{_ports[index]}"), "--stop-with-input"]
             : WitnessProcess.Arguments(ClusterPath, index);
         string[] metrics = _metricsPorts.Length > 0 ? ["--metrics", Metrics[index].Authority] : [];
-        WitnessProcess started = WitnessProcess.Start(index, BenchProgram.Start([.. arguments, .. metrics]));
+        WitnessProcess started = WitnessProcess.Start(index, MeasuredProgram.Start([.. arguments, .. metrics]));
         _witnesses[index] = started;
         _ = WatchAsync(index, started);
     }

@@ -20,7 +20,7 @@ public sealed record BenchOptions
     /// <summary>Before each measurement, under the same load. <value>Default 3 s.</value></summary>
     public TimeSpan WarmUp { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Before the first measurement of each cluster under load it also runs until all that is hot is compiled: half a minute for four witnesses on two cores, and for peers. <value>Default false.</value></summary>
+    /// <summary>Before the first measurement of each cluster under load it also runs until all that is hot is compiled: half a minute for four witnesses on two cores. <value>Default false.</value></summary>
     public bool IsWarmedFirst { get; init; }
 
     /// <summary>Saturation, of which open loops are a share. Unit: messages per second. <value>Default: null; it is measured first.</value></summary>

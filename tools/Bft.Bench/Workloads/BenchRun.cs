@@ -52,6 +52,7 @@ public static class BenchRun
             foreach (string name in own.Distinct(StringComparer.Ordinal))
             {
                 await All.Single(workload => workload.Name == name).Run(options, output, cancellationToken);
+                output.EndTables();
             }
 
             return;
@@ -65,6 +66,7 @@ public static class BenchRun
         foreach (string name in options.Workloads)
         {
             await All.Single(workload => workload.Name == name).Run(options, output, cancellationToken);
+            output.EndTables();
         }
     }
 

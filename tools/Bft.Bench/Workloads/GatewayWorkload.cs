@@ -24,7 +24,7 @@ internal static class GatewayWorkload
         await using BenchCluster cluster = await BenchCluster.StartAsync(options.Witnesses, hasSlowLinks: false, cancellationToken, publishers: 2);
         await using LoadGroup group = await LoadGroup.OpenAsync(cluster, payloads, cancellationToken);
         int port = FreePorts.Take(1)[0], count = options.Counts.Count > 0 ? options.Counts[0] : 1000;
-        using WitnessProcess gateway = WitnessProcess.Start(0, BenchProgram.Start(
+        using WitnessProcess gateway = WitnessProcess.Start(0, MeasuredProgram.Start(
         [
             "gateway", "--cluster", cluster.ClusterPath, "--identity", BenchCluster.PublisherName(1), "--topic", MqttLoadClient.Topic.Name,
             "--mqtt", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"), "--stop-with-input",

@@ -2,6 +2,7 @@ using System.Globalization;
 using Bft.Bench.Load;
 using Bft.Bench.Peers;
 using Bft.Bench.Results;
+using Bft.Bench.Running;
 
 namespace Bft.Bench;
 
@@ -11,13 +12,9 @@ internal static class PeersWorkload
     public const string Throughput = "throughput";
     public const string Latency = "latency";
 
-    private const int WarmUpWindow = 10_000;
-
-    /// <summary>For each contender alike, whenever it was started: by then four witnesses on two processors have compiled what is hot.</summary>
-    private static readonly TimeSpan FirstWarmUp = TimeSpan.FromSeconds(30);
+    private const int WarmUpWindow = 1000;
 
     private static readonly int[] UsualSizes = [100, 1024];
-    private static readonly int[] Windows = [1, 10, 100, 1000, 10_000, 100_000];
 
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
@@ -44,55 +41,80 @@ internal static class PeersWorkload
             {
                 output.Measured(new BenchCase(workload, peer.Name, [.. setting, .. scores[peer].Figures()]));
             }
+
+            output.EndTables();
         }
     }
 
     /// <summary>One turn. A peer that fails at something is started anew for the rest; Bft may not fail.</summary>
     private static async Task MeasureAsync(Peer contender, Payloads payloads, Score score, string turn, BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
-        List<(string What, Func<IContender, Task> Run)> runs = [];
-        if (options.Workloads.Contains(Throughput, StringComparer.Ordinal))
-        {
-            runs.AddRange(Windows.Select(window => (
-                string.Create(CultureInfo.InvariantCulture, $"{window:N0} in flight"),
-                (Func<IContender, Task>)(async running => score.Add(window, await ContenderRun.RateAsync(running, window, options.WarmUp, options.Time, cancellationToken))))));
-        }
-
-        if (options.Workloads.Contains(Latency, StringComparer.Ordinal))
-        {
-            runs.Add(("one alone", async running => score.Add(await ContenderRun.AloneAsync(running, options.WarmUp, options.Time, cancellationToken))));
-        }
-
         IContender? started = null;
         try
         {
-            foreach ((string what, Func<IContender, Task> run) in runs)
+            if (options.Workloads.Contains(Throughput, StringComparer.Ordinal))
             {
-                try
-                {
-                    if (started is null)
-                    {
-                        output.Doing($"{turn}: starting");
-                        started = await contender.StartAsync(payloads, cancellationToken);
-                        TimeSpan first = options.IsWarmedFirst ? FirstWarmUp : options.WarmUp;
-                        output.Doing($"{turn}: warming up", first);
-                        await ContenderRun.RateAsync(started, WarmUpWindow, TimeSpan.Zero, first, cancellationToken);
-                    }
+                await SweepAsync();
+            }
 
-                    output.Doing($"{turn}: {what}", options.RunTime);
-                    await run(started);
-                }
-                catch (Exception error) when (contender.MayFail && !cancellationToken.IsCancellationRequested)
-                {
-                    output.Noted($"{turn}, {what}: the measurement failed. {error.Message}");
-                    await (started?.DisposeAsync() ?? ValueTask.CompletedTask);
-                    started = null;
-                }
+            if (options.Workloads.Contains(Latency, StringComparer.Ordinal))
+            {
+                await StepAsync("one alone", async running =>
+                    score.Add(await ContenderRun.AloneAsync(running, options.WarmUp, options.Time, cancellationToken)));
             }
         }
         finally
         {
             await (started?.DisposeAsync() ?? ValueTask.CompletedTask);
         }
+
+        async Task SweepAsync()
+        {
+            LoadSweep sweep = new();
+            foreach (int window in LoadSweep.Windows)
+            {
+                string what = string.Create(CultureInfo.InvariantCulture, $"{window:N0} in flight");
+                Rate rate = default;
+                await StepAsync(what, async running =>
+                {
+                    rate = await ContenderRun.RateAsync(running, window, options.WarmUp, options.Time, cancellationToken);
+                    score.Add(window, rate);
+                });
+                if (window < LoadSweep.Windows[^1] && !sweep.ContinuesAfter(window, rate.PerSecond))
+                {
+                    output.Noted($"{turn}: the rate fell with {what}, so larger windows are left out.");
+                    return;
+                }
+            }
+        }
+
+        async Task StepAsync(string what, Func<IContender, Task> run)
+        {
+            try
+            {
+                if (started is null)
+                {
+                    output.Doing($"{turn}: starting");
+                    started = await contender.StartAsync(payloads, cancellationToken);
+                    TimeSpan first = FirstWarmUp(options);
+                    output.Doing($"{turn}: warming up", first);
+                    await ContenderRun.RateAsync(started, WarmUpWindow, TimeSpan.Zero, first, cancellationToken);
+                }
+
+                output.Doing($"{turn}: {what}", options.RunTime);
+                await run(started);
+            }
+            catch (Exception error) when (contender.MayFail && !cancellationToken.IsCancellationRequested)
+            {
+                output.Noted($"{turn}, {what}: the measurement failed. {error.Message}");
+                await (started?.DisposeAsync() ?? ValueTask.CompletedTask);
+                started = null;
+            }
+        }
     }
+
+    /// <summary>All systems get the same time. It is longer if some servers compile their code while they run.</summary>
+    private static TimeSpan FirstWarmUp(BenchOptions options) => options.IsWarmedFirst
+        ? TimeSpan.FromSeconds(MeasuredProgram.IsNative && options.BftSmart is null ? 10 : 30)
+        : options.WarmUp;
 }
