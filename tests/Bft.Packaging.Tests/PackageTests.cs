@@ -12,6 +12,8 @@ namespace Bft.Packaging.Tests;
 [Trait("Category", "Long")]
 public sealed class PackageTests(Release release) : IClassFixture<Release>
 {
+    private const string Native = "\"native\":true";
+
     private static readonly string[] ShortBench = ["bench", "receipt", "--seconds", "0.5", "--warm-up", "0.5", "--json"];
 
     [CheckoutFact]
@@ -40,9 +42,9 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     }
 
     [CheckoutFact]
-    public void The_tool_is_portable_and_contains_no_benchmark()
+    public void The_tool_for_other_platforms_is_portable_and_contains_no_benchmark()
     {
-        using ZipArchive package = ZipFile.OpenRead(PackageOf("Bft.Cli"));
+        using ZipArchive package = ZipFile.OpenRead(PackageOf("Bft.Cli.any"));
 
         foreach (string runtime in new[] { "linux-x64", "linux-arm64", "win-x64", "osx-arm64" })
         {
@@ -51,7 +53,7 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
 
         Assert.DoesNotContain(package.Entries, entry => Regex.IsMatch(entry.Name, "NATS|RabbitMQ|bench|^bft(-node)?$"));
         Assert.DoesNotContain(package.Entries, entry => entry.Name.EndsWith(".dll", StringComparison.Ordinal) && IsPrecompiled(entry.Open()));
-        Assert.True(IsPrecompiled(File.OpenRead(Path.Combine(release.Archive, "Bft.Protocol.dll"))));
+        Assert.Empty(Directory.GetFiles(release.Archive, "*.dll"));
         Assert.True(IsPrecompiled(File.OpenRead(Path.Combine(release.Prefix, "lib", "bft", "Bft.Protocol.dll"))));
     }
 
@@ -62,6 +64,7 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
         await Child.RunAsync(release.Command(bft, "demo"));
 
         await InstallToolAsync("Bft.Bench", "tools");
+        Assert.Contains(Native, await Child.RunAsync(release.Command(bft, ShortBench)), StringComparison.Ordinal);
         Assert.Contains("--bandwidth", await Child.RunAsync(release.Command(bft, "plan", "--help")), StringComparison.Ordinal);
     }
 
@@ -74,6 +77,10 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     }
 
     [CheckoutFact]
+    public void Without_a_C_toolchain_the_installation_says_that_it_is_not_native() =>
+        Assert.Contains("there is no C toolchain", release.FallbackOutput, StringComparison.Ordinal);
+
+    [CheckoutFact]
     public async Task The_archive_runs_the_demo_without_dotnet() =>
         await Child.RunAsync(WithoutDotnet(Path.Combine(release.Archive, "bft"), "demo"));
 
@@ -84,6 +91,7 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
 
         await Child.RunAsync(WithoutDotnet(bft, "demo"));
         Assert.Contains("verifyMillisecondsP50", await Child.RunAsync(WithoutDotnet(bft, ShortBench)), StringComparison.Ordinal);
+        Assert.Contains(Native, await Child.RunAsync(WithoutDotnet($"{bft}-bench", ShortBench)), StringComparison.Ordinal);
         Assert.Equal(["bft"], Directory.GetFileSystemEntries(Path.Combine(release.Prefix, "lib")).Select(Path.GetFileName));
         Assert.False(File.Exists(Path.Combine(release.Prefix, "lib", "bft", "stale.dll")));
     }
@@ -91,10 +99,23 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     [CheckoutFact]
     public async Task A_new_program_runs_the_example_of_the_README_from_the_packed_client()
     {
-        string output = await BuildExampleAsync();
+        string output = await BuildExampleAsync("Bft.Client", release.Example);
         string settings = await File.ReadAllTextAsync(Path.Combine(output, "Example.runtimeconfig.json"));
         Assert.DoesNotContain("Microsoft.AspNetCore.App", settings, StringComparison.Ordinal);
 
+        await RunBesideClusterAsync(release.Command("dotnet", Path.Combine(output, "Example.dll")), "EURUSD 1.0842");
+    }
+
+    [CheckoutFact]
+    public async Task A_native_program_uses_the_packed_libraries_without_a_warning()
+    {
+        string output = await BuildExampleAsync("Bft.Hosting", NativeExample.Source, NativeExample.Settings);
+
+        await RunBesideClusterAsync(WithoutDotnet(Path.Combine(output, "Example")), NativeExample.Output);
+    }
+
+    private async Task RunBesideClusterAsync(ProcessStartInfo start, string expected)
+    {
         string bft = Path.Combine(release.Archive, "bft");
         string cluster = await InitClusterAsync(bft);
         Child[] witnesses = [.. Enumerable.Range(0, 4).Select(index => new Child(
@@ -103,14 +124,13 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
         {
             await Task.WhenAll(witnesses.Select(witness => witness.WaitForAsync("ready")));
 
-            // A program can find .NET without PATH or DOTNET_ROOT, so check which runtime it really loaded.
+            // A program can find .NET without PATH or DOTNET_ROOT, so check that it has loaded no runtime.
             string mappedFiles = await File.ReadAllTextAsync($"/proc/{witnesses[0].Id}/maps");
-            Assert.Contains(Path.Combine(Path.GetFileName(release.Archive), "libcoreclr.so"), mappedFiles, StringComparison.Ordinal);
+            Assert.DoesNotContain("libcoreclr.so", mappedFiles, StringComparison.Ordinal);
 
-            ProcessStartInfo start = release.Command("dotnet", Path.Combine(output, "Example.dll"));
             start.WorkingDirectory = cluster;
             using Child example = new(start);
-            await example.WaitForAsync("EURUSD 1.0842");
+            await example.WaitForAsync(expected);
         }
         finally
         {
@@ -131,7 +151,8 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
         return reader.PEHeaders.CorHeader is { ManagedNativeHeaderDirectory.Size: > 0 };
     }
 
-    private string PackageOf(string id) => Assert.Single(Directory.GetFiles(release.Artifacts, $"{id}.*.nupkg"));
+    private string PackageOf(string id) => Assert.Single(
+        Directory.GetFiles(release.Artifacts, $"{id}.*.nupkg"), file => char.IsDigit(Path.GetFileName(file)[id.Length + 1]));
 
     private string VersionOf(string id) => Path.GetFileNameWithoutExtension(PackageOf(id))[(id.Length + 1)..];
 
@@ -158,10 +179,10 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     }
 
     /// <summary>Returns the folder of the built program.</summary>
-    private async Task<string> BuildExampleAsync()
+    private async Task<string> BuildExampleAsync(string package, string source, string settings = "")
     {
-        string project = Directory.CreateDirectory(Path.Combine(release.Folder, "example")).FullName;
-        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), release.Example);
+        string project = Directory.CreateDirectory(Path.Combine(release.Folder, $"example of {package}")).FullName;
+        await File.WriteAllTextAsync(Path.Combine(project, "Program.cs"), source);
         await File.WriteAllTextAsync(Path.Combine(project, "Example.csproj"), $"""
             <Project Sdk="Microsoft.NET.Sdk">
               <PropertyGroup>
@@ -172,19 +193,20 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
                 <RestoreAdditionalProjectSources>{release.Artifacts}</RestoreAdditionalProjectSources>
               </PropertyGroup>
               <ItemGroup>
-                <PackageReference Include="Bft.Client" Version="{VersionOf("Bft.Client")}" />
+                <PackageReference Include="{package}" Version="{VersionOf(package)}" />
               </ItemGroup>
+              {settings}
             </Project>
             """);
         string output = Path.Combine(project, "bin", "out");
-        await DotnetAsync("build", project, "--output", output, "-warnaserror");
+        await DotnetAsync("publish", project, "--output", output, "-warnaserror");
         return output;
     }
 
     /// <summary>Creates a cluster on free ports and returns its folder.</summary>
     private async Task<string> InitClusterAsync(string bft)
     {
-        string cluster = Path.Combine(release.Folder, "cluster");
+        string cluster = Path.Combine(release.Folder, $"cluster-{Guid.NewGuid():N}");
         await Child.RunAsync(release.Command(bft, "init", "--witnesses", "4", "--out", cluster));
         string file = Path.Combine(cluster, "cluster.yaml");
         Queue<int> ports = new(FreePorts.Take(4));

@@ -19,6 +19,9 @@ public sealed class Release : IAsyncLifetime
     /// <summary>The first C# example of the README.</summary>
     public string Example { get; private set; } = "";
 
+    /// <summary>What the first installation said, which had no working C compiler.</summary>
+    public string FallbackOutput { get; private set; } = "";
+
     /// <summary>What `git status` said in the clone after packing and installing.</summary>
     public string Changes { get; private set; } = "";
 
@@ -29,10 +32,11 @@ public sealed class Release : IAsyncLifetime
     {
         string clone = Path.Combine(Folder, "clone");
         await Child.RunAsync(Command("git", "clone", "--quiet", new Uri(Repository.Root).AbsoluteUri, clone));
-        await LaunchAsync(clone, "pack");
-        await LaunchAsync(clone, "install", "--prefix", "prefix");
+        await Child.RunAsync(Launcher(clone, "pack"));
+        FallbackOutput = await Child.RunAsync(WithBrokenCompiler(Launcher(clone, "install", "--prefix", "prefix")));
+        await Child.RunAsync(Command(Path.Combine(Prefix, "bin", "bft"), "init", "--out", "fallback"));
         await File.WriteAllTextAsync(Path.Combine(Prefix, "lib", "bft", "stale.dll"), "");
-        await LaunchAsync(clone, "install", $"--prefix={Prefix}");
+        await Child.RunAsync(Launcher(clone, "install", $"--prefix={Prefix}"));
 
         Changes = await Child.RunAsync(Command("git", "-C", clone, "status", "--porcelain"));
         NormalBuildOutput = [.. new[] { "src", "tools" }
@@ -70,10 +74,18 @@ public sealed class Release : IAsyncLifetime
     private static bool IsOfTestRun(string variable) =>
         variable.StartsWith("MSBuild", StringComparison.OrdinalIgnoreCase) || variable.StartsWith("BFT_", StringComparison.Ordinal);
 
-    private async Task LaunchAsync(string clone, params string[] arguments)
+    private ProcessStartInfo Launcher(string clone, params string[] arguments)
     {
         ProcessStartInfo start = Command(Path.Combine(clone, "bft"), arguments);
         start.Environment["CI"] = "true"; // A restore then fails if it would change a lock file.
-        await Child.RunAsync(start);
+        return start;
+    }
+
+    private ProcessStartInfo WithBrokenCompiler(ProcessStartInfo start)
+    {
+        string folder = Directory.CreateDirectory(Path.Combine(Folder, "broken")).FullName;
+        File.CreateSymbolicLink(Path.Combine(folder, "clang"), "/bin/false");
+        start.Environment["PATH"] = $"{folder}:{start.Environment["PATH"]}";
+        return start;
     }
 }
