@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 
 namespace Bft.Cli.Tests.Soak;
@@ -8,7 +9,7 @@ internal sealed class Growth(TimeSpan length)
     private const double MiB = 1024 * 1024;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
-    private readonly List<(string Name, double Noise, int Quarter, double Value)> _samples = [];
+    private readonly ConcurrentBag<(string Name, double Noise, int Quarter, double Value)> _samples = [];
 
     public bool IsOver => _clock.Elapsed >= length;
 
@@ -22,12 +23,16 @@ internal sealed class Growth(TimeSpan length)
         select (peaks[3] <= (1.05 * peaks[2]) + series.Key.Noise,
             $"{series.Key.Name,-36}{string.Concat(peaks.Select(peak => $"{peak,10:0.00}"))}");
 
-    public void Sample(string name, int id, string folder)
+    public void SampleProcess(string name, int id)
     {
         using Process process = Process.GetProcessById(id);
-        FileSystemInfo[] entries = new DirectoryInfo(folder).GetFileSystemInfos("*", SearchOption.AllDirectories);
         Add($"{name}: memory, MiB", 4, process.WorkingSet64 / MiB);
         Add($"{name}: open files", 4, process.HandleCount);
+    }
+
+    public void SampleFolder(string name, string folder)
+    {
+        FileSystemInfo[] entries = new DirectoryInfo(folder).GetFileSystemInfos("*", SearchOption.AllDirectories);
         Add($"{name}: files on disk", 4, entries.Length);
         Add($"{name}: disk, MiB", 1, entries.OfType<FileInfo>().Sum(file => file.Exists ? file.Length : 0) / MiB);
     }

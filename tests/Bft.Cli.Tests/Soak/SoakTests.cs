@@ -32,6 +32,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         await StartAsync();
         using TestGateway gateway = await Gateway("gateway").StartAsync(), spare = await Gateway("spare").StartAsync();
         Task<int> load = LoadAsync(gateway);
+        Task disks = SampleDisksAsync();
         using PeriodicTimer rounds = new(TimeSpan.FromSeconds(30));
         try
         {
@@ -43,6 +44,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
             }
 
             string[] jobs = [.. Enumerable.Range(0, await load).Select(job => $"job {job}")];
+            await disks;
             await _clients["reader"].SeenAsync(jobs[^1]);
             await _clients["worker"].SeenAsync(jobs[^1]);
             Assert.Equal(jobs, LinesOf("reader").Where(IsJob));
@@ -144,13 +146,31 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
     {
         for (int index = 0; index < 4; index++)
         {
-            _growth.Sample($"witness {index}", _cluster.Witness(index).Id, _cluster.Folder.WitnessDirectory(index));
+            _growth.SampleProcess($"witness {index}", _cluster.Witness(index).Id);
         }
 
         foreach ((string name, BftProcess process) in
             _clients.Append(new("gateway", gateway.Process)).Append(new("spare", spare.Process)))
         {
-            _growth.Sample(name, process.Id, Path.GetDirectoryName(_cluster.Folder.ClientKey(name))!);
+            _growth.SampleProcess(name, process.Id);
+        }
+    }
+
+    /// <summary>A journal can fill and be replaced within a round, so one sample a round would miss its peak.</summary>
+    private async Task SampleDisksAsync()
+    {
+        using PeriodicTimer seconds = new(TimeSpan.FromSeconds(1));
+        while (await seconds.WaitForNextTickAsync() && !_growth.IsOver)
+        {
+            for (int index = 0; index < 4; index++)
+            {
+                _growth.SampleFolder($"witness {index}", _cluster.Folder.WitnessDirectory(index));
+            }
+
+            foreach (string name in _clients.Keys.Concat(["gateway", "spare"]))
+            {
+                _growth.SampleFolder(name, Path.GetDirectoryName(_cluster.Folder.ClientKey(name))!);
+            }
         }
     }
 }
