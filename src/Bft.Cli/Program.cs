@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Bft.Cli.Commands;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
 using Bft.ServiceDefaults;
 
 namespace Bft.Cli;
@@ -28,7 +29,7 @@ internal static class Program
     /// <param name="program">What the user typed to start the program.</param>
     internal static async Task<int> RunAsync(ParseResult parse, Interruption interruption, string program)
     {
-        if ((UsageProblem.Of(parse, program) ?? WorkingDirectory.ProblemOf(parse)) is { } problem)
+        if ((UsageProblem.Of(parse, program) ?? WorkingDirectory.ProblemOf(parse) ?? HeapLimit.Apply()) is { } problem)
         {
             new Session(parse, interruption).Report(ExitCode.Usage, problem);
             return (int)ExitCode.Usage;
