@@ -58,7 +58,7 @@ internal sealed class CallFailures : Interceptor
             causes.Add(cause);
         }
 
-        string detail = causes[^1].Message.TrimEnd('.');
+        string detail = causes[^1] is ObjectDisposedException ? "the connection was closed" : causes[^1].Message.TrimEnd('.');
         return causes.OfType<DialException>().FirstOrDefault()?.Message ?? causes.OfType<HttpRequestException>().FirstOrDefault() switch
         {
             { HttpRequestError: HttpRequestError.ProxyTunnelError, StatusCode: HttpStatusCode.ProxyAuthenticationRequired } =>
