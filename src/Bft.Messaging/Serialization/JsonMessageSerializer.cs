@@ -16,7 +16,7 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
     public static JsonMessageSerializer Default { get; } = new();
 
     /// <summary>Returns a serializer for the types of a generated context, as a trimmed or native program needs it.</summary>
-    /// <remarks>The context's options apply. <see cref="JsonSerializerDefaults.Web"/> matches <see cref="Default"/>.</remarks>
+    /// <remarks>The context's options apply. <see cref="Default"/> has <see cref="JsonSerializerDefaults.Web"/>.</remarks>
     public static JsonMessageSerializer For(JsonSerializerContext context)
     {
         ArgumentNullException.ThrowIfNull(context);
