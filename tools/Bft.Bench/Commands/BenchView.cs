@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using Bft.Bench.Results;
-using Bft.Bench.Running;
 using Bft.Cli;
 using Bft.Cli.Output;
 using Bft.Crypto;
@@ -25,7 +24,6 @@ internal sealed class BenchView : IBenchOutput
         if (session.IsJson && isMachineShown)
         {
             Machine here = Machine.Here();
-            bool isNative = MeasuredProgram.IsNative;
             session.Json.Write("machine", fields =>
             {
                 fields.WriteString("processor", here.Processor);
@@ -35,7 +33,7 @@ internal sealed class BenchView : IBenchOutput
                 fields.WriteString("commit", here.Commit);
                 fields.WriteString("date", here.Date);
                 fields.WriteString("hashing", Merkle.HashMethod);
-                fields.WriteBoolean("native", isNative);
+                fields.WriteBoolean("native", here.IsNative);
             });
         }
     }

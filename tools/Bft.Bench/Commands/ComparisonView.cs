@@ -20,6 +20,11 @@ internal sealed class ComparisonView(Session session)
                 + "Only the figures that are relative to the machine (ofTransport, ofLight) compare well.");
         }
 
+        if (published.Machine is { } earlier && earlier.IsNative != here.IsNative)
+        {
+            session.Note($"Only {(here.IsNative ? "this" : "the published")} run measured the native program, which is faster.");
+        }
+
         Table table = new() { Border = TableBorder.Simple, Title = new TableTitle(Markup.Escape($"against {published.Machine?.Date} {published.Machine?.Commit}".TrimEnd())) };
         table.AddColumns(new TableColumn("case"), new TableColumn("figure"), new TableColumn("published").RightAligned(), new TableColumn("now").RightAligned(), new TableColumn("ratio").RightAligned(), new TableColumn(""));
         (int compared, int lost) = (0, 0);

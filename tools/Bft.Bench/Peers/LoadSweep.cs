@@ -14,7 +14,7 @@ internal sealed class LoadSweep
 
     public static IReadOnlyList<int> Windows { get; } = [1, 10, 100, 1000, 10_000, 100_000];
 
-    /// <summary>Takes a window's rate, which is 0 if it failed, and returns whether larger windows are worth a try.</summary>
+    /// <summary>Takes a window's rate, and returns whether larger windows are worth a try.</summary>
     public bool ContinuesAfter(int window, double perSecond)
     {
         _best = Math.Max(_best, perSecond);

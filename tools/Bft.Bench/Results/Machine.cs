@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.InteropServices;
+using Bft.Bench.Running;
 
 namespace Bft.Bench.Results;
 
@@ -13,6 +14,9 @@ namespace Bft.Bench.Results;
 /// <param name="Date">As yyyy-mm-dd, in UTC.</param>
 public sealed record Machine(string Processor, int Cores, long MemoryMebibytes, string Runtime, string Commit, string Date)
 {
+    /// <summary>Whether the witnesses ran the native program.</summary>
+    internal bool IsNative { get; init; }
+
     /// <summary>This one, now.</summary>
     public static Machine Here() => new(
         ProcessorName(),
@@ -20,7 +24,10 @@ public sealed record Machine(string Processor, int Cores, long MemoryMebibytes, 
         GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20,
         RuntimeInformation.FrameworkDescription,
         typeof(Machine).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+') is [_, { } commit] ? commit : "",
-        DateTime.UtcNow.ToString("yyyy-MM-dd", CultureInfo.InvariantCulture));
+        DateTime.UtcNow.ToString("yyyy-MM-dd", CultureInfo.InvariantCulture))
+    {
+        IsNative = MeasuredProgram.IsNative,
+    };
 
     /// <summary>Whether figures of the two may be compared.</summary>
     public bool IsLike(Machine other)

@@ -34,7 +34,10 @@ public sealed record Published(Machine? Machine, IReadOnlyList<BenchCase> Cases)
                 {
                     case "machine":
                         machine = new Machine(
-                            Text(one, "processor"), one.GetProperty("cores").GetInt32(), one.GetProperty("memoryMebibytes").GetInt64(), Text(one, "runtime"), Text(one, "commit"), Text(one, "date"));
+                            Text(one, "processor"), one.GetProperty("cores").GetInt32(), one.GetProperty("memoryMebibytes").GetInt64(), Text(one, "runtime"), Text(one, "commit"), Text(one, "date"))
+                        {
+                            IsNative = one.TryGetProperty("native", out JsonElement native) && native.GetBoolean(),
+                        };
                         break;
                     case "bench":
                         cases.Add(new BenchCase(Text(one, "workload"), Text(one, "case"), [.. one.EnumerateObject()

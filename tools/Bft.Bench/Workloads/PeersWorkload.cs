@@ -74,13 +74,14 @@ internal static class PeersWorkload
             foreach (int window in LoadSweep.Windows)
             {
                 string what = string.Create(CultureInfo.InvariantCulture, $"{window:N0} in flight");
-                Rate rate = default;
+                bool continues = true; // A failure may pass, and must not cost a peer its best window.
                 await StepAsync(what, async running =>
                 {
-                    rate = await ContenderRun.RateAsync(running, window, options.WarmUp, options.Time, cancellationToken);
+                    Rate rate = await ContenderRun.RateAsync(running, window, options.WarmUp, options.Time, cancellationToken);
                     score.Add(window, rate);
+                    continues = sweep.ContinuesAfter(window, rate.PerSecond);
                 });
-                if (window < LoadSweep.Windows[^1] && !sweep.ContinuesAfter(window, rate.PerSecond))
+                if (!continues && window < LoadSweep.Windows[^1])
                 {
                     output.Noted($"{turn}: the rate fell with {what}, so larger windows are left out.");
                     return;
