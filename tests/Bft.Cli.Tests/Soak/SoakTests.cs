@@ -75,6 +75,9 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         await OkAsync($"topic add bulk --publish loader --read loader {Retention}");
         await OkAsync($"topic add jobs --publish gateway --read * {Retention}");
         await OkAsync("group add mill --members worker,client");
+
+        // Every retention must be full by the second half, and a group's default is as long as the run.
+        await OkAsync("topic add group/mill --retain-history-age 10m");
         _clients["loader"] = Start("publish bulk --lines - --quiet --identity loader");
         _clients["reader"] = Start("subscribe jobs --cursor soak --raw --identity reader");
         _clients["worker"] = Start("consume jobs --group mill --raw --identity worker");
