@@ -36,8 +36,9 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
             Assert.Contains("Bft", Field("description"), StringComparison.Ordinal);
             Assert.Equal("Apache-2.0", Field("license"));
             Assert.NotNull(package.GetEntry(Field("readme")));
-            Assert.Contains(package.Entries, entry => entry.Name == $"{id}.xml");
-            Assert.Contains(symbols.Entries, entry => entry.Name == $"{id}.pdb");
+            string assembly = Assert.Single(package.Entries, entry => Path.GetExtension(entry.Name) == ".dll").FullName;
+            Assert.NotNull(package.GetEntry(Path.ChangeExtension(assembly, "xml")));
+            Assert.NotNull(symbols.GetEntry(Path.ChangeExtension(assembly, "pdb")));
         }
     }
 
@@ -167,7 +168,7 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     private Task<string> DotnetAsync(params string[] arguments)
     {
         ProcessStartInfo start = release.Command("dotnet", arguments);
-        start.Environment["NUGET_PACKAGES"] = Path.Combine(release.Folder, "nuget");
+        start.Environment["NUGET_PACKAGES"] = release.PackageCache;
         return Child.RunAsync(start);
     }
 

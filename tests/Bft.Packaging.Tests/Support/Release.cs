@@ -9,6 +9,9 @@ public sealed class Release : IAsyncLifetime
     /// <summary>A folder outside the checkout. The space in its name checks the quoting in the scripts.</summary>
     public string Folder { get; } = Directory.CreateTempSubdirectory("bft packaging-").FullName;
 
+    /// <summary>The SDK cannot link a native program from a package cache whose path has a space.</summary>
+    public string PackageCache { get; } = Directory.CreateTempSubdirectory("bft-packages-").FullName;
+
     public string Artifacts => Path.Combine(Folder, "artifacts");
 
     public string Prefix => Path.Combine(Folder, "prefix");
@@ -53,6 +56,7 @@ public sealed class Release : IAsyncLifetime
     public Task DisposeAsync()
     {
         Directory.Delete(Folder, recursive: true);
+        Directory.Delete(PackageCache, recursive: true);
         return Task.CompletedTask;
     }
 
