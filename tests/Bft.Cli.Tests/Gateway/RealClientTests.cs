@@ -25,13 +25,13 @@ public sealed class RealClientTests(RunningCluster running)
             mosquitto_sub $to -P secret -c -i durable -q 1 -t '#' -E
             $BFT publish gw-closed hidden -q; $BFT publish gw-tls from-bft --subject a -q
             mosquitto_sub $to -P secret -c -i durable -q 1 -t '#' -C 1 -v -W 60
-            for qos in 0 1 2; do mosquitto_pub $to -P secret -V 5 -q $qos -t gw-tls/b -m $qos; done
+            for qos in 2 1 0; do mosquitto_pub $to -P secret -V 5 -q $qos -t gw-tls/b -m $qos; done
             $BFT subscribe gw-tls --subject b --count 3 --raw -q; echo
             mosquitto_pub $to -P wrong -t gw-tls -m x 2>/dev/null || echo refused $?
             for user in app:secret app:wrong; do curl -s -o /dev/null -w '%{http_code}\n' --cacert gw.pem -u $user -d x https://127.0.0.1:$HTTP/topics/gw-closed; done
             """);
 
-        Assert.Equal("gw-tls/a from-bft\n012\nrefused 4\n403\n401\n", output);
+        Assert.Equal("gw-tls/a from-bft\n210\nrefused 4\n403\n401\n", output);
     }
 
     [ProgramFact("mosquitto_pub")]
