@@ -114,8 +114,10 @@ internal sealed class PublishCall(
         CoreInput? first = null, last = null;
         try
         {
-            first = asked.Frame is BatchFrame { HandOver: { } handOver } ? Validate(handOver) : null;
+            CertifiedFrame? handOver = (asked.Frame as BatchFrame)?.HandOver;
+            first = handOver is null ? null : Validate(handOver);
             last = Validate(asked.Frame);
+            (last as BatchInput)?.HasCarriedCertificate = handOver is not null;
         }
         finally
         {
