@@ -38,19 +38,12 @@ internal sealed class CoreMailbox
         }
     }
 
-    public void Post(CoreInput input) => Post([input]);
-
-    /// <summary>The core applies all of them in one turn.</summary>
-    public void Post(ReadOnlySpan<CoreInput> inputs)
+    public void Post(CoreInput input)
     {
-        foreach (CoreInput input in inputs)
-        {
-            input.PostedAt = Stopwatch.GetTimestamp();
-        }
-
+        input.PostedAt = Stopwatch.GetTimestamp();
         lock (_monitor)
         {
-            _inputs.AddRange(inputs);
+            _inputs.Add(input);
             Monitor.Pulse(_monitor);
         }
     }

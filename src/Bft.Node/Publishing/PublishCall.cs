@@ -111,56 +111,39 @@ internal sealed class PublishCall(
 
     private void Take(Asked asked)
     {
-        CoreInput? first = null, last = null;
+        AdmissionQueue.Admission? admission = asked.Admission;
         try
         {
-            CertifiedFrame? handOver = (asked.Frame as BatchFrame)?.HandOver;
-            first = handOver is null ? null : Validate(handOver);
-            last = Validate(asked.Frame);
-            (last as BatchInput)?.HasCarriedCertificate = handOver is not null;
+            ValidatedFrame taken = validator.Take(asked.Frame);
+            if (taken.Fault is { } fault)
+            {
+                throw new RpcException(new Status(StatusCode.InvalidArgument, fault));
+            }
+
+            if (taken.Reply is { } reply)
+            {
+                outbox.Post(reply, taken.ReplyBytes);
+                if (reply is RefusalFrame refusal)
+                {
+                    admissions.Instruments?.OnRefused(refusal.Reason);
+                }
+            }
+
+            if (taken.Offence is { } offence)
+            {
+                session.Offend(Offence.Hostile, offence);
+            }
+
+            if (taken.Input is { } input)
+            {
+                (input.Grant, admission) = (admission, null);
+                core.Post(input);
+            }
         }
         finally
         {
-            Post(first, last, asked.Admission);
+            admission?.Dispose();
         }
-    }
-
-    /// <summary>A certificate and the batch that brought it reach the core together, so that one flush stores both.</summary>
-    private void Post(CoreInput? first, CoreInput? last, AdmissionQueue.Admission admission)
-    {
-        if ((last ?? first) is not { } holder)
-        {
-            admission.Dispose();
-            return;
-        }
-
-        holder.Grant = admission;
-        core.Post(first is null || last is null ? [holder] : [first, last]);
-    }
-
-    private CoreInput? Validate(IPublishRequest frame)
-    {
-        ValidatedFrame taken = validator.Take(frame);
-        if (taken.Fault is { } fault)
-        {
-            throw new RpcException(new Status(StatusCode.InvalidArgument, fault));
-        }
-
-        if (taken.Reply is { } reply)
-        {
-            outbox.Post(reply, taken.ReplyBytes);
-            if (reply is RefusalFrame refusal)
-            {
-                admissions.Instruments?.OnRefused(refusal.Reason);
-            }
-        }
-
-        if (taken.Offence is { } offence)
-        {
-            session.Offend(Offence.Hostile, offence);
-        }
-
-        return taken.Input;
     }
 
     /// <summary>What was asked for and is not wanted any more.</summary>

@@ -33,10 +33,7 @@ internal sealed class PublisherCalls(EdgeLimits limits)
 
     /// <summary>For a call that begins.</summary>
     public Outbox<IPublishReply> NewOutbox(PublicKey publisher) =>
-        new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax))
-        {
-            TipInterval = TimeSpan.FromMilliseconds(50),
-        };
+        new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax));
 
     public void Add(PublicKey publisher, Outbox<IPublishReply> outbox, AckFilter ackFilter) =>
         _calls.AddOrUpdate(publisher, static (_, added) => [added], static (_, calls, added) => [.. calls, added], new Call(outbox, ackFilter));

@@ -1,4 +1,3 @@
-using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
 
@@ -21,12 +20,9 @@ internal sealed class HeldAcks(BatchStore store)
     private AckBundle? _untold;
     private int _atOnce;
     private int _vain;
-    private Mark? _newestAtTick;
+    private bool _isOld; // since before the last tick
 
     public bool IsEmpty => _held.Count == 0;
-
-    /// <summary>The oldest commit whose acks are held.</summary>
-    public Mark? Oldest => IsEmpty ? null : _held[0].Root.Mark;
 
     /// <summary>Takes a commit's acks out of what is told now, unless the last ones were held in vain.</summary>
     public void Hold(List<AckBundle> acks)
@@ -37,6 +33,7 @@ internal sealed class HeldAcks(BatchStore store)
             return;
         }
 
+        _isOld &= _held.Count > 0;
         _held.AddRange(acks);
         acks.Clear();
     }
@@ -45,8 +42,8 @@ internal sealed class HeldAcks(BatchStore store)
     /// <returns>True when some were held for a whole tick: that is long enough for any host.</returns>
     public bool OnTick()
     {
-        bool isOver = Oldest <= _newestAtTick;
-        _newestAtTick = IsEmpty ? null : _held[^1].Root.Mark;
+        bool isOver = _isOld && _held.Count > 0;
+        _isOld = _held.Count > 0;
         return isOver;
     }
 

@@ -1,5 +1,4 @@
 using Bft.Crypto;
-using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
@@ -8,67 +7,205 @@ namespace Bft.Client.Tests.Publishing;
 
 public sealed class SendQueueTests
 {
-    private static readonly StreamId Stream = new(Sha256.Hash("one"u8));
-    private static readonly CertifiedFrame Certificate = new(new byte[100], []);
-
-    private readonly SendQueue _queue = new(1 << 20, new PublishMemory(1 << 20).Join());
-
-    public SendQueueTests() => _queue.Open();
-
-    [Fact]
-    public async Task P5_a_new_certificate_travels_with_the_next_batch()
-    {
-        Task<IPublishRequest> next = TakeAsync();
-
-        _queue.AddHandOver(Certificate, Stream);
-        AddBatch(Stream, 100);
-
-        Assert.Same(Certificate, Assert.IsType<BatchFrame>(await next).HandOver);
-    }
-
-    [Fact]
-    public async Task P5_a_new_certificate_leaves_alone_when_no_batch_follows()
-    {
-        Task<IPublishRequest> next = TakeAsync();
-
-        _queue.AddHandOver(Certificate, Stream);
-        _queue.Flush();
-
-        Assert.Same(Certificate, await next);
-    }
+    private static readonly StreamId Stream = new(Sha256.Hash([1]));
 
     [Theory]
-    [InlineData(true, 300_000)]
-    [InlineData(false, 100)]
-    public async Task P5_neither_a_large_batch_nor_one_of_another_stream_carries_it(bool isSameStream, int bytes)
+    [InlineData(100, 60)]
+    [InlineData(long.MaxValue, 600 * 1024)] // the publisher's share of memory counts too
+    public async Task Covered_batches_are_dropped_beyond_the_bound_and_their_memory_is_given_back(long coveredBytesMax, int length)
     {
-        _queue.AddHandOver(Certificate, Stream);
-        AddBatch(isSameStream ? Stream : default, bytes);
+        SendQueue queue = new(coveredBytesMax, new PublishMemory(1024 * 1024).Join());
+        queue.Open();
+        SharedBody[] bodies = [.. Enumerable.Range(0, 4).Select(_ => SharedBody.Rent(length))];
+        for (int i = 0; i < bodies.Length; i++)
+        {
+            queue.Add(FrameOf(bodies[i]), SlotOf(i), slot => slot.Sequence.Value < 2);
+            bodies[i].Dispose();
+        }
 
-        await AssertApartAsync();
+        Assert.Throws<ObjectDisposedException>(() => bodies[0].Memory);
+        Assert.Throws<ObjectDisposedException>(() => bodies[1].Memory);
+        Assert.Same(bodies[2], (await TakeAsync(queue)).Body);
+        Assert.Same(bodies[3], (await TakeAsync(queue)).Body);
     }
 
     [Fact]
-    public async Task P5_a_repeated_certificate_has_its_own_frame_which_older_witnesses_understand()
+    public async Task What_is_not_covered_does_not_count_against_what_is_kept_for_a_slow_witness()
     {
-        _queue.Add(Certificate);
-        AddBatch(Stream, 100);
+        SendQueue queue = new(coveredBytesMax: 100, PublishMemory.Shared.Join());
+        queue.Open();
+        SharedBody[] bodies = [.. Enumerable.Range(0, 4).Select(_ => SharedBody.Rent(100))];
+        for (int i = 0; i < bodies.Length; i++)
+        {
+            queue.Add(FrameOf(bodies[i]), SlotOf(i), slot => slot.Sequence.IsFirst);
+        }
 
-        await AssertApartAsync();
+        Assert.Same(bodies[0], (await TakeAsync(queue)).Body);
     }
 
-    private async Task AssertApartAsync()
+    [Fact]
+    public async Task P3_a_batch_that_waits_already_is_not_added_twice()
     {
-        Assert.Same(Certificate, await TakeAsync());
-        Assert.Null(Assert.IsType<BatchFrame>(await TakeAsync()).HandOver);
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        queue.Open();
+        SharedBody body = SharedBody.Rent(1);
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        queue.Add(new InquiryFrame(new Topic("marks the end")));
+
+        Assert.IsType<BatchFrame>((await TakeAsync(queue)).Frame);
+        Assert.IsType<InquiryFrame>((await TakeAsync(queue)).Frame);
     }
 
-    private void AddBatch(StreamId stream, int bytes)
+    [Fact]
+    public void A_queue_without_a_session_holds_nothing()
     {
-        using SharedBody body = SharedBody.Rent(bytes);
-        _queue.Add(new BatchFrame(new SignedBatch(default, default, body.Memory, body)), new Slot(stream, new Sequence(1)), _ => false);
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        SharedBody before = SharedBody.Rent(1);
+        SharedBody during = SharedBody.Rent(1);
+        queue.Add(FrameOf(before), SlotOf(0), _ => false);
+        queue.Open();
+        queue.Add(FrameOf(during), SlotOf(1), _ => false);
+        queue.Close();
+        before.Dispose();
+        during.Dispose();
+
+        Assert.Throws<ObjectDisposedException>(() => before.Memory);
+        Assert.Throws<ObjectDisposedException>(() => during.Memory);
     }
 
-    private async Task<IPublishRequest> TakeAsync() =>
-        (await _queue.TakeAsync(CancellationToken.None).AsTask().WaitAsync(LocalCluster.Patience)).Frame;
+    [Fact]
+    public async Task P3_a_new_session_takes_what_the_last_one_left_behind()
+    {
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        SharedBody body = SharedBody.Rent(1);
+        for (int session = 0; session < 2; session++)
+        {
+            queue.Close();
+            queue.Open();
+            queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        }
+
+        Assert.Same(body, (await TakeAsync(queue)).Body);
+    }
+
+    [Fact]
+    public async Task Whoever_writes_is_woken_by_a_frame_without_a_body_too()
+    {
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        queue.Open();
+        Task<(IPublishRequest Frame, SharedBody? Body)> taking = TakeAsync(queue);
+        Assert.False(taking.IsCompleted);
+
+        queue.Add(new InquiryFrame(new Topic("orders")));
+
+        Assert.IsType<InquiryFrame>((await taking).Frame);
+    }
+
+    [Fact]
+    public async Task What_left_counts_no_more()
+    {
+        SendQueue queue = new(coveredBytesMax: 100, PublishMemory.Shared.Join());
+        queue.Open();
+        for (int i = 0; i < 4; i++)
+        {
+            SharedBody body = SharedBody.Rent(60);
+            queue.Add(FrameOf(body), SlotOf(i), _ => true);
+            queue.Add(new InquiryFrame(new Topic("marks the end")));
+            Assert.IsType<BatchFrame>((await TakeAsync(queue)).Frame);
+            Assert.IsType<InquiryFrame>((await TakeAsync(queue)).Frame);
+        }
+    }
+
+    [Fact]
+    public void What_the_last_session_left_behind_counts_no_more()
+    {
+        SendQueue queue = new(coveredBytesMax: 100, PublishMemory.Shared.Join());
+        SharedBody body = SharedBody.Rent(60);
+        for (int session = 0; session < 2; session++)
+        {
+            queue.Close();
+            queue.Open();
+            queue.Add(FrameOf(body), SlotOf(0), _ => true);
+        }
+
+        body.Dispose();
+
+        Assert.Equal(60, body.Memory.Length);
+    }
+
+    [Fact]
+    public async Task Frames_without_a_body_are_bounded_and_a_new_session_begins_with_none()
+    {
+        const int OthersMax = 1024;
+        SendQueue queue = new(coveredBytesMax: 100, PublishMemory.Shared.Join());
+        for (int session = 0; session < 2; session++)
+        {
+            queue.Open();
+            for (int i = 0; i <= OthersMax; i++)
+            {
+                queue.Add(new InquiryFrame(new Topic($"{i}")));
+            }
+
+            Assert.Equal("0", Assert.IsType<InquiryFrame>((await TakeAsync(queue)).Frame).Topic.Name);
+            queue.Add(new InquiryFrame(new Topic("again")));
+            for (int i = 1; i < OthersMax; i++)
+            {
+                await TakeAsync(queue);
+            }
+
+            Assert.Equal("again", Assert.IsType<InquiryFrame>((await TakeAsync(queue)).Frame).Topic.Name);
+            queue.Add(new InquiryFrame(new Topic("left behind")));
+            for (int i = 0; session == 0 && i <= OthersMax; i++)
+            {
+                queue.Add(new InquiryFrame(new Topic("left behind")));
+            }
+
+            queue.Close();
+        }
+    }
+
+    [Fact]
+    public async Task What_a_witness_shows_in_its_tip_is_not_sent_to_it_any_more()
+    {
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        queue.Open();
+        SharedBody[] bodies = [.. Enumerable.Range(0, 3).Select(_ => SharedBody.Rent(60))];
+        for (int i = 0; i < bodies.Length; i++)
+        {
+            queue.Add(FrameOf(bodies[i]), SlotOf(i), _ => false);
+            bodies[i].Dispose();
+        }
+
+        queue.DropUpTo(new Slot(new StreamId(Sha256.Hash([2])), new Sequence(2)));
+        Assert.Equal(60, bodies[0].Memory.Length);
+
+        queue.DropUpTo(SlotOf(1));
+        Assert.Throws<ObjectDisposedException>(() => bodies[0].Memory);
+        Assert.Throws<ObjectDisposedException>(() => bodies[1].Memory);
+        Assert.Same(bodies[2], (await TakeAsync(queue)).Body);
+    }
+
+    [Fact]
+    public async Task P3_a_batch_is_not_queued_again_while_it_is_being_written()
+    {
+        SendQueue queue = new(coveredBytesMax: 1000, PublishMemory.Shared.Join());
+        queue.Open();
+        using SharedBody body = SharedBody.Rent(60);
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        await TakeAsync(queue);
+
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        Task<(IPublishRequest Frame, SharedBody? Body)> next = TakeAsync(queue);
+        Assert.False(next.IsCompleted);
+
+        queue.Add(FrameOf(body), SlotOf(0), _ => false);
+        Assert.Same(body, (await next).Body);
+    }
+
+    private static Task<(IPublishRequest Frame, SharedBody? Body)> TakeAsync(SendQueue queue) => queue.TakeAsync(default).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
+
+    private static Slot SlotOf(int sequence) => new(Stream, new Sequence((ulong)sequence));
+
+    private static BatchFrame FrameOf(SharedBody body) => new(new SignedBatch(default, default, body.Memory, body));
 }

@@ -12,9 +12,6 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 {
     private const int OthersMax = 1024;
 
-    /// <summary>A certificate would wait too long for the transfer of a larger batch.</summary>
-    private const int CarrierBytesMax = 256 * 1024;
-
     private readonly Lock _gate = new();
     private readonly LinkedList<Entry> _entries = new();
     private readonly Dictionary<Slot, LinkedListNode<Entry>> _batches = []; // the batches in _entries
@@ -55,23 +52,18 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     /// <summary>Adds a frame without a body; dropped when the witness reads nothing: such frames are sent again by themselves.</summary>
     public void Add(IPublishRequest frame)
     {
-        AddOther(new Entry(frame, null, null));
-        _signal.Set();
-    }
-
-    /// <summary>Adds a new certificate, which waits for the next frame or for <see cref="Flush"/>.</summary>
-    /// <remarks>The stream's next batch carries it. Older witnesses ignore it there, so a repeated one must travel alone.</remarks>
-    public void AddHandOver(CertifiedFrame frame, StreamId stream) => AddOther(new Entry(frame, null, null) { CarriedBy = stream });
-
-    public void Flush()
-    {
         lock (_gate)
         {
-            if (_entries.Count > 0)
+            if (!_isOpen || _others >= OthersMax)
             {
-                _signal.Set();
+                return;
             }
+
+            _others++;
+            _entries.AddLast(new Entry(frame, null, null));
         }
+
+        _signal.Set();
     }
 
     /// <summary>Adds a batch, unless it waits already or is still being written, which takes long on a slow line.</summary>
@@ -108,13 +100,11 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         {
             lock (_gate)
             {
-                CertifiedFrame? handOver = TakeHandOverBeforeBatch();
                 _writing = _entries.First?.Value.Slot;
                 if (_entries.First is { } first)
                 {
                     Remove(first);
-                    IPublishRequest frame = first.Value.Frame;
-                    return (handOver is null ? frame : (BatchFrame)frame with { HandOver = handOver }, first.Value.Body);
+                    return (first.Value.Frame, first.Value.Body);
                 }
             }
 
@@ -132,30 +122,6 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
                 Drop(slot => slot.Stream == tip.Stream && slot.Sequence <= tip.Sequence);
             }
         }
-    }
-
-    private void AddOther(Entry entry)
-    {
-        lock (_gate)
-        {
-            if (_isOpen && _others < OthersMax)
-            {
-                _others++;
-                _entries.AddLast(entry);
-            }
-        }
-    }
-
-    private CertifiedFrame? TakeHandOverBeforeBatch()
-    {
-        if (_entries.First is not { Value: { Frame: CertifiedFrame handOver, CarriedBy: { } stream } } first
-            || first.Next?.Value is not { Slot: { } slot, Bytes: <= CarrierBytesMax } || slot.Stream != stream)
-        {
-            return null;
-        }
-
-        Remove(first);
-        return handOver;
     }
 
     private long BytesOf(Predicate<Slot> which) => _batches.Where(batch => which(batch.Key)).Sum(batch => (long)batch.Value.Value.Bytes);
@@ -189,8 +155,6 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 
     private sealed record Entry(IPublishRequest Frame, Slot? Slot, SharedBody? Body)
     {
-        public StreamId? CarriedBy { get; init; }
-
         public int Bytes => Frame is BatchFrame batch ? batch.Batch.Body.Length : 0;
     }
 }
