@@ -19,6 +19,7 @@ internal static class Program
             return await new Session(parse, interruption).RunAsync(session => BenchLauncher.StartAsync(session, args));
         }
 
+        SystemAuthorities.HideIfUnused(parse);
         int code = await RunAsync(parse, interruption, "bft");
         return args.Length == 0 ? (int)ExitCode.Usage : code;
     }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Bft.Cli.Processes;
 
 namespace Bft.Cli.Commands;
 
@@ -32,8 +33,7 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         session.Interrupted.ThrowIfCancellationRequested();
         if (!RuntimeFeature.IsDynamicCodeSupported && Environment.ProcessPath is { } native)
         {
-            // Environment.SetEnvironmentVariable changes only the runtime's copy, which exec does not pass on.
-            _ = SetVariable(ProgramVariable, native, overwrite: 0);
+            NativeEnvironment.Set(ProgramVariable, native, overwrite: false);
         }
 
         throw new CommandException(ExitCode.Machine, $"Could not start {program}: {ReplaceProcess(program, [StartedByBft, .. args])}.");
@@ -108,7 +108,4 @@ internal sealed partial class BenchLauncher(string name, string description) : C
 
     [LibraryImport("libc", EntryPoint = "execv", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Exec(string path, nint[] arguments);
-
-    [LibraryImport("libc", EntryPoint = "setenv", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int SetVariable(string name, string value, int overwrite);
 }

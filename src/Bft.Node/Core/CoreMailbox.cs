@@ -38,12 +38,19 @@ internal sealed class CoreMailbox
         }
     }
 
-    public void Post(CoreInput input)
+    public void Post(CoreInput input) => Post([input]);
+
+    /// <summary>The core applies all of them in one turn.</summary>
+    public void Post(ReadOnlySpan<CoreInput> inputs)
     {
-        input.PostedAt = Stopwatch.GetTimestamp();
+        foreach (CoreInput input in inputs)
+        {
+            input.PostedAt = Stopwatch.GetTimestamp();
+        }
+
         lock (_monitor)
         {
-            _inputs.Add(input);
+            _inputs.AddRange(inputs);
             Monitor.Pulse(_monitor);
         }
     }

@@ -15,10 +15,13 @@ internal sealed class WitnessCore
     private const int TickMilliseconds = 20;
 
     /// <summary>Largest commit that the core performs itself when nothing waits. Unit: bytes.</summary>
-    private const long OwnCommitBytesMax = 64 * 1024;
+    private const long OwnCommitBytesMax = 256 * 1024;
 
     /// <summary>The peers' acks of such a commit wait so long for the publisher's certificate.</summary>
     private const int HoldMilliseconds = 4;
+
+    /// <summary>A certificate that travels with the next batch is stored a whole round later.</summary>
+    private const int CarriedHoldMilliseconds = 16;
 
     private readonly WitnessDriver _driver;
     private readonly CoreMailbox _mailbox;
@@ -32,6 +35,7 @@ internal sealed class WitnessCore
     private long _openSince; // when the first batch of the next commit came; 0 if none has
     private long _sealedSince;
     private bool _isCommitUnderWay;
+    private int _holdMilliseconds = HoldMilliseconds;
 
     public WitnessCore(WitnessDriver driver, CoreMailbox mailbox)
     {
@@ -138,7 +142,7 @@ internal sealed class WitnessCore
         }
 
         _tellAt = !_driver.IsHoldingAcks ? long.MaxValue
-            : _tellAt == long.MaxValue ? Stopwatch.GetTimestamp() + (Stopwatch.Frequency * HoldMilliseconds / 1000)
+            : _tellAt == long.MaxValue ? Stopwatch.GetTimestamp() + (Stopwatch.Frequency * _holdMilliseconds / 1000)
             : _tellAt;
         return false;
     }
@@ -149,6 +153,11 @@ internal sealed class WitnessCore
         if (input is CertificateInput certificate && !_driver.IsStored(certificate.Slot))
         {
             Instruments?.Backlog.OnCertificate(certificate.Slot);
+        }
+
+        if (input is BatchInput batch)
+        {
+            _holdMilliseconds = batch.HasCarriedCertificate ? CarriedHoldMilliseconds : HoldMilliseconds;
         }
 
         int unflushed = _driver.UnflushedBatches;
@@ -167,6 +176,11 @@ internal sealed class WitnessCore
         }
 
         _driver.OnDurable(commit, isAlone);
+        if (_driver.OldestHeld == new Mark(commit.Mark))
+        {
+            // The earlier acks are gone, so the time for these begins now.
+            _tellAt = long.MaxValue;
+        }
     }
 
     private void Tick()

@@ -94,6 +94,9 @@ internal sealed class WitnessDriver
     /// <summary>Acks wait for <see cref="TellPeers"/>.</summary>
     public bool IsHoldingAcks => !_heldAcks.IsEmpty;
 
+    /// <inheritdoc cref="HeldAcks.Oldest"/>
+    public Mark? OldestHeld => _heldAcks.Oldest;
+
     /// <summary>Whether it acks. Any thread reads it.</summary>
     public WitnessState State => _state;
 

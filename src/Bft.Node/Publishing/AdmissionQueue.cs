@@ -117,6 +117,17 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         }
     }
 
+    /// <summary>Whether a rate limit, the disk or other frames could make this publisher's next batch wait.</summary>
+    public bool MayDelay(PublicKey publisher)
+    {
+        ClusterFile now = cluster();
+        ClientEntry? client = now.ClientOf(publisher);
+        return client is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
+            || now.Directory.Ownership.Named(client?.Organisation) is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
+            || now.Sharing is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
+            || Throttle is { IsOpen: false } || WaitingCount > 0;
+    }
+
     private static long NowMicroseconds() => (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds;
 
     private void Admit()

@@ -15,6 +15,7 @@ internal sealed class PublishCall(
 
     private readonly Queue<Asked> _waiting = new(); // bound: AdmissionQueue.MayAskAhead
     private AdmissionQueue.Admission? _last;
+    private BatchFrame? _carrier; // its certificate went ahead
     private long _waitingBytes;
     private int _credit;
 
@@ -69,6 +70,7 @@ internal sealed class PublishCall(
         {
             await over.CancelAsync();
             await DropAsync(reading);
+            TakeCarrier()?.Batch.BodyOwner?.Dispose();
         }
     }
 
@@ -78,12 +80,11 @@ internal sealed class PublishCall(
     /// <returns>Null at the end.</returns>
     private async Task<Asked?> ReadAsync(IAsyncStreamReader<IPublishRequest> requests, CancellationToken cancellationToken)
     {
-        if (!await requests.MoveNext(cancellationToken))
+        if ((TakeCarrier() ?? (await requests.MoveNext(cancellationToken) ? Split(requests.Current) : null)) is not { } frame)
         {
             return null;
         }
 
-        IPublishRequest frame = requests.Current;
         PublishCost cost = CostOf(frame);
         memory.Take(cost.MemoryBytes);
         try
@@ -99,6 +100,31 @@ internal sealed class PublishCall(
         return new Asked(frame, _last);
     }
 
+    /// <summary>P5: a carried certificate goes ahead alone if its batch may have to wait.</summary>
+    private IPublishRequest Split(IPublishRequest frame)
+    {
+        if (frame is not BatchFrame { HandOver: { } handOver } both || !admissions.MayDelay(session.Client))
+        {
+            return frame;
+        }
+
+        memory.Take(both.Batch.Body.Length);
+        _carrier = both with { HandOver = null };
+        return handOver;
+    }
+
+    private BatchFrame? TakeCarrier()
+    {
+        if (_carrier is not { } carrier)
+        {
+            return null;
+        }
+
+        _carrier = null;
+        memory.Release(carrier.Batch.Body.Length);
+        return carrier;
+    }
+
     /// <summary>P8: a run waits only a second for its release, and its last batch may take longer than that to pay for.</summary>
     private PublishCost CostOf(IPublishRequest frame)
     {
@@ -111,39 +137,56 @@ internal sealed class PublishCall(
 
     private void Take(Asked asked)
     {
-        AdmissionQueue.Admission? admission = asked.Admission;
+        CoreInput? first = null, last = null;
         try
         {
-            ValidatedFrame taken = validator.Take(asked.Frame);
-            if (taken.Fault is { } fault)
-            {
-                throw new RpcException(new Status(StatusCode.InvalidArgument, fault));
-            }
-
-            if (taken.Reply is { } reply)
-            {
-                outbox.Post(reply, taken.ReplyBytes);
-                if (reply is RefusalFrame refusal)
-                {
-                    admissions.Instruments?.OnRefused(refusal.Reason);
-                }
-            }
-
-            if (taken.Offence is { } offence)
-            {
-                session.Offend(Offence.Hostile, offence);
-            }
-
-            if (taken.Input is { } input)
-            {
-                (input.Grant, admission) = (admission, null);
-                core.Post(input);
-            }
+            CertifiedFrame? handOver = (asked.Frame as BatchFrame)?.HandOver;
+            first = handOver is null ? null : Validate(handOver);
+            last = Validate(asked.Frame);
+            (last as BatchInput)?.HasCarriedCertificate = handOver is not null;
         }
         finally
         {
-            admission?.Dispose();
+            Post(first, last, asked.Admission);
         }
+    }
+
+    /// <summary>A certificate and the batch that brought it reach the core together, so that one flush stores both.</summary>
+    private void Post(CoreInput? first, CoreInput? last, AdmissionQueue.Admission admission)
+    {
+        if ((last ?? first) is not { } holder)
+        {
+            admission.Dispose();
+            return;
+        }
+
+        holder.Grant = admission;
+        core.Post(first is null || last is null ? [holder] : [first, last]);
+    }
+
+    private CoreInput? Validate(IPublishRequest frame)
+    {
+        ValidatedFrame taken = validator.Take(frame);
+        if (taken.Fault is { } fault)
+        {
+            throw new RpcException(new Status(StatusCode.InvalidArgument, fault));
+        }
+
+        if (taken.Reply is { } reply)
+        {
+            outbox.Post(reply, taken.ReplyBytes);
+            if (reply is RefusalFrame refusal)
+            {
+                admissions.Instruments?.OnRefused(refusal.Reason);
+            }
+        }
+
+        if (taken.Offence is { } offence)
+        {
+            session.Offend(Offence.Hostile, offence);
+        }
+
+        return taken.Input;
     }
 
     /// <summary>What was asked for and is not wanted any more.</summary>

@@ -38,6 +38,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
 
     public static PublishCost Of(IPublishRequest frame, Committee committee) => frame switch
     {
+        BatchFrame { HandOver: { } handOver } both => Of(both with { HandOver = null }, committee).Plus(Of(handOver, committee)),
         BatchFrame { Batch: var batch } => new PublishCost(
             SignatureBytes + batch.Body.Length + batch.Statement.Length,
             BatchStatement.TryParse(committee.Cluster, batch.Statement.Span, out BatchStatement? statement, out _)
@@ -61,4 +62,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
     /// <param name="unit">As cluster.yaml says.</param>
     /// <param name="isSeldom">The publisher sends few batches.</param>
     public long By(ShareBy unit, bool isSeldom) => unit == ShareBy.Messages ? Math.Max(1, Messages) * MessageBytes : Math.Max(1, Bytes - (isSeldom ? PerBatch : 0));
+
+    private PublishCost Plus(PublishCost handOver) =>
+        this with { Bytes = Bytes + handOver.Bytes, PerBatch = PerBatch + handOver.PerBatch };
 }

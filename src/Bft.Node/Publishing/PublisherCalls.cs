@@ -33,7 +33,10 @@ internal sealed class PublisherCalls(EdgeLimits limits)
 
     /// <summary>For a call that begins.</summary>
     public Outbox<IPublishReply> NewOutbox(PublicKey publisher) =>
-        new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax));
+        new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax))
+        {
+            TipInterval = TimeSpan.FromMilliseconds(50),
+        };
 
     public void Add(PublicKey publisher, Outbox<IPublishReply> outbox, AckFilter ackFilter) =>
         _calls.AddOrUpdate(publisher, static (_, added) => [added], static (_, calls, added) => [.. calls, added], new Call(outbox, ackFilter));

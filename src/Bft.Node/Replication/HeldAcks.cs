@@ -1,3 +1,4 @@
+using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
 
@@ -20,9 +21,12 @@ internal sealed class HeldAcks(BatchStore store)
     private AckBundle? _untold;
     private int _atOnce;
     private int _vain;
-    private bool _isOld; // since before the last tick
+    private Mark? _newestAtTick;
 
     public bool IsEmpty => _held.Count == 0;
+
+    /// <summary>The oldest commit whose acks are held.</summary>
+    public Mark? Oldest => IsEmpty ? null : _held[0].Root.Mark;
 
     /// <summary>Takes a commit's acks out of what is told now, unless the last ones were held in vain.</summary>
     public void Hold(List<AckBundle> acks)
@@ -33,7 +37,6 @@ internal sealed class HeldAcks(BatchStore store)
             return;
         }
 
-        _isOld &= _held.Count > 0;
         _held.AddRange(acks);
         acks.Clear();
     }
@@ -42,8 +45,8 @@ internal sealed class HeldAcks(BatchStore store)
     /// <returns>True when some were held for a whole tick: that is long enough for any host.</returns>
     public bool OnTick()
     {
-        bool isOver = _isOld && _held.Count > 0;
-        _isOld = _held.Count > 0;
+        bool isOver = Oldest <= _newestAtTick;
+        _newestAtTick = IsEmpty ? null : _held[^1].Root.Mark;
         return isOver;
     }
 

@@ -130,7 +130,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         }
 
         _failures.OnConnected();
-        Outbox<IExchangeRequest> outbox = new(limits.OutboxBytesMax);
+        Outbox<IExchangeRequest> outbox = new(limits.OutboxBytesMax) { TipInterval = TimeSpan.FromMilliseconds(100) };
         using CancellationTokenRegistration stop = cancellationToken.UnsafeRegister(static outbox => ((Outbox<IExchangeRequest>)outbox!).Close(), outbox);
         _outbox = outbox;
         try

@@ -1,34 +1,46 @@
 using System.Buffers;
-using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 
 namespace Bft.Node;
 
-/// <summary>Gives Kestrel buffers of 16 KiB for its own of 4 KiB: as much as a TLS record or an HTTP/2 frame holds, so that neither is read or encrypted in four pieces.</summary>
+/// <summary>Gives Kestrel larger buffers than its own of 4 KiB, so that one system call moves several TLS records.</summary>
+/// <remarks>Even an idle connection holds a block, so only a fixed number of them are large.</remarks>
 internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFactory<byte>
 {
-    private const int BlockBytes = 16 * 1024;
-    private const int FreeMax = 1024; // 16 MiB are kept for the next load; what was more is collected
+    private const int SmallBytes = 16 * 1024;
+    private const int LargeBytes = 64 * 1024;
+    private const int LargeMax = 128;
+    private const int FreeSmallMax = 512;
 
-    private readonly ConcurrentQueue<Block> _free = new(); // bound: FreeMax
-    private int _freeCount;
+    // The block that was returned last is the most likely to be in the processor's cache.
+    private readonly Stack<Block> _large = new(); // bound: LargeMax
+    private readonly Stack<Block> _small = new(); // bound: FreeSmallMax
+    private readonly Lock _lock = new();
+    private int _largeCount;
 
-    public override int MaxBufferSize => BlockBytes;
+    public override int MaxBufferSize => SmallBytes;
 
     /// <summary>All of Kestrel shares one.</summary>
     public MemoryPool<byte> Create(MemoryPoolOptions? options = null) => this;
 
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, BlockBytes);
-        if (!_free.TryDequeue(out Block? block))
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, SmallBytes);
+        lock (_lock)
         {
-            return new Block(this);
-        }
+            if (_large.TryPop(out Block? block))
+            {
+                return block;
+            }
 
-        Interlocked.Decrement(ref _freeCount);
-        return block;
+            if (Volatile.Read(ref _largeCount) < LargeMax)
+            {
+                return new LargeBlock(this);
+            }
+
+            return _small.TryPop(out block) ? block : new Block(this, SmallBytes);
+        }
     }
 
     protected override void Dispose(bool disposing)
@@ -37,20 +49,37 @@ internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFactory<byte>
 
     private void Return(Block block)
     {
-        if (Interlocked.Increment(ref _freeCount) > FreeMax)
+        lock (_lock)
         {
-            Interlocked.Decrement(ref _freeCount);
-            return;
+            if (block is LargeBlock)
+            {
+                _large.Push(block);
+            }
+            else if (_small.Count < FreeSmallMax)
+            {
+                _small.Push(block);
+            }
         }
-
-        _free.Enqueue(block);
     }
 
-    private sealed class Block(BlockPool pool) : IMemoryOwner<byte>
+    private class Block(BlockPool pool, int bytes) : IMemoryOwner<byte>
     {
-        // Pinned: sockets and TLS pin what they are given, and 16 KiB that cannot be moved would break the small objects' heap into pieces.
-        public Memory<byte> Memory { get; } = MemoryMarshal.CreateFromPinnedArray(GC.AllocateUninitializedArray<byte>(BlockBytes, pinned: true), 0, BlockBytes);
+        // Sockets and TLS pin what they are given, which would fragment the ordinary heap.
+        public Memory<byte> Memory { get; } =
+            MemoryMarshal.CreateFromPinnedArray(GC.AllocateUninitializedArray<byte>(bytes, pinned: true), 0, bytes);
+
+        protected BlockPool Pool => pool;
 
         public void Dispose() => pool.Return(this);
+    }
+
+    private sealed class LargeBlock : Block
+    {
+        public LargeBlock(BlockPool pool)
+            : base(pool, LargeBytes) => Interlocked.Increment(ref pool._largeCount);
+
+#pragma warning disable MA0055 // A pipe that is never completed does not return its blocks, and the pool would run out.
+        ~LargeBlock() => Interlocked.Decrement(ref Pool._largeCount);
+#pragma warning restore MA0055
     }
 }

@@ -23,6 +23,10 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
     private long _bytes;
     private long _underWay; // taken by the writer, which has not come back yet
     private bool _isClosed;
+    private long _tipsDueMs;
+
+    /// <summary>After tips were written, the next ones wait this long, unless another frame takes them along.</summary>
+    public TimeSpan TipInterval { get; init; }
 
     /// <summary>Cancelled when the outbox overflowed: the call is to end.</summary>
     public CancellationTokenSource Over { get; } = new();
@@ -105,9 +109,11 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
         for (bool isHeartbeatDue = false; ;)
         {
             Task changed;
+            TimeSpan pause;
             lock (_lock)
             {
-                if (TryTake(into) || isHeartbeatDue)
+                pause = PauseOfTips();
+                if (pause <= TimeSpan.Zero && (TryTake(into) || isHeartbeatDue))
                 {
                     return _isClosed;
                 }
@@ -115,14 +121,24 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
                 changed = _changed.Next;
             }
 
-            await changed.WaitAsync(heartbeatInterval, Over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await changed.WaitAsync(pause > TimeSpan.Zero ? pause : heartbeatInterval, Over.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Over.Token.ThrowIfCancellationRequested();
             isHeartbeatDue = !changed.IsCompleted;
         }
     }
 
+    private TimeSpan PauseOfTips() => _tips.Count > 0 && _tips.Count == _frames.Count && _bytes < SmallBytes
+        ? TimeSpan.FromMilliseconds(_tipsDueMs - Environment.TickCount64)
+        : TimeSpan.Zero;
+
     private bool TryTake(List<T> into)
     {
+        if (_tips.Count > 0)
+        {
+            _tipsDueMs = Environment.TickCount64 + (long)TipInterval.TotalMilliseconds;
+        }
+
         into.AddRange(_frames);
         _frames.Clear();
         _tips.Clear();

@@ -141,6 +141,7 @@ internal sealed class WitnessService(
     private async Task PublishAsync(
         IAsyncStreamReader<IPublishRequest> requests, IServerStreamWriter<IPublishReply> replies, ServerCallContext context, CancellationToken cancellationToken)
     {
+        context.GetHttpContext().Response.Headers[WitnessClient.CarriedCertificatesHeader] = "1";
         AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
         ThrowIfNoMember();
         Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);

@@ -56,8 +56,8 @@ internal sealed class PinnedChannel : IDisposable
             KeepAlivePingPolicy = settings.IsPeer ? HttpKeepAlivePingPolicy.Always : HttpKeepAlivePingPolicy.WithActiveRequests,
 
             // Without a callback, gRPC dials by itself and waits up to two minutes between attempts.
-            ConnectCallback = async (connection, cancellationToken) =>
-                Traffic.Count(await dialer.ConnectAsync(connection.DnsEndPoint, cancellationToken).ConfigureAwait(false)),
+            ConnectCallback = async (connection, cancellationToken) => Traffic.Count(new GatheringStream(
+                await dialer.ConnectAsync(connection.DnsEndPoint, cancellationToken).ConfigureAwait(false), TimeProvider.System)),
             SslOptions = new SslClientAuthenticationOptions
             {
                 EnabledSslProtocols = SslProtocols.Tls13,

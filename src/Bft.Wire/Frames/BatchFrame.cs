@@ -11,6 +11,9 @@ namespace Bft.Wire.Frames;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchReply
 {
+    /// <summary>P5: a hand-over that travels with the batch. It means the same as that frame just before this one.</summary>
+    internal CertifiedFrame? HandOver { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Batch;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -18,25 +21,31 @@ public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchRepl
         writer.Bytes(1, Batch.Statement.Span);
         writer.Signature(2, Batch.Signature);
         writer.Bytes(3, Batch.Body.Span);
+        writer.Bytes(4, HandOver is null ? default : HandOver.Certificate.Span);
     }
 
     internal static BatchFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> statement = default, signature = default, body = default;
+        ReadOnlySequence<byte> statement = default, signature = default, body = default, certificate = default;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref statement) || reader.Bytes(2, ref signature) || reader.Bytes(3, ref body);
+            _ = reader.Bytes(1, ref statement) || reader.Bytes(2, ref signature) || reader.Bytes(3, ref body)
+                || reader.Bytes(4, ref certificate);
         }
 
         if (!reader.IsWhole
             || !statement.TryOpaque(FrameLimits.StatementBytesMin, FormatLimits.BatchStatementBytesMax, out ReadOnlyMemory<byte> statementBytes)
-            || !signature.TrySignature(out Signature value))
+            || !signature.TrySignature(out Signature value)
+            || !certificate.TryOptionalCertificate(out ReadOnlyMemory<byte> handedOver))
         {
             return null;
         }
 
         PooledBuffer? owner = body.IsEmpty ? null : PooledBuffer.CopyOf(body);
-        return new BatchFrame(new SignedBatch(statementBytes, value, owner?.Memory ?? default, owner));
+        return new BatchFrame(new SignedBatch(statementBytes, value, owner?.Memory ?? default, owner))
+        {
+            HandOver = handedOver.IsEmpty ? null : new CertifiedFrame(handedOver, []),
+        };
     }
 }

@@ -11,6 +11,9 @@ public sealed class WitnessClient : ClientBase<WitnessClient>
     /// <summary>A publish call with it is not told, before it has sent anything, what other calls of its key are told (docs/wire.md).</summary>
     public const string NotListeningHeader = "bft-not-listening";
 
+    /// <summary>With this response header, a witness says that it reads a certificate in a batch's frame (P5).</summary>
+    internal const string CarriedCertificatesHeader = "bft-carried-certificates";
+
     /// <summary>A status call with this header gets no list of streams.</summary>
     public const string WithoutStreamsHeader = "bft-without-streams";
 

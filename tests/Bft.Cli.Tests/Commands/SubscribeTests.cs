@@ -69,6 +69,21 @@ public sealed class SubscribeTests(RunningCluster running)
         Assert.Contains($"{_cluster.Root}>", traced.Error, StringComparison.Ordinal);
     }
 
+    [StraceFact]
+    public async Task A_short_command_reads_none_of_the_systems_certificate_authorities()
+    {
+        await _cluster.RunAsync("publish", "pinned", "--message", "x");
+        await File.WriteAllTextAsync(_cluster["authorities.pem"], "");
+
+        BftResult traced = await BftProcess.ShellAsync(
+            $"SSL_CERT_FILE={_cluster["authorities.pem"]} strace -f --seccomp-bpf -e trace=openat "
+            + $"$BFT subscribe pinned --count 1 --cluster {_cluster.Yaml}");
+
+        Assert.True(traced.ExitCode == 0, traced.ToString());
+        Assert.Contains("cluster.yaml", traced.Error, StringComparison.Ordinal);
+        Assert.DoesNotMatch("authorities.pem|ssl/certs", traced.Error);
+    }
+
     [Fact]
     public async Task A_cursor_inside_a_batch_goes_on_there_with_and_without_a_count()
     {

@@ -196,6 +196,27 @@ public sealed class WitnessDriverTests : IDisposable
     }
 
     [Fact]
+    public void W7_acks_stay_untold_while_each_batch_brings_the_last_certificate_and_the_last_ones_are_told()
+    {
+        _driver.Apply(new BatchInput(_stream.Append()));
+        Commit(isAlone: true);
+        for (int i = 0; i < 5; i++)
+        {
+            _driver.Apply(new CertificateInput(_cluster.Certify(_stream[i].Reference, from: null, 1, 2, 3), []));
+            _driver.Apply(new BatchInput(_stream.Append()));
+            Commit(isAlone: true);
+            Tick(1);
+            Assert.True(_driver.IsHoldingAcks);
+        }
+
+        _sent.Peers.Clear();
+        Tick(1);
+
+        Assert.False(_driver.IsHoldingAcks);
+        Assert.Contains(_sent.Peers, frame => frame is AcksFrame);
+    }
+
+    [Fact]
     public void W9_acks_that_came_late_are_remembered_for_the_peer_that_signed_them()
     {
         VerifiedBatch batch = _stream.Append();

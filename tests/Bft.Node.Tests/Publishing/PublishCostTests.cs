@@ -46,4 +46,18 @@ public sealed class PublishCostTests
 
         PublishCost Of(SignedBatch batch) => PublishCost.Of(new BatchFrame(batch), cluster.Committee);
     }
+
+    [Fact]
+    public void P5_a_carried_certificate_costs_as_much_as_one_in_its_own_frame()
+    {
+        using TestCluster cluster = new();
+        CertifiedFrame handOver = new(cluster.Certify(cluster.Stream().Append().Reference).Certificate.Bytes, []);
+        BatchFrame batch = new(cluster.Stream().Sign(0, Ancestor.None, "one"));
+
+        PublishCost both = Of(batch with { HandOver = handOver });
+
+        Assert.Equal((Of(batch).Bytes + Of(handOver).Bytes, 1, true), (both.Bytes, both.Messages, both.IsOrdinaryBatch));
+
+        PublishCost Of(IPublishRequest frame) => PublishCost.Of(frame, cluster.Committee);
+    }
 }

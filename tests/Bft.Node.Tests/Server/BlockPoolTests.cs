@@ -17,4 +17,14 @@ public sealed class BlockPoolTests
         last.Dispose();
         Assert.Same(last, pool.Rent());
     }
+
+    [Fact]
+    public void Many_connections_take_only_8_MiB_in_large_blocks()
+    {
+        using BlockPool pool = new();
+
+        IMemoryOwner<byte>[] held = [.. Enumerable.Range(0, 1000).Select(_ => pool.Rent())];
+
+        Assert.Equal(8 << 20, held.Select(block => block.Memory.Length).Where(bytes => bytes > pool.MaxBufferSize).Sum());
+    }
 }

@@ -146,6 +146,31 @@ public sealed class OutboxTests
         _outbox.Close();
     }
 
+    [Theory]
+    [InlineData(50, false)]
+    [InlineData(3_600_000, true)]
+    public async Task A_tip_soon_after_another_waits_for_its_time_or_for_the_next_frame(int intervalMs, bool isFollowed)
+    {
+        Written written = new();
+        Outbox<IExchangeRequest> outbox = new(bytesMax: 100) { TipInterval = TimeSpan.FromMilliseconds(intervalMs) };
+        outbox.PostTip(Stream, Tip(), bytes: 1);
+        Task writing = outbox.WriteAllAsync(written, new HeartbeatFrame(), TimeSpan.FromHours(1));
+        await written.NextAsync();
+
+        TipFrame last = Tip();
+        outbox.PostTip(Stream, last, bytes: 1);
+        if (isFollowed)
+        {
+            await Task.Delay(100);
+            outbox.PostTip(Stream, last = Tip(), bytes: 1);
+            outbox.Post(new HeartbeatFrame(), bytes: 1);
+        }
+
+        Assert.Same(last, await written.NextAsync());
+        outbox.Close();
+        await writing.WaitAsync(LocalCluster.Patience);
+    }
+
     private static void AssertNothingCounts(OutboxTotal all)
     {
         Assert.False(all.Add(100));

@@ -26,15 +26,4 @@ public sealed class ProgressTimeoutTests
 
         Assert.Equal(periods, passed);
     }
-
-    private sealed class ManualTime : TimeProvider
-    {
-        public Action Fire { get; private set; } = () => { };
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            Fire = () => callback(state);
-            return System.CreateTimer(_ => { }, null, dueTime, period);
-        }
-    }
 }

@@ -1,9 +1,11 @@
 using System.Globalization;
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Bft.Bench.Running;
 using Bft.Cli.Processes;
+using Bft.Wire.Dialing;
 using Grpc.Core;
 using Grpc.Net.Client;
 
@@ -43,17 +45,17 @@ internal sealed class BareCluster : IAsyncDisposable
         SslClientAuthenticationOptions anybody = new() { EnabledSslProtocols = SslProtocols.Tls13, RemoteCertificateValidationCallback = static (_, _, _, _) => true };
 #pragma warning restore CA5359
         SocketsHttpHandler handler = new() { UseProxy = false, UseCookies = false, InitialHttp2StreamWindowSize = WindowBytes, SslOptions = anybody };
-        if (DiscardParty.EndPointOf(address) is UnixDomainSocketEndPoint path)
+        EndPoint server = DiscardParty.EndPointOf(address);
+        handler.ConnectCallback = async (_, cancellationToken) =>
         {
-            handler.ConnectCallback = async (_, cancellationToken) =>
-            {
-                Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-                await socket.ConnectAsync(path, cancellationToken);
-                return new NetworkStream(socket, ownsSocket: true);
-            };
-        }
+            Socket socket = server is IPEndPoint
+                ? new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }
+                : new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+            await socket.ConnectAsync(server, cancellationToken);
+            return new GatheringStream(new NetworkStream(socket, ownsSocket: true), TimeProvider.System);
+        };
 
-        Uri uri = new(handler.ConnectCallback is null ? "https://" + address : "http://localhost");
+        Uri uri = new(server is IPEndPoint ? "https://" + address : "http://localhost");
         GrpcChannel channel = GrpcChannel.ForAddress(uri, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = BatchBytesMax });
         _channels.Add(channel);
         return channel.CreateCallInvoker();
@@ -66,6 +68,12 @@ internal sealed class BareCluster : IAsyncDisposable
         {
             await process.KillAsync();
             process.Dispose();
+        }
+
+        // A killed server leaves its socket, and the next one could not listen there.
+        foreach (string socket in Addresses.Where(Path.IsPathRooted))
+        {
+            File.Delete(socket);
         }
     }
 }

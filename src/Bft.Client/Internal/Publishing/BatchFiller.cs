@@ -54,6 +54,9 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
         }
     }
 
+    /// <summary>Whether the open batch has a message.</summary>
+    public bool IsFilling => _count > 0;
+
     /// <summary>Batches in flight below which a batch is taken that is not full: one for each 256 KiB of the share.</summary>
     public int PipelineDepth => (int)Math.Clamp(memory.BytesMax / Math.Min(_fullBytes, 256 * 1024), 1, options.PipelineDepth);
 

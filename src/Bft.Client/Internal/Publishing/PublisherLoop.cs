@@ -20,7 +20,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private const int InputsMax = 1024;
 
     /// <summary>Largest commit that the loop performs itself when nothing waits. Unit: bytes.</summary>
-    private const long OwnCommitBytesMax = 64 * 1024;
+    private const long OwnCommitBytesMax = 256 * 1024;
 
     private static readonly TimeSpan SpacingMax = TimeSpan.FromMilliseconds(60);
 
@@ -31,6 +31,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private readonly bool _hasJournal;
     private readonly Channel<PublisherInput> _inputs = Channel.CreateBounded<PublisherInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly PublisherDriver _driver;
+    private readonly NextMessageWait _nextMessage = new();
     private readonly Predicate<int> _fits;
     private readonly PublisherInput _onWoken;
     private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -46,6 +47,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private long _sentAt; // when
     private TimeSpan _certifyTime; // of the last batch
     private volatile bool _hasTicked;
+    private QuorumCertificate? _newCertificate; // of this turn
 
     public PublisherLoop(
         Committee committee, ISigner signer, Topic topic, BatchFiller filler, PublisherJournal? journal, Action<ClientNotice> notify,
@@ -125,8 +127,14 @@ internal sealed class PublisherLoop : IPublisherOutputs
                     input(_driver);
                 }
 
+                if (_newCertificate is not null && _driver.InFlight == 0)
+                {
+                    await _nextMessage.WaitAsync(_filler).ConfigureAwait(false);
+                }
+
                 Fill();
                 Seal();
+                FlushHandOvers();
                 StallCheck?.Look(isWaiting: _driver.InFlight > 0, Environment.TickCount64);
                 if (_left is not null && !_driver.IsLeaving)
                 {
@@ -253,7 +261,17 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
-    void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame) => _queues[to.Value]!.Add(frame);
+    void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame)
+    {
+        if (frame is CertifiedFrame handOver && _newCertificate is { } newest && handOver.Certificate.Equals(newest.Bytes))
+        {
+            _queues[to.Value]!.AddHandOver(handOver, newest.Batch.Stream);
+        }
+        else
+        {
+            _queues[to.Value]!.Add(frame);
+        }
+    }
 
     void IPublisherOutputs.Send(WitnessIndex to, BatchFrame batch, Slot slot)
     {
@@ -269,6 +287,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Covered(CoveredBatch covered, ArraySegment<VerifiedStatement> upToCertificate, object? ticket)
     {
+        _newCertificate = covered.Certificate.Certificate;
         StallCheck?.OnCertified();
         OnCertified?.Invoke();
         OwnBatches?.OnCertified(
@@ -318,12 +337,23 @@ internal sealed class PublisherLoop : IPublisherOutputs
         return PostAsync(ticks, cancellationToken);
     }
 
+    /// <summary>P5: a certificate waits for a batch to travel with only until the end of the loop's turn.</summary>
+    private void FlushHandOvers()
+    {
+        if (_newCertificate is not null)
+        {
+            _newCertificate = null;
+            Array.ForEach(_queues, static queue => queue?.Flush());
+        }
+    }
+
     /// <summary>Seals batches: full ones at once, another when it may leave (P4 is the end of it).</summary>
     private void Fill()
     {
         while (_filler.TryTake(MayLeaveUnfilled(), _fits, out FilledBatch filled))
         {
             _leftAt = Stopwatch.GetTimestamp();
+            _nextMessage.OnBatch();
             try
             {
                 _driver.Submit(filled.Builder, filled.Pending);
@@ -373,7 +403,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
 
         // A small commit with nothing behind it gathers nothing: changing threads would cost more than its flush.
-        if (commit.Bytes <= OwnCommitBytesMax && !_inputs.Reader.TryPeek(out _))
+        if (commit.Bytes <= OwnCommitBytesMax && (_driver.InFlight == 1 || !_inputs.Reader.TryPeek(out _)))
         {
             commit.Perform();
             _driver.OnCommitted(commit);

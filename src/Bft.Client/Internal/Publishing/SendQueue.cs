@@ -12,6 +12,9 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 {
     private const int OthersMax = 1024;
 
+    /// <summary>A certificate would wait too long for the transfer of a larger batch.</summary>
+    private const int CarrierBytesMax = 256 * 1024;
+
     private readonly Lock _gate = new();
     private readonly LinkedList<Entry> _entries = new();
     private readonly Dictionary<Slot, LinkedListNode<Entry>> _batches = []; // the batches in _entries
@@ -20,13 +23,16 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     private int _others;
     private Slot? _writing; // the batch that was taken last, until the writer comes back for more
     private bool _isOpen;
+    private bool _mayCarry;
 
     /// <summary>A session began: what is added from now on is for it.</summary>
-    public void Open()
+    /// <param name="mayCarry">Whether the witness reads a certificate in a batch's frame.</param>
+    public void Open(bool mayCarry = false)
     {
         lock (_gate)
         {
             _isOpen = true;
+            _mayCarry = mayCarry;
         }
     }
 
@@ -52,18 +58,22 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     /// <summary>Adds a frame without a body; dropped when the witness reads nothing: such frames are sent again by themselves.</summary>
     public void Add(IPublishRequest frame)
     {
+        AddOther(new Entry(frame, null, null));
+        _signal.Set();
+    }
+
+    /// <summary>Adds a new certificate, which waits for the next frame or for <see cref="Flush"/>.</summary>
+    public void AddHandOver(CertifiedFrame frame, StreamId stream) => AddOther(new Entry(frame, null, null) { CarriedBy = stream });
+
+    public void Flush()
+    {
         lock (_gate)
         {
-            if (!_isOpen || _others >= OthersMax)
+            if (_entries.Count > 0)
             {
-                return;
+                _signal.Set();
             }
-
-            _others++;
-            _entries.AddLast(new Entry(frame, null, null));
         }
-
-        _signal.Set();
     }
 
     /// <summary>Adds a batch, unless it waits already or is still being written, which takes long on a slow line.</summary>
@@ -100,11 +110,13 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         {
             lock (_gate)
             {
+                CertifiedFrame? handOver = _mayCarry ? TakeHandOverBeforeBatch() : null;
                 _writing = _entries.First?.Value.Slot;
                 if (_entries.First is { } first)
                 {
                     Remove(first);
-                    return (first.Value.Frame, first.Value.Body);
+                    IPublishRequest frame = first.Value.Frame;
+                    return (handOver is null ? frame : (BatchFrame)frame with { HandOver = handOver }, first.Value.Body);
                 }
             }
 
@@ -122,6 +134,30 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
                 Drop(slot => slot.Stream == tip.Stream && slot.Sequence <= tip.Sequence);
             }
         }
+    }
+
+    private void AddOther(Entry entry)
+    {
+        lock (_gate)
+        {
+            if (_isOpen && _others < OthersMax)
+            {
+                _others++;
+                _entries.AddLast(entry);
+            }
+        }
+    }
+
+    private CertifiedFrame? TakeHandOverBeforeBatch()
+    {
+        if (_entries.First is not { Value: { Frame: CertifiedFrame handOver, CarriedBy: { } stream } } first
+            || first.Next?.Value is not { Slot: { } slot, Bytes: <= CarrierBytesMax } || slot.Stream != stream)
+        {
+            return null;
+        }
+
+        Remove(first);
+        return handOver;
     }
 
     private long BytesOf(Predicate<Slot> which) => _batches.Where(batch => which(batch.Key)).Sum(batch => (long)batch.Value.Value.Bytes);
@@ -155,6 +191,8 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 
     private sealed record Entry(IPublishRequest Frame, Slot? Slot, SharedBody? Body)
     {
+        public StreamId? CarriedBy { get; init; }
+
         public int Bytes => Frame is BatchFrame batch ? batch.Batch.Body.Length : 0;
     }
 }

@@ -1,0 +1,85 @@
+using Bft.Crypto;
+using Bft.Node.Tests.Support;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Wire.Frames;
+
+namespace Bft.Client.Tests.Publishing;
+
+public sealed class CarriedHandOverTests
+{
+    private static readonly StreamId Stream = new(Sha256.Hash("one"u8));
+    private static readonly CertifiedFrame Certificate = new(new byte[100], []);
+
+    private readonly SendQueue _queue = new(1 << 20, new PublishMemory(1 << 20).Join());
+
+    public CarriedHandOverTests() => _queue.Open(mayCarry: true);
+
+    [Fact]
+    public async Task P5_a_new_certificate_travels_with_the_next_batch()
+    {
+        Task<IPublishRequest> next = TakeAsync();
+
+        _queue.AddHandOver(Certificate, Stream);
+        AddBatch(Stream, 100);
+
+        Assert.Same(Certificate, Assert.IsType<BatchFrame>(await next).HandOver);
+    }
+
+    [Fact]
+    public async Task P5_a_new_certificate_leaves_alone_when_no_batch_follows()
+    {
+        Task<IPublishRequest> next = TakeAsync();
+
+        _queue.AddHandOver(Certificate, Stream);
+        _queue.Flush();
+
+        Assert.Same(Certificate, await next);
+    }
+
+    [Theory]
+    [InlineData(true, 300_000)]
+    [InlineData(false, 100)]
+    public async Task P5_neither_a_large_batch_nor_one_of_another_stream_carries_it(bool isSameStream, int bytes)
+    {
+        _queue.AddHandOver(Certificate, Stream);
+        AddBatch(isSameStream ? Stream : default, bytes);
+
+        await AssertApartAsync();
+    }
+
+    [Fact]
+    public async Task P5_a_repeated_certificate_has_its_own_frame()
+    {
+        _queue.Add(Certificate);
+        AddBatch(Stream, 100);
+
+        await AssertApartAsync();
+    }
+
+    [Fact]
+    public async Task P5_an_older_witness_gets_each_certificate_in_its_own_frame()
+    {
+        _queue.Close();
+        _queue.Open(mayCarry: false);
+        _queue.AddHandOver(Certificate, Stream);
+        AddBatch(Stream, 100);
+
+        await AssertApartAsync();
+    }
+
+    private async Task AssertApartAsync()
+    {
+        Assert.Same(Certificate, await TakeAsync());
+        Assert.Null(Assert.IsType<BatchFrame>(await TakeAsync()).HandOver);
+    }
+
+    private void AddBatch(StreamId stream, int bytes)
+    {
+        using SharedBody body = SharedBody.Rent(bytes);
+        _queue.Add(new BatchFrame(new SignedBatch(default, default, body.Memory, body)), new Slot(stream, new Sequence(1)), _ => false);
+    }
+
+    private async Task<IPublishRequest> TakeAsync() =>
+        (await _queue.TakeAsync(CancellationToken.None).AsTask().WaitAsync(LocalCluster.Patience)).Frame;
+}
