@@ -38,7 +38,7 @@ public sealed class CarriedHandOverTests
     }
 
     [Theory]
-    [InlineData(true, 300_000)]
+    [InlineData(true, 17_000)]
     [InlineData(false, 100)]
     public async Task P5_neither_a_large_batch_nor_one_of_another_stream_carries_it(bool isSameStream, int bytes)
     {

@@ -12,8 +12,8 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 {
     private const int OthersMax = 1024;
 
-    /// <summary>A certificate would wait too long for the transfer of a larger batch.</summary>
-    private const int CarrierBytesMax = 256 * 1024;
+    /// <summary>On a slow line, a certificate would wait too long for the transfer of a larger batch.</summary>
+    private const int CarrierBytesMax = 16 * 1024;
 
     private readonly Lock _gate = new();
     private readonly LinkedList<Entry> _entries = new();
