@@ -10,6 +10,7 @@ internal sealed class FrameText(ClusterId cluster)
 {
     public string Of(IFrame frame) => frame switch
     {
+        BatchFrame { HandOver: not null } batch => $"batch {SlotOf(batch.Batch.Statement)} with a certificate",
         BatchFrame batch => $"batch {SlotOf(batch.Batch.Statement)}",
         AcksFrame acks => $"ack {AcksOf(acks.Bundle)}",
         TipFrame tip => $"tip {BatchOf(tip.Certificate)}",

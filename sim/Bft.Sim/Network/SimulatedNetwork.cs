@@ -79,6 +79,16 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         }
     }
 
+    /// <summary>Sends a frame whose parts <see cref="Sent"/> has already been told of.</summary>
+    public void SendReported(Connection connection, Party from, IFrame frame)
+    {
+        if (connection.IsOpen)
+        {
+            Encode(frame);
+            Pass(connection, from, connection.Other(from), frame, _lastBytes, _lastHash);
+        }
+    }
+
     /// <summary>Sends bytes, which need be no frame; for adversaries.</summary>
     public void Send(Connection connection, Party from, byte[] bytes)
     {

@@ -21,6 +21,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         new(cluster.Committee.Limits, cluster.Plan.IsCompressed ? BodyEncoding.Lz4 : BodyEncoding.Identity);
     private PublisherDriver _driver = null!;
     private Committee _known = cluster.Committee;
+    private WaitingHandOvers? _handOvers;
     private bool _isFlushing;
     private bool _hasOldJournal;
     private long _nextAt;
@@ -73,6 +74,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
     {
         PublisherJournal? journal = OpenJournal();
         IsEnded = false;
+        _handOvers = Cluster.Plan.CarriesCertificates ? new WaitingHandOvers(Cluster.Network, this) : null;
         _driver = new PublisherDriver(
             _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
@@ -117,6 +119,10 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         }
 
         SealSoon();
+        if (!_isFlushing)
+        {
+            _handOvers?.Flush();
+        }
     }
 
     public override void OnOpened(Connection connection)
@@ -186,9 +192,18 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
 
     void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame)
     {
-        if (_calls[to.Value] is { IsOpen: true } call)
+        if (_calls[to.Value] is not { IsOpen: true } call)
+        {
+            return;
+        }
+
+        if (_handOvers is null)
         {
             Cluster.Network.Send(call, this, frame);
+        }
+        else
+        {
+            _handOvers.Send(call, frame);
         }
     }
 

@@ -262,6 +262,16 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         {
             case ChannelKind.Publish:
                 IPublishRequest request = FrameCodec.Decode<IPublishRequest>(message);
+                if (request is BatchFrame { HandOver: { } handOver } carrier)
+                {
+                    OnMessage(connection, Cluster.Network.BytesOf(handOver));
+                    request = carrier with { HandOver = null };
+                    if (!connection.IsOpen)
+                    {
+                        break;
+                    }
+                }
+
                 if (request is HelloFrame hello)
                 {
                     _testimony.OnHello(hello);

@@ -123,6 +123,7 @@ internal static class PlanKeys
         new("ObjectFaultPpm", 0, Million, 0, "ppm of requests to an object store that fail, arrive late or store other bytes"),
         new("AdminCommands", 0, 32, 0, "commands of each admin of the directory; with 0 the cluster has no organisations"),
         new("HasPurges", 0, 1, 0, "true: the admins also purge topics"),
+        new("CarriesCertificates", 0, 1, 0, "true: certificates wait for the next batch and travel with it"),
         new("Changes", 0, 8, 0, "changes of committee, which add, remove and replace witnesses and keys"),
         new("Joiners", 0, 12, 0, "further witnesses, which the changes may add"),
         new("ReplacedPerChange", 0, 7, 0, "members that each change replaces; with 0 the seed decides what a change does"),

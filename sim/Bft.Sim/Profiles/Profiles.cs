@@ -12,6 +12,8 @@ internal static class Profiles
 
     public const string Releases = "releases";
 
+    public const string HandOvers = "hand-overs";
+
     public const string Directory = "directory";
 
     public const string BeyondF = "beyond-f";
@@ -28,6 +30,7 @@ internal static class Profiles
         ("liveness", "faults that never heal around a core that does"),
         ("committee", "a swarm in which the committee changes, with f Byzantine members in each committee"),
         ("committee-storage", "the committee changes while witnesses crash, lose their disks or never come back"),
+        (HandOvers, "a swarm in which certificates wait for the next batch and travel with it"),
         (Releases, "short runs of one key without a journal continue each other's streams, under the faults of other profiles"),
         (Directory, "admins change rights and purge topics, under the faults of other profiles"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
@@ -41,6 +44,11 @@ internal static class Profiles
     /// <exception cref="ArgumentOutOfRangeException">There is no such profile.</exception>
     public static RunPlan Draw(string name, ulong seed)
     {
+        if (name == HandOvers)
+        {
+            return Draw(Default, seed) with { CarriesCertificates = true };
+        }
+
         PlanLot lot = new(seed);
         if (name == Releases)
         {

@@ -269,6 +269,9 @@ public sealed record RunPlan
     /// <summary>The admins also purge topics.</summary>
     public bool HasPurges { get; init; }
 
+    /// <summary>A publisher's certificate waits for its next batch, and travels in that batch's frame (P5).</summary>
+    public bool CarriesCertificates { get; init; }
+
     public int AllWitnesses => Witnesses + Joiners;
 
     /// <summary>f: what the protocol tolerates of n. The simulator's own arithmetic, on purpose.</summary>
