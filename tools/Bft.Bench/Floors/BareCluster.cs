@@ -28,6 +28,13 @@ internal sealed class BareCluster : IAsyncDisposable
         Addresses = [.. FreePorts.Take(cluster.Count).Select((port, index) => cluster.File.Witnesses[index].Socket is { } socket
             ? Path.ChangeExtension(socket, "bare")
             : string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"))];
+
+        // A killed server leaves its socket, and the next one could not listen there.
+        foreach (string stale in Addresses.Where(Path.IsPathRooted))
+        {
+            File.Delete(stale);
+        }
+
         _processes = [.. Addresses.Select((address, index) => WitnessProcess.Start(index, BenchProgram.Start(
             DiscardParty.Arguments(cluster.DirectoryOf(index), address, Path.Combine(folder, $"discard-{index}"), flushes))))];
     }
@@ -68,12 +75,6 @@ internal sealed class BareCluster : IAsyncDisposable
         {
             await process.KillAsync();
             process.Dispose();
-        }
-
-        // A killed server leaves its socket, and the next one could not listen there.
-        foreach (string socket in Addresses.Where(Path.IsPathRooted))
-        {
-            File.Delete(socket);
         }
     }
 }
