@@ -118,7 +118,7 @@ public sealed class PublisherLoopTests : IAsyncDisposable
 
     [Theory]
     [InlineData(1)]
-    [InlineData(200_000)] // flushed by another thread
+    [InlineData(300_000)] // flushed by another thread
     public async Task P2_a_disk_that_refuses_ends_it_and_whoever_waits_is_told(int length)
     {
         using TemporaryFolder data = new();
@@ -183,7 +183,7 @@ public sealed class PublisherLoopTests : IAsyncDisposable
             disk.Hold();
             for (int batch = 0; batch < tickets.Length; batch++)
             {
-                tickets[batch] = Add(200_000); // flushed by another thread
+                tickets[batch] = Add(300_000); // flushed by another thread
                 loop.Wake();
                 while (await InFlightAsync(loop) <= batch)
                 {
@@ -212,7 +212,7 @@ public sealed class PublisherLoopTests : IAsyncDisposable
     /// <summary>Whoever is told that it is kept does not send it again, and who is not would publish it twice.</summary>
     [Theory]
     [InlineData(1)]
-    [InlineData(200_000)] // flushed by another thread
+    [InlineData(300_000)] // flushed by another thread
     public async Task P3_what_left_is_called_kept_though_the_disk_refuses_at_the_end(int length)
     {
         using TemporaryFolder data = new();

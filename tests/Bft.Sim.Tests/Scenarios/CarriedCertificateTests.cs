@@ -6,7 +6,7 @@ public sealed class CarriedCertificateTests
     public void P5_seeds_pass_in_which_batches_carry_certificates()
     {
         int carried = 0;
-        for (ulong seed = 1; seed <= TestRun.Size(10UL, 300UL); seed++)
+        for (ulong seed = 1; seed <= TestRun.Size(30UL, 300UL); seed++)
         {
             RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.HandOvers, seed)), withTrace: true);
             Assert.True(result.Violation is null, $"seed {seed}: {result.Violation}");
