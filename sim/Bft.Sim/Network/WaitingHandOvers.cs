@@ -3,7 +3,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>P5: keeps a publisher's last hand-over on each call until a batch can carry it.</summary>
-/// <remarks>The real client waits less long and carries fewer, so this covers its runs.</remarks>
+/// <remarks>A certificate waits longer here than in the real client, and a batch of any size may carry it.</remarks>
 internal sealed class WaitingHandOvers(SimulatedNetwork network, Party publisher)
 {
     private readonly List<(Connection Call, CertifiedFrame Frame)> _waiting = [];

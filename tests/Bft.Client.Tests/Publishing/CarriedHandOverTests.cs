@@ -68,6 +68,18 @@ public sealed class CarriedHandOverTests
         await AssertApartAsync();
     }
 
+    [Fact]
+    public async Task P5_a_certificate_for_an_older_witness_waits_for_no_batch()
+    {
+        _queue.Close();
+        _queue.Open(mayCarry: false);
+        Task<IPublishRequest> next = TakeAsync();
+
+        _queue.AddHandOver(Certificate, Stream);
+
+        Assert.Same(Certificate, await next);
+    }
+
     private async Task AssertApartAsync()
     {
         Assert.Same(Certificate, await TakeAsync());

@@ -19,7 +19,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 {
     private const int InputsMax = 1024;
 
-    /// <summary>Largest commit that the loop performs itself when nothing waits. Unit: bytes.</summary>
+    /// <summary>The largest commit that the loop may perform on its own thread. Unit: bytes.</summary>
     private const long OwnCommitBytesMax = 256 * 1024;
 
     private static readonly TimeSpan SpacingMax = TimeSpan.FromMilliseconds(60);
@@ -354,6 +354,12 @@ internal sealed class PublisherLoop : IPublisherOutputs
         {
             _leftAt = Stopwatch.GetTimestamp();
             _nextMessage.OnBatch();
+            if (filled.Builder.BodyLength > SendQueue.CarrierBytesMax)
+            {
+                // This batch cannot carry the certificate, which therefore need not wait for its flush.
+                FlushHandOvers();
+            }
+
             try
             {
                 _driver.Submit(filled.Builder, filled.Pending);

@@ -10,10 +10,10 @@ namespace Bft.Client;
 /// </remarks>
 internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 {
-    private const int OthersMax = 1024;
-
     /// <summary>On a slow line, a certificate would wait too long for the transfer of a larger batch.</summary>
-    private const int CarrierBytesMax = 16 * 1024;
+    public const int CarrierBytesMax = 16 * 1024;
+
+    private const int OthersMax = 1024;
 
     private readonly Lock _gate = new();
     private readonly LinkedList<Entry> _entries = new();
@@ -62,8 +62,18 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         _signal.Set();
     }
 
-    /// <summary>Adds a new certificate, which waits for the next frame or for <see cref="Flush"/>.</summary>
-    public void AddHandOver(CertifiedFrame frame, StreamId stream) => AddOther(new Entry(frame, null, null) { CarriedBy = stream });
+    /// <summary>Adds a new certificate. If a batch may carry it, it waits for the next frame or for <see cref="Flush"/>.</summary>
+    public void AddHandOver(CertifiedFrame frame, StreamId stream)
+    {
+        lock (_gate)
+        {
+            AddOther(new Entry(frame, null, null) { CarriedBy = stream });
+            if (!_mayCarry)
+            {
+                _signal.Set();
+            }
+        }
+    }
 
     public void Flush()
     {
