@@ -122,11 +122,14 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     {
         ClusterFile now = cluster();
         ClientEntry? client = now.ClientOf(publisher);
-        return client is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
+        return HasRateLimit(client)
             || now.Directory.Ownership.Named(client?.Organisation) is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
             || now.Sharing is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
             || Throttle is { IsOpen: false } || WaitingCount > 0;
     }
+
+    private static bool HasRateLimit(ClientEntry? client) =>
+        client is { MessagesPerSecond: not null } or { BytesPerSecond: not null };
 
     private static long NowMicroseconds() => (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds;
 
@@ -271,7 +274,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         /// <returns>Whether it sends few batches.</returns>
         public async ValueTask<bool> PayAsync(PublishCost cost, ClientEntry? client, CancellationToken cancellationToken)
         {
-            if (cost.IsOnCredit || client is { MessagesPerSecond: null, BytesPerSecond: null } or null)
+            if (cost.IsOnCredit || !HasRateLimit(client))
             {
                 return Take(cost, client);
             }

@@ -80,9 +80,15 @@ internal sealed class PublishCall(
     /// <returns>Null at the end.</returns>
     private async Task<Asked?> ReadAsync(IAsyncStreamReader<IPublishRequest> requests, CancellationToken cancellationToken)
     {
-        if ((TakeCarrier() ?? (await requests.MoveNext(cancellationToken) ? Split(requests.Current) : null)) is not { } frame)
+        IPublishRequest? frame = TakeCarrier();
+        if (frame is null)
         {
-            return null;
+            if (!await requests.MoveNext(cancellationToken))
+            {
+                return null;
+            }
+
+            frame = Split(requests.Current);
         }
 
         PublishCost cost = CostOf(frame);
