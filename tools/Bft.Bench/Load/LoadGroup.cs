@@ -110,6 +110,23 @@ internal sealed class LoadGroup : IAsyncDisposable
         await Cluster.WhenLevelAsync(Control, cancellationToken);
     }
 
+    /// <summary>Publishes at full speed up to a time or a number of messages, and waits until all parties have them.</summary>
+    public async Task FillAsync(TimeSpan time, long messagesMax, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task sending = SendFastAsync(stop.Token);
+        long end = Monotonic.In(time);
+        while (Monotonic.Now < end && Sent < messagesMax)
+        {
+            await DelayAsync(Look, cancellationToken);
+        }
+
+        await stop.CancelAsync();
+        await sending;
+        await WhenAllDeliveredAsync(cancellationToken);
+        await Cluster.WhenLevelAsync(Control, cancellationToken);
+    }
+
     /// <summary>Publishes as fast as messages are accepted, and measures from the end of the warm-up on.</summary>
     public async Task<Sustained> RunFastAsync(TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken) => (await RunFastAsync(warmUp, time, 1, cancellationToken))[0];
 

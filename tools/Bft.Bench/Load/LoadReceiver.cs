@@ -37,6 +37,15 @@ internal sealed class LoadReceiver : IAsyncDisposable
     /// <summary>Never completes, but fails when the receiver does.</summary>
     public Task Failed => _failed.Task;
 
+    /// <summary>Waits for so many messages in all, and fails when the receiver does.</summary>
+    public async Task WhenDeliveredAsync(long messages, CancellationToken cancellationToken)
+    {
+        while (Delivered < messages)
+        {
+            await await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(5), cancellationToken), Failed);
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _subscription.DisposeAsync();

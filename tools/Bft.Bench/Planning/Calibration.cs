@@ -4,7 +4,7 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Bench.Planning;
 
-/// <summary>Measures <see cref="StageCosts"/> on this machine, in about a minute.</summary>
+/// <summary>Measures <see cref="StageCosts"/> on this machine, in about two minutes.</summary>
 /// <remarks>Some stages can be timed alone. Short runs through real clusters say what a batch, a byte and a message cost each kind of process in all.</remarks>
 public static class Calibration
 {
@@ -38,14 +38,13 @@ public static class Calibration
         ProcessWork clients = WorkFit.Of(runs.Light, runs.Heavy, runs.Many, trial => trial.Clients);
         ProcessWork witness = WorkFit.Of(runs.Light, runs.Heavy, runs.Many, trial => trial.Witness);
 
-        // What further receivers add says what one takes, and never less than it must: its end of a crossing, and a hash pass. The rest of the clients is the publisher.
-        double body = runs.Heavy.Bytes / runs.Heavy.Batches;
-        double receiving = Further(trial => trial.Clients, ((crossPerByte / 2) + hashPerByte) * body);
-        double serving = few * Further(trial => trial.Witness, crossPerByte / 2 * body / few);
-        double receiverShare = Math.Min(receiving / Cpu(runs.Heavy, trial => trial.Clients), 0.8);
-        double serveShare = Math.Min(serving / (few * Cpu(runs.Heavy, trial => trial.Witness)), 0.5);
-        ProcessWork publisher = clients.Times(1 - receiverShare);
-        ProcessWork witnessAlone = witness.Times(1 - serveShare);
+        // The receivers of one process share their verifications, so the further ones showed none.
+        double verifying = (new CommitteeSize(few).Quorum + 1) * signatures.Verify;
+        ProcessWork receiver = Reading(Further(trial => trial.Clients), replay => replay.Receiver);
+        ProcessWork serve = Reading(few * Further(trial => trial.Witness), replay => replay.Witnesses);
+        receiver = receiver with { PerBatch = receiver.PerBatch + verifying };
+        ProcessWork publisher = clients.Without(receiver);
+        ProcessWork witnessAlone = witness.Without(serve.Times(1.0 / few));
 
         // What further witnesses add to a batch says what each of the others takes.
         double publisherPerPeer = Slope(trial => trial.Clients, publisher.PerBatch / (few + 1)); // the rest is above 0
@@ -68,8 +67,8 @@ public static class Calibration
             CrossPerByte = 2 * sendPerByte,
             Publisher = publisher with { PerBatch = publisher.PerBatch - (publisherPerPeer * few), PerPeer = publisherPerPeer, PerByte = publisher.PerByte - (sendPerByte * few) },
             Witness = witnessAlone with { PerBatch = witnessAlone.PerBatch - (witnessPerPeer * (few - 1)), PerPeer = witnessPerPeer },
-            Serve = witness.Times(serveShare * few),
-            Receiver = clients.Times(receiverShare),
+            Serve = serve,
+            Receiver = receiver,
             BeforeShare = Math.Clamp(runs.Certified / runs.Delivered, 0.3, 0.9),
             CertifiedRest = 0,
             DeliveredRest = 0,
@@ -84,7 +83,15 @@ public static class Calibration
 
         double Cpu(Trial trial, Func<Trial, double> cpuOf) => cpuOf(trial) / trial.Batches;
 
-        double Further(Func<Trial, double> cpuOf, double min) => Math.Max((Cpu(runs.Fanned, cpuOf) - Cpu(runs.Heavy, cpuOf)) / (CalibrationRuns.Fan - 1), min);
+        double Further(Func<Trial, double> cpuOf) =>
+            Math.Max(0, Cpu(runs.Fanned, cpuOf) - Cpu(runs.Light, cpuOf)) / (CalibrationRuns.Fan - 1);
+
+        ProcessWork Reading(double perBatch, Func<ReplayCost, double> cpuOf)
+        {
+            double perByte = cpuOf(runs.LargeReplay) / runs.LargeReplay.Bytes;
+            double rest = Math.Max(0, cpuOf(runs.SmallReplay) - (runs.SmallReplay.Bytes * perByte));
+            return new ProcessWork(perBatch, 0, perByte, rest / runs.SmallReplay.Messages);
+        }
 
         double Slope(Func<Trial, double> cpuOf, double max) => Math.Clamp((Cpu(runs.Wide, cpuOf) - Cpu(runs.Light, cpuOf)) / (CalibrationRuns.More - few), 0, max);
     }

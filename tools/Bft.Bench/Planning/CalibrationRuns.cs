@@ -16,9 +16,9 @@ internal sealed record CalibrationRuns
     public const int More = 7;
 
     /// <summary>Receivers of <see cref="Fanned"/>; all others have one.</summary>
-    public const int Fan = 3;
+    public const int Fan = 5;
 
-    /// <summary>Of the payloads of all runs but <see cref="Heavy"/> and <see cref="Fanned"/>. Unit: bytes.</summary>
+    /// <summary>Of the payloads of all runs but <see cref="Heavy"/> and <see cref="LargeReplay"/>. Unit: bytes.</summary>
     public const int SmallSize = 100;
 
     private const int LargeSize = 16 * 1024;
@@ -34,8 +34,12 @@ internal sealed record CalibrationRuns
     /// <summary>Full batches of large messages.</summary>
     public required Trial Heavy { get; init; }
 
-    /// <summary>The same, to more receivers.</summary>
+    /// <summary>Small batches, to more receivers.</summary>
     public required Trial Fanned { get; init; }
+
+    public required ReplayCost LargeReplay { get; init; }
+
+    public required ReplayCost SmallReplay { get; init; }
 
     /// <summary>Full batches of small messages.</summary>
     public required Trial Many { get; init; }
@@ -79,12 +83,16 @@ internal sealed record CalibrationRuns
             heavy = await FastAsync(group, cancellationToken);
         }
 
-        output.Doing("16 KiB, three receivers", Fill + (Parts * Counted));
+        output.Doing("100 B, five receivers", Parts * (Settle + Counted));
         Trial fanned;
-        await using (LoadGroup group = await OpenAsync(cluster, LargeSize, Fan, cancellationToken))
+        await using (LoadGroup group = await OpenAsync(cluster, SmallSize, Fan, cancellationToken))
         {
-            fanned = await FastAsync(group, cancellationToken);
+            fanned = await LightAsync(group, cancellationToken);
         }
+
+        output.Doing("reading stored messages");
+        ReplayCost largeReplay = await ReplayCost.MeasureAsync(cluster, LargeSize, cancellationToken);
+        ReplayCost smallReplay = await ReplayCost.MeasureAsync(cluster, SmallSize, cancellationToken);
 
         output.Doing("the same bytes without a protocol", 4 * (Settle + Counted));
         double large = await CrossAsync(cluster, Piece, cancellationToken);
@@ -94,6 +102,8 @@ internal sealed record CalibrationRuns
         {
             Heavy = heavy,
             Fanned = fanned,
+            LargeReplay = largeReplay,
+            SmallReplay = smallReplay,
             Many = many,
             Light = light,
             Wide = light,

@@ -12,4 +12,10 @@ public readonly record struct ProcessWork(double PerBatch, double PerPeer, doubl
 
     /// <summary>The same share of each.</summary>
     public ProcessWork Times(double share) => new(PerBatch * share, PerPeer * share, PerByte * share, PerMessage * share);
+
+    /// <summary>Subtracts a part that another run measured. A fifth always remains, because the runs are noisy.</summary>
+    internal ProcessWork Without(ProcessWork part) => new(
+        Rest(PerBatch, part.PerBatch), Rest(PerPeer, part.PerPeer), Rest(PerByte, part.PerByte), Rest(PerMessage, part.PerMessage));
+
+    private static double Rest(double whole, double part) => Math.Max(whole - part, whole / 5);
 }

@@ -13,38 +13,19 @@ internal static class ReplayWorkload
     /// <summary>Well below what a witness keeps, so that all of it is still there. Unit: payload bytes.</summary>
     private const long BytesMax = 1L << 30;
 
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(5);
-
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
         output.Doing($"{Name}: publishing");
         await using BenchCluster cluster = await BenchCluster.StartAsync(options.Witnesses, hasSlowLinks: false, cancellationToken);
         Payloads payloads = new(options.Seed, options.Size);
         await using LoadGroup group = await LoadGroup.OpenAsync(cluster, payloads, cancellationToken);
-        using (CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken))
-        {
-            Task sending = group.SendFastAsync(stop.Token);
-            long end = Monotonic.In(options.WarmUp + options.Time);
-            while (Monotonic.Now < end && group.Sent * options.Size < BytesMax)
-            {
-                await group.DelayAsync(Look, cancellationToken);
-            }
-
-            await stop.CancelAsync();
-            await sending;
-        }
-
-        await group.WhenAllDeliveredAsync(cancellationToken);
-        await cluster.WhenLevelAsync(group.Control, cancellationToken);
+        await group.FillAsync(options.WarmUp + options.Time, BytesMax / options.Size, cancellationToken);
 
         output.Doing($"{Name}: reading");
         ProcessUsage? before = ProcessUsage.Of(Environment.ProcessId);
         long begin = Monotonic.Now;
         await using LoadReceiver late = await LoadGroup.ReceiveAsync(group.Control, payloads, cancellationToken);
-        while (late.Delivered < group.Sent)
-        {
-            await await Task.WhenAny(Task.Delay(Look, cancellationToken), late.Failed);
-        }
+        await late.WhenDeliveredAsync(group.Sent, cancellationToken);
 
         double seconds = Monotonic.SecondsSince(begin);
         double? used = ProcessUsage.Of(Environment.ProcessId)?.CpuSeconds - before?.CpuSeconds;
