@@ -29,6 +29,35 @@ public sealed class PlanSimulationTests
         Assert.Equal(1, played.BatchMessages);
     }
 
+    [Fact]
+    public void A_slow_receiver_limits_the_simulated_capacity_as_it_does_the_formula()
+    {
+        StageCosts costs = Given.Costs with { Receiver = new(1e-3, 0, 1e-9, 5e-6) };
+        Deployment cluster = Given.Cluster(isShared: false);
+
+        PlanSimulation played = PlanSimulation.Run(costs, cluster, double.PositiveInfinity, 5, seed: 1);
+
+        Assert.InRange(played.EndToEndPerSecond / Plan.Of(costs, cluster).Capacity, 0.8, 1.25);
+        Assert.True(played.PerSecond > 2 * played.EndToEndPerSecond);
+    }
+
+    [Theory]
+    [InlineData(0.5)]
+    [InlineData(0.6)]
+    [InlineData(0.7)]
+    public void Under_load_the_formula_overlaps_batches_as_the_publisher_does(double load)
+    {
+        Deployment cluster = Given.Cluster();
+        StageCosts costs = Given.Costs with { WritePerByte = 4e-9, Witness = new(1e-3, 0.2e-3, 10e-9, 0) };
+        double rate = load * Plan.Of(costs, cluster).Capacity;
+
+        Plan plan = Plan.Of(costs, cluster, rate);
+        PlanSimulation played = PlanSimulation.Run(costs, cluster, rate, 10, seed: 1);
+
+        Assert.Equal(rate * Deployment.BatchSpacing, plan.BatchMessages, tolerance: 0.25 * plan.BatchMessages);
+        Assert.InRange(plan.CertifiedSeconds / played.CertifiedMean, 0.5, 3);
+    }
+
     /// <summary>Messages on their way are rate times time, in the formula and in the simulation.</summary>
     [Fact]
     public void Littles_law_holds_at_low_load()

@@ -136,7 +136,7 @@ internal sealed class PlanView(Session session)
         _output.Write(
             "plan", ("witnesses", what.Witnesses.Count), ("publishers", what.Publishers), ("receivers", what.Receivers), ("payloadBytes", what.Size), ("ratePerSecond", plan.Rate), ("link", what.Link.Name),
             ("bandwidthBytesPerSecond", what.Link.BytesPerSecond), ("delayMilliseconds", what.Link.DelaySeconds * 1e3), ("cores", what.Cores), ("shared", what.IsShared),
-            ("capacityPerSecond", plan.Capacity), ("simulatedCapacityPerSecond", fast.PerSecond), ("slowest", plan.Slowest.Name), ("fits", plan.Fits), ("growthPerSecond", plan.Growth),
+            ("capacityPerSecond", plan.Capacity), ("simulatedCapacityPerSecond", fast.EndToEndPerSecond), ("slowest", plan.Slowest.Name), ("fits", plan.Fits), ("growthPerSecond", plan.Growth),
             ("secondsUntilPublishersWait", plan.Fits ? null : plan.Room / plan.Growth), ("batchMessages", plan.BatchMessages), ("simulatedBatchMessages", simulation.BatchMessages),
             ("certifiedMilliseconds", plan.Fits ? plan.CertifiedSeconds * 1e3 : null), ("simulatedCertifiedMillisecondsP50", simulation.CertifiedP50 * 1e3), ("simulatedCertifiedMillisecondsP99", simulation.CertifiedP99 * 1e3),
             ("deliveredMilliseconds", plan.Fits ? plan.DeliveredSeconds * 1e3 : null), ("simulatedDeliveredMillisecondsP50", simulation.DeliveredP50 * 1e3), ("simulatedDeliveredMillisecondsP99", simulation.DeliveredP99 * 1e3),
@@ -144,7 +144,7 @@ internal sealed class PlanView(Session session)
             ("diskBytesPerDayPerWitness", Plan.PerDay(plan.WitnessDisk)), ("diskBytesPerMonthPerWitness", Plan.PerMonth(plan.WitnessDisk)), ("keptBytesPerWitness", plan.KeptBytes));
 
         Table table = NewTable("plan", "predicted", "simulated");
-        table.AddRow("messages/s at most", Text(plan.Capacity), Text(fast.PerSecond));
+        table.AddRow("messages/s at most", Text(plan.Capacity), Text(fast.EndToEndPerSecond));
         table.AddRow("messages per batch", Text(plan.BatchMessages), Text(simulation.BatchMessages));
         table.AddRow("certified, mean and p50 (ms)", plan.Fits ? Text(plan.CertifiedSeconds * 1e3) : "–", Text(simulation.CertifiedP50 * 1e3));
         table.AddRow("delivered, mean and p50 (ms)", plan.Fits ? Text(plan.DeliveredSeconds * 1e3) : "–", Text(simulation.DeliveredP50 * 1e3));

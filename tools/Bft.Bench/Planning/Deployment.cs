@@ -64,6 +64,9 @@ public sealed record Deployment
     /// <summary>Batches of all publishers under way below which one leaves without being full: more than one each only over links on which an answer takes longer than <see cref="BatchSpacing"/>.</summary>
     public int Pipeline => (int)Math.Clamp(1 + (2 * Link.DelaySeconds / BatchSpacing), 1, PublisherOptions.Default.PipelineDepth) * Publishers;
 
+    /// <summary>The most unfilled batches that all publishers have under way.</summary>
+    internal int PipelineMax => PublisherOptions.Default.PipelineDepth * Publishers;
+
     /// <summary>Receivers of the witness that has most of them.</summary>
     public int CopiesMax => (Receivers + Witnesses.Count - 1) / Witnesses.Count;
 

@@ -139,7 +139,13 @@ public sealed class Plan
 
         return many;
 
-        double Carried(double messages) => messages * Circulate(new BatchTimes(costs, Deployment, messages)).PerSecond;
+        // A publisher whose certificate takes longer than the spacing sends further batches without waiting for it.
+        double Carried(double messages)
+        {
+            BatchTimes times = new(costs, Deployment, messages);
+            double spaced = Math.Min(Deployment.Publishers / Deployment.BatchSpacing, Circulate(times, Deployment.PipelineMax).PerSecond);
+            return messages * Math.Max(Circulate(times, Deployment.Pipeline).PerSecond, spaced);
+        }
     }
 
     private double TimeInFlight()
@@ -148,8 +154,32 @@ public sealed class Plan
         double open = alone + Times.Stages().Where(stage => !stage.IsWindow).Sum(stage => Wait(stage));
         double closed = Deployment.Pipeline / BatchesPerSecond;
         return BatchMessages <= 1 ? Math.Min(open, closed)
-            : BatchMessages < Deployment.FullMessages ? closed
+            : BatchMessages < Deployment.FullMessages ? BatchesInFlight() / BatchesPerSecond
             : Math.Max(open, closed);
+    }
+
+    /// <summary>The mean number of unfilled batches that must be under way to carry the rate.</summary>
+    private double BatchesInFlight()
+    {
+        double fewer = Circulate(Times, Deployment.Pipeline).PerSecond;
+        if (fewer >= BatchesPerSecond)
+        {
+            return Deployment.Pipeline;
+        }
+
+        int step = Deployment.Publishers;
+        for (int batches = Deployment.Pipeline; batches < Deployment.PipelineMax; batches += step)
+        {
+            double more = Circulate(Times, batches + step).PerSecond;
+            if (more >= BatchesPerSecond)
+            {
+                return batches + (step * (BatchesPerSecond - fewer) / (more - fewer));
+            }
+
+            fewer = more;
+        }
+
+        return Deployment.PipelineMax;
     }
 
     private double Wait(Stage stage)
@@ -160,18 +190,18 @@ public sealed class Plan
 
     private (double Batches, Dictionary<string, double> Queues) Network(BatchTimes times)
     {
-        (double perSecond, Dictionary<string, double> queues) = Circulate(times);
+        (double perSecond, Dictionary<string, double> queues) = Circulate(times, (int)Math.Round(BatchesInFlight()));
         return (Math.Min(Deployment.Pipeline, BatchesPerSecond / perSecond * Deployment.Pipeline), queues);
     }
 
-    /// <summary>All pipelines full: batches per second, and how many are at each stage.</summary>
-    private (double PerSecond, Dictionary<string, double> Queues) Circulate(BatchTimes times)
+    /// <summary>With so many batches under way: batches per second, and how many are at each stage.</summary>
+    private static (double PerSecond, Dictionary<string, double> Queues) Circulate(BatchTimes times, int inFlight)
     {
         Stage[] stages = [.. times.Stages().Where(stage => !stage.IsWindow)];
         double elsewhere = Math.Max(0, times.Certified() - stages.Sum(stage => stage.SecondsPerBatch));
         double[] queues = new double[stages.Length];
         double perSecond = 0;
-        for (int batches = 1; batches <= Deployment.Pipeline; batches++)
+        for (int batches = 1; batches <= inFlight; batches++)
         {
             double[] stays = [.. stages.Zip(queues, (stage, queue) => stage.SecondsPerBatch * (1 + queue))];
             perSecond = batches / (elsewhere + stays.Sum());

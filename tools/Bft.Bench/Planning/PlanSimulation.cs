@@ -28,6 +28,7 @@ public sealed class PlanSimulation
     private readonly Histogram _delivered = new();
     private double _warm;
     private double _certifiedMessages;
+    private double _deliveredMessages;
     private double _certifiedInAll;
     private double _sentInAll;
     private double _waited; // messages and seconds, of those certified
@@ -51,6 +52,9 @@ public sealed class PlanSimulation
 
     /// <summary>Certified. Unit: messages per second.</summary>
     public double PerSecond { get; private set; }
+
+    /// <summary>The rate that the receivers keep up with too. Unit: messages per second.</summary>
+    internal double EndToEndPerSecond { get; private set; }
 
     /// <summary>Mean.</summary>
     public double BatchMessages => _batches > 0 ? _certifiedMessages / _batches : 0;
@@ -105,6 +109,7 @@ public sealed class PlanSimulation
         }
 
         PerSecond = _certifiedMessages / (seconds - _warm);
+        EndToEndPerSecond = _receivers.Length == 0 ? PerSecond : Math.Min(PerSecond, _deliveredMessages / (seconds - _warm));
         Stations = (_publishers[0].Processors.Mean, _witnesses[0].Processors.Mean, _receivers.Length > 0 ? _receivers[0].Processors.Mean : 0, _witnesses[0].Disk.Mean, _publishers[0].Link.Mean);
     }
 
@@ -304,6 +309,7 @@ public sealed class PlanSimulation
             {
                 if (receiver == 0 && simulation._line.Now >= simulation._warm)
                 {
+                    simulation._deliveredMessages += messages;
                     Record(simulation._delivered);
                 }
             }));
