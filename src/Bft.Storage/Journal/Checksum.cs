@@ -1,5 +1,7 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace Bft.Storage;
 
@@ -10,7 +12,8 @@ namespace Bft.Storage;
 /// </remarks>
 internal struct Checksum()
 {
-    private const int LaneWords = 128;
+    /// <summary>A lane fills a page, because the processor prefetches only one sequence of reads in each page.</summary>
+    private const int LaneWords = 512;
     private static readonly uint[] OverLane = MakeOverLane();
     private uint _state = uint.MaxValue;
 
@@ -29,19 +32,8 @@ internal struct Checksum()
         ReadOnlySpan<ulong> words = MemoryMarshal.Cast<byte, ulong>(bytes);
         for (; words.Length >= 3 * LaneWords; words = words[(3 * LaneWords)..])
         {
-            ReadOnlySpan<ulong> first = words[..LaneWords];
-            ReadOnlySpan<ulong> second = words.Slice(LaneWords, LaneWords);
-            ReadOnlySpan<ulong> third = words.Slice(2 * LaneWords, LaneWords);
-            uint secondState = 0;
-            uint thirdState = 0;
-            for (int word = 0; word < LaneWords; word++)
-            {
-                state = BitOperations.Crc32C(state, first[word]);
-                secondState = BitOperations.Crc32C(secondState, second[word]);
-                thirdState = BitOperations.Crc32C(thirdState, third[word]);
-            }
-
-            state = MoveOverLane(MoveOverLane(state) ^ secondState) ^ thirdState;
+            (uint first, uint second, uint third) = StepLanes(state, words);
+            state = MoveOverLane(MoveOverLane(first) ^ second) ^ third;
         }
 
         foreach (ulong word in words)
@@ -57,6 +49,38 @@ internal struct Checksum()
         _state = state;
     }
 
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static (uint First, uint Second, uint Third) StepLanes(uint state, ReadOnlySpan<ulong> words)
+    {
+        ReadOnlySpan<ulong> first = words[..LaneWords];
+        ReadOnlySpan<ulong> second = words.Slice(LaneWords, LaneWords);
+        ReadOnlySpan<ulong> third = words.Slice(2 * LaneWords, LaneWords);
+
+        // In the native program, BitOperations asks for the instruction at every step, which takes most of the time.
+        if (Sse42.X64.IsSupported)
+        {
+            (ulong First, ulong Second, ulong Third) wide = (state, 0, 0);
+            for (int word = 0; word < LaneWords; word++)
+            {
+                wide.First = Sse42.X64.Crc32(wide.First, first[word]);
+                wide.Second = Sse42.X64.Crc32(wide.Second, second[word]);
+                wide.Third = Sse42.X64.Crc32(wide.Third, third[word]);
+            }
+
+            return ((uint)wide.First, (uint)wide.Second, (uint)wide.Third);
+        }
+
+        (uint First, uint Second, uint Third) lanes = (state, 0, 0);
+        for (int word = 0; word < LaneWords; word++)
+        {
+            lanes.First = BitOperations.Crc32C(lanes.First, first[word]);
+            lanes.Second = BitOperations.Crc32C(lanes.Second, second[word]);
+            lanes.Third = BitOperations.Crc32C(lanes.Third, third[word]);
+        }
+
+        return lanes;
+    }
+
     private static uint MoveOverLane(uint state) =>
         OverLane[state & 0xFF] ^ OverLane[256 + ((state >> 8) & 0xFF)] ^ OverLane[512 + ((state >> 16) & 0xFF)] ^ OverLane[768 + (state >> 24)];
 
@@ -66,7 +90,16 @@ internal struct Checksum()
         uint[] table = new uint[4 * 256];
         for (int entry = 0; entry < table.Length; entry++)
         {
-            uint state = (uint)(entry % 256) << (8 * (entry / 256));
+            // The step is linear, so only single bits need to be moved. That keeps the start of a command short.
+            int value = entry % 256;
+            int lowest = value & -value;
+            if (value != lowest)
+            {
+                table[entry] = table[entry - lowest] ^ table[entry - value + lowest];
+                continue;
+            }
+
+            uint state = (uint)value << (8 * (entry / 256));
             for (int word = 0; word < LaneWords; word++)
             {
                 state = BitOperations.Crc32C(state, 0UL);

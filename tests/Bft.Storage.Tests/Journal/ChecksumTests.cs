@@ -18,11 +18,11 @@ public sealed class ChecksumTests
     [Fact]
     public void Lanes_words_and_bytes_give_what_single_bytes_give_however_the_input_is_cut()
     {
-        byte[] bytes = JournalExtensions.BodyOf(1, 10_000);
+        byte[] bytes = JournalExtensions.BodyOf(1, 40_000);
         uint state = uint.MaxValue;
         for (int length = 0; length < bytes.Length; length++)
         {
-            if (length % 13 == 0 || length % 1024 < 2)
+            if (length % 53 == 0 || length % 1024 < 2)
             {
                 Checksum inTwo = new();
                 inTwo.Add(bytes.AsSpan(0, length / 3));
