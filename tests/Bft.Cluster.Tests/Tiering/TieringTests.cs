@@ -123,7 +123,9 @@ public sealed class TieringTests
         await blobs.PublishAsync(1);
         await Levels.ReachedAsync(cluster);
         await tiered.EvictedAsync();
-        Assert.InRange((await tiered.ObjectsAsync()).Sum(stored => stored.Length) >> 20, 80, 160);
+
+        // Up to 72 MiB may still be on the disk alone.
+        Assert.InRange((await tiered.ObjectsAsync()).Sum(stored => stored.Length) >> 20, 150 - 73, 160);
 
         string yaml = await File.ReadAllTextAsync(cluster.ClusterPath);
         await File.WriteAllTextAsync(cluster.ClusterPath, yaml.Replace("\"plain.*\":", "\"plain.*\":\n    retainBytes: 1MiB", StringComparison.Ordinal));
