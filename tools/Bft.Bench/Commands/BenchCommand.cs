@@ -180,7 +180,7 @@ internal static class BenchCommand
               bft bench latency --load 0                            send one message at a time
               bft bench faulty --fault dead --rounds 5 --json
               bft bench catchup
-              bft bench --peers                                     compare with NATS and RabbitMQ (about twenty minutes)
+              bft bench --peers                                     compare with NATS and RabbitMQ (about half an hour)
               bft bench --peers --bft-smart build/install/library   also compare with BFT-SMaRt
               bft bench queues --peers                              compare a work queue with RabbitMQ's
 

@@ -119,7 +119,7 @@ internal static class PlanCommand
               bft plan --costs costs.json --bandwidth 100 --delay 20ms --retention 7 --json
               bft plan --validate --shared --link loopback          check the prediction against a real run
 
-            The command first measures this machine for about two minutes, unless --costs names an existing file.
+            The command first measures this machine for about three minutes, unless --costs names an existing file.
             It times hashing, signing, flushing and copying, and what a batch, a byte and a message cost in real
             clusters. It then predicts the figures with a formula, and shows a queueing simulation beside them.
             docs/performance.md describes the model.

@@ -18,7 +18,7 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
         List<Peer> found = [];
         if (NatsServers.Program is null)
         {
-            output.Noted("nats is left out: nats-server is not installed (Debian, Ubuntu: apt-get install nats-server).");
+            output.Noted("nats is left out: nats-server is not installed. Put a current release from nats.io on the PATH.");
         }
         else
         {

@@ -4,7 +4,7 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Bench.Planning;
 
-/// <summary>Measures <see cref="StageCosts"/> on this machine, in about two minutes.</summary>
+/// <summary>Measures <see cref="StageCosts"/> on this machine, in about three minutes.</summary>
 /// <remarks>Some stages can be timed alone. Short runs through real clusters say what a batch, a byte and a message cost each kind of process in all.</remarks>
 public static class Calibration
 {
@@ -39,7 +39,9 @@ public static class Calibration
         ProcessWork witness = WorkFit.Of(runs.Light, runs.Heavy, runs.Many, trial => trial.Witness);
 
         // The receivers of one process share their verifications, so the further ones showed none.
-        double verifying = (new CommitteeSize(few).Quorum + 1) * signatures.Verify;
+        // Each verifies the publisher's signature and those of a quorum.
+        int signers = new CommitteeSize(few).Quorum;
+        double verifying = signatures.Verify + (signers * signatures.Verify);
         ProcessWork receiver = Reading(Further(trial => trial.Clients), replay => replay.Receiver);
         ProcessWork serve = Reading(few * Further(trial => trial.Witness), replay => replay.Witnesses);
         receiver = receiver with { PerBatch = receiver.PerBatch + verifying };

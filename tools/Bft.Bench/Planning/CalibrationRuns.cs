@@ -26,6 +26,7 @@ internal sealed record CalibrationRuns
     private const int Piece = 256 * 1024;
     private const int SmallPiece = 512;
     private const int Parts = 3;
+    private const int Turns = 5;
     private const double FlushesPerPiece = 0.1; // pieces count when they are flushed
     private static readonly TimeSpan Fill = TimeSpan.FromSeconds(1.5); // the publisher's window, in a closed loop
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(0.5);
@@ -67,27 +68,16 @@ internal sealed record CalibrationRuns
 
     public static async Task<CalibrationRuns> MakeAsync(IBenchOutput output, CancellationToken cancellationToken)
     {
-        CalibrationRuns few = await FewAsync(output, cancellationToken);
-        return few with { Wide = await WideAsync(output, cancellationToken) };
-    }
-
-    private static async Task<CalibrationRuns> FewAsync(IBenchOutput output, CancellationToken cancellationToken)
-    {
         output.Doing("starting four witnesses");
         await using BenchCluster cluster = await BenchCluster.StartAsync(Few, hasSlowLinks: false, cancellationToken);
-        (Trial many, ProcessorUse use, Trial light, LatencyProbe alone) = await SmallAsync(cluster, output, cancellationToken);
+        await using LoadGroup small = await OpenAsync(cluster, SmallSize, 1, cancellationToken);
+        (Trial many, ProcessorUse use, LatencyProbe alone) = await SmallAsync(small, output, cancellationToken);
+        (Trial light, Trial fanned, Trial wide) = await SmallBatchesAsync(small, output, cancellationToken);
         output.Doing("16 KiB, as fast as they go", Fill + (Parts * Counted));
         Trial heavy;
         await using (LoadGroup group = await OpenAsync(cluster, LargeSize, 1, cancellationToken))
         {
             heavy = await FastAsync(group, cancellationToken);
-        }
-
-        output.Doing("100 B, five receivers", Parts * (Settle + Counted));
-        Trial fanned;
-        await using (LoadGroup group = await OpenAsync(cluster, SmallSize, Fan, cancellationToken))
-        {
-            fanned = await LightAsync(group, cancellationToken);
         }
 
         output.Doing("reading stored messages");
@@ -106,7 +96,7 @@ internal sealed record CalibrationRuns
             SmallReplay = smallReplay,
             Many = many,
             Light = light,
-            Wide = light,
+            Wide = wide,
             Busy = Math.Clamp(use.Used / use.Cores, 0.1, 1),
             Certified = alone.Certified.Quantile(0.5) / 1e9,
             Delivered = alone.Delivered.Quantile(0.5) / 1e9,
@@ -116,29 +106,39 @@ internal sealed record CalibrationRuns
     }
 
     /// <summary>The first runs of a cluster: small messages run all the code that large ones do.</summary>
-    private static async Task<(Trial Many, ProcessorUse Use, Trial Light, LatencyProbe Alone)> SmallAsync(BenchCluster cluster, IBenchOutput output, CancellationToken cancellationToken)
+    private static async Task<(Trial Many, ProcessorUse Use, LatencyProbe Alone)> SmallAsync(
+        LoadGroup group, IBenchOutput output, CancellationToken cancellationToken)
     {
-        await using LoadGroup group = await OpenAsync(cluster, SmallSize, 1, cancellationToken);
         output.Doing("warming up");
         await group.WarmUpAsync(cancellationToken);
         output.Doing("100 B, as fast as they go", Fill + (Parts * Counted));
-        (Trial many, ProcessorUse use) = await ProcessorUse.DuringAsync(cluster.CpuSeconds, () => FastAsync(group, cancellationToken));
-        output.Doing("100 B, small batches", Parts * (Settle + Counted));
-        Trial light = await LightAsync(group, cancellationToken);
+        (Trial many, ProcessorUse use) = await ProcessorUse.DuringAsync(group.Cluster.CpuSeconds, () => FastAsync(group, cancellationToken));
         output.Doing("100 B, one in flight", Settle + Counted);
         (LatencyProbe alone, _) = await LatencyWorkload.RunAloneAsync(group, new BenchOptions { Workloads = [], WarmUp = Settle, Time = Counted }, cancellationToken);
-        return (many, use, light, alone);
+        return (many, use, alone);
     }
 
-    private static async Task<Trial> WideAsync(IBenchOutput output, CancellationToken cancellationToken)
+    /// <summary>The differences between these three become costs. They run in turn, because a machine's speed drifts.</summary>
+    private static async Task<(Trial Light, Trial Fanned, Trial Wide)> SmallBatchesAsync(
+        LoadGroup light, IBenchOutput output, CancellationToken cancellationToken)
     {
         output.Doing("starting seven witnesses");
-        await using BenchCluster cluster = await BenchCluster.StartAsync(More, hasSlowLinks: false, cancellationToken);
-        await using LoadGroup group = await OpenAsync(cluster, SmallSize, 1, cancellationToken);
+        await using BenchCluster larger = await BenchCluster.StartAsync(More, hasSlowLinks: false, cancellationToken);
+        await using LoadGroup wide = await OpenAsync(larger, SmallSize, 1, cancellationToken);
+        await using LoadGroup fanned = await OpenAsync(light.Cluster, SmallSize, Fan, cancellationToken);
         output.Doing("warming up");
-        await group.WarmUpAsync(cancellationToken);
-        output.Doing("100 B, seven witnesses", Parts * (Settle + Counted));
-        return await LightAsync(group, cancellationToken);
+        await wide.WarmUpAsync(cancellationToken);
+
+        output.Doing("100 B, small batches", 3 * Turns * (Settle + Counted));
+        List<Trial> lightTurns = [], fannedTurns = [], wideTurns = [];
+        for (int turn = 0; turn < Turns; turn++)
+        {
+            lightTurns.Add(await LightAsync(light, cancellationToken));
+            fannedTurns.Add(await LightAsync(fanned, cancellationToken));
+            wideTurns.Add(await LightAsync(wide, cancellationToken));
+        }
+
+        return (Trial.MedianOf(lightTurns), Trial.MedianOf(fannedTurns), Trial.MedianOf(wideTurns));
     }
 
     private static Task<LoadGroup> OpenAsync(BenchCluster cluster, int size, int receivers, CancellationToken cancellationToken) =>
@@ -152,16 +152,8 @@ internal sealed record CalibrationRuns
         return Trial.MedianOf(parts.Select(Trial.Of));
     }
 
-    private static async Task<Trial> LightAsync(LoadGroup group, CancellationToken cancellationToken)
-    {
-        List<Trial> parts = [];
-        for (int part = 0; part < Parts; part++)
-        {
-            parts.Add(Trial.Of((await group.RunOpenLoopAsync(LightRate, Settle, Counted, cancellationToken)).Use));
-        }
-
-        return Trial.MedianOf(parts);
-    }
+    private static async Task<Trial> LightAsync(LoadGroup group, CancellationToken cancellationToken) =>
+        Trial.Of((await group.RunOpenLoopAsync(LightRate, Settle, Counted, cancellationToken)).Use);
 
     /// <summary>Processor seconds to take a piece from one process to another: with a receiver, less without one, less a hash pass.</summary>
     private static async Task<double> CrossAsync(BenchCluster cluster, int bytes, CancellationToken cancellationToken)
