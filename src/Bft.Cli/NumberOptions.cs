@@ -60,8 +60,13 @@ internal static class NumberOptions
     }
 
     private static double? Real(Option option, string text) =>
-        double.TryParse(text, CultureInfo.InvariantCulture, out double plain) ? plain
+        HasDecimalComma(text) ? null
+        : double.TryParse(text, CultureInfo.InvariantCulture, out double plain) ? plain
         : Quantity.Count(text) ?? (option.HelpName == "DAYS" ? Quantity.Duration(text)?.TotalDays : null);
+
+    /// <summary>The framework skips every comma, so it would read 1,5 as 15 and 0,125 as 125.</summary>
+    private static bool HasDecimalComma(string text) =>
+        text.Split(',') is [var first, .., var last] && (first == "0" || last.TakeWhile(char.IsAsciiDigit).Count() != 3);
 
     private static T? Refuse<T>(Option option, Token token, ArgumentResult result)
         where T : struct

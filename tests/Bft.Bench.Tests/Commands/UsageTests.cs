@@ -24,6 +24,7 @@ public sealed class UsageTests
     [InlineData("plan --link moon", "moon")]
     [InlineData("plan --delay soon", "'soon' is not a valid duration")]
     [InlineData("plan --rate 0", "above 0")]
+    [InlineData("plan --rate 1,5", "--rate takes a number, not '1,5'")]
     [InlineData("plan --rate fast", "--rate takes a number, not 'fast'")]
     [InlineData("plan --validate --publishers some", "--publishers takes a number, not 'some'")]
     [InlineData("bench --count few", "--count takes a number, not 'few'")]
