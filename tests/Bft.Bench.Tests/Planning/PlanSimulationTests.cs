@@ -99,6 +99,33 @@ public sealed class PlanSimulationTests
         Assert.InRange(growth / plan.Growth, 0.8, 1.25);
     }
 
+    [Theory]
+    [InlineData(100, 1, 10_000, 0.0001)] // The publishers' windows must not starve delivery.
+    [InlineData(10, 0, 100, 0.0001)] // A witness's link limits what it takes in.
+    [InlineData(1, 1, 1, 0.0001)] // A batch takes a minute.
+    [InlineData(1, 1, 10_000, 3)] // The receiver's window is the limit.
+    public void The_simulation_finds_the_capacity_of_the_formula(int publishers, int receivers, double megabits, double delay)
+    {
+        Deployment cluster = Given.Cluster(link: new Link("named", megabits * 1e6 / 8, delay), isShared: false);
+        Plan plan = Plan.Of(Given.Costs, cluster with { Publishers = publishers, Receivers = receivers });
+
+        Assert.InRange(PlanSimulation.AtCapacity(Given.Costs, plan, seed: 1).EndToEndPerSecond / plan.Capacity, 0.8, 1.25);
+    }
+
+    [Theory]
+    [InlineData(1, 0.001, 2)]
+    [InlineData(1, 150, 2)]
+    [InlineData(1, 1000, 1.98)]
+    [InlineData(100, 100, 2)]
+    [InlineData(10, 5000, 2)]
+    [InlineData(100, 5000, 2)]
+    public void The_simulation_finds_about_the_latency_of_the_formula(int publishers, double rate, double cores)
+    {
+        Plan plan = Plan.Of(Given.Costs, Given.Cluster(isShared: false, cores: cores) with { Publishers = publishers }, rate);
+
+        Assert.InRange(PlanSimulation.AtRate(Given.Costs, plan, seed: 1).DeliveredP50 / plan.DeliveredSeconds, 0.6, 1.6);
+    }
+
     [Fact]
     public void Sixty_four_witnesses_can_be_played()
     {

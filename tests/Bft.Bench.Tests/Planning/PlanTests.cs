@@ -130,6 +130,16 @@ public sealed class PlanTests
     }
 
     [Fact]
+    public void A_longer_delay_never_lowers_the_latency()
+    {
+        double[] latencies = [.. Enumerable.Range(1, 60)
+            .Select(milliseconds => Given.Cluster(link: new Link("named", 1e9, milliseconds / 1e3), isShared: false))
+            .Select(cluster => Plan.Of(Given.Costs, cluster, 1000).CertifiedSeconds)];
+
+        Assert.Equal(latencies.Order(), latencies);
+    }
+
+    [Fact]
     public void Disk_and_egress_are_rate_times_bytes()
     {
         Deployment cluster = Given.Cluster(size: 1024, isShared: false) with { Receivers = 8, RetainAge = TimeSpan.FromDays(7) };

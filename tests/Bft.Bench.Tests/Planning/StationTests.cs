@@ -54,7 +54,7 @@ public sealed class StationTests
         for (int i = 0; i < jobs.Length; i++)
         {
             int job = i;
-            station.Do(jobs[i], () => _done.Add((job, _line.Now)));
+            station.Do(job, () => jobs[job], () => _done.Add((job, _line.Now)));
         }
     }
 }

@@ -78,7 +78,8 @@ internal static class PlanCommand
     private static readonly Option<string?> Costs = new("--costs")
     {
         HelpName = "FILE",
-        Description = "Read the cost of each stage from FILE. If FILE does not exist, measure the costs and write them to it.",
+        Description = "Read the cost of each stage from FILE. If FILE does not exist, measure the costs and write them to it. "
+            + "In a file of your own, a party's cost that is left out counts as 0.",
     };
 
     private static readonly Option<bool> Validate = new("--validate")

@@ -14,7 +14,6 @@ internal sealed class PlanView(Session session)
 {
     private const double Mega = 1e6;
     private const double Giga = 1e9;
-    private const double SimulatedSeconds = 5;
     private static readonly int[] Committees = [4, 7, 10, 16, 31, 64];
     private static readonly double[] QueueTimes = [1, 10, 60, 600, 3600];
 
@@ -39,8 +38,8 @@ internal sealed class PlanView(Session session)
 
         ShowStages(plan);
         ShowPath(plan);
-        PlanSimulation simulation = PlanSimulation.Run(costs, plan.Deployment, plan.Rate, SimulatedSeconds, seed);
-        PlanSimulation fast = PlanSimulation.Run(costs, plan.Deployment, double.PositiveInfinity, SimulatedSeconds, seed);
+        PlanSimulation simulation = PlanSimulation.AtRate(costs, plan, seed);
+        PlanSimulation fast = PlanSimulation.AtCapacity(costs, plan, seed);
         ShowQueues(plan, simulation);
         ShowOthers(costs, plan);
         ShowPlan(plan, simulation, fast);

@@ -144,7 +144,7 @@ public sealed class Plan
         {
             BatchTimes times = new(costs, Deployment, messages);
             double spaced = Math.Min(Deployment.Publishers / Deployment.BatchSpacing, Circulate(times, Deployment.PipelineMax).PerSecond);
-            return messages * Math.Max(Circulate(times, Deployment.Pipeline).PerSecond, spaced);
+            return messages * Math.Max(Circulate(times, Deployment.Publishers).PerSecond, spaced);
         }
     }
 
@@ -152,23 +152,30 @@ public sealed class Plan
     {
         double alone = Times.Certified();
         double open = alone + Times.Stages().Where(stage => !stage.IsWindow).Sum(stage => Wait(stage));
-        double closed = Deployment.Pipeline / BatchesPerSecond;
+        double closed = BatchesInFlight() / BatchesPerSecond;
         return BatchMessages <= 1 ? Math.Min(open, closed)
-            : BatchMessages < Deployment.FullMessages ? BatchesInFlight() / BatchesPerSecond
-            : Math.Max(open, closed);
+            : BatchMessages < Deployment.FullMessages ? closed
+            : Math.Max(open, Deployment.Pipeline / BatchesPerSecond);
     }
 
     /// <summary>The mean number of unfilled batches that must be under way to carry the rate.</summary>
     private double BatchesInFlight()
     {
-        double fewer = Circulate(Times, Deployment.Pipeline).PerSecond;
+        // Messages wait for longer than the spacing only while the pipeline is full.
+        bool isUnfilled = BatchMessages > 1 && BatchMessages < Deployment.FullMessages;
+        if (isUnfilled && BatchesPerSecond * Deployment.BatchSpacing < 0.999 * Deployment.Publishers)
+        {
+            return Deployment.PipelineMax;
+        }
+
+        double fewer = Circulate(Times, Deployment.Publishers).PerSecond;
         if (fewer >= BatchesPerSecond)
         {
-            return Deployment.Pipeline;
+            return Deployment.Publishers;
         }
 
         int step = Deployment.Publishers;
-        for (int batches = Deployment.Pipeline; batches < Deployment.PipelineMax; batches += step)
+        for (int batches = step; batches < Deployment.PipelineMax; batches += step)
         {
             double more = Circulate(Times, batches + step).PerSecond;
             if (more >= BatchesPerSecond)
@@ -203,9 +210,17 @@ public sealed class Plan
         double perSecond = 0;
         for (int batches = 1; batches <= inFlight; batches++)
         {
-            double[] stays = [.. stages.Zip(queues, (stage, queue) => stage.SecondsPerBatch * (1 + queue))];
-            perSecond = batches / (elsewhere + stays.Sum());
-            queues = [.. stays.Select(stay => stay * perSecond)];
+            double round = elsewhere;
+            for (int i = 0; i < stages.Length; i++)
+            {
+                round += stages[i].SecondsPerBatch * (1 + queues[i]);
+            }
+
+            perSecond = batches / round;
+            for (int i = 0; i < stages.Length; i++)
+            {
+                queues[i] = stages[i].SecondsPerBatch * (1 + queues[i]) * perSecond;
+            }
         }
 
         return (perSecond, stages.Zip(queues).ToDictionary(pair => pair.First.Name, pair => pair.Second, StringComparer.Ordinal));

@@ -13,6 +13,11 @@ public sealed class PlanSimulation
     private const double SpreadMin = 0.5; // of a job's time; the mean is 1
     private const int PointsPerBatch = 10; // messages of a batch whose times are taken
     private const double Nanoseconds = 1e9;
+    private const double SecondsMin = 5;
+    private const double SecondsMax = 1e9; // A later time could no longer tell microseconds apart.
+    private const int TripsMin = 20;
+    private const int BatchesMin = 200;
+    private const int BacklogsMax = 200_000; // of all receivers together
 
     private readonly StageCosts _costs;
     private readonly Deployment _deployment;
@@ -33,6 +38,7 @@ public sealed class PlanSimulation
     private double _sentInAll;
     private double _waited; // messages and seconds, of those certified
     private double _batches;
+    private long _begun;
 
     private PlanSimulation(StageCosts costs, Deployment deployment, double rate, int seed)
     {
@@ -43,11 +49,15 @@ public sealed class PlanSimulation
         _full = new BatchTimes(costs, deployment, deployment.FullMessages);
         double cores = deployment.Cores * costs.ProcessorShare;
         Station? shared = deployment.IsShared ? new Station(_line, cores) : null;
+        Station? device = deployment.IsShared ? Serial() : null;
         _publishers = Parties(deployment.Publishers);
         _witnesses = Parties(deployment.Witnesses.Count);
         _receivers = Parties(deployment.Receivers);
 
-        Party[] Parties(int count) => [.. Enumerable.Range(0, count).Select(_ => new Party(shared ?? new Station(_line, cores), new Station(_line, 1, costs.Flush), new Station(_line, 1)))];
+        Party[] Parties(int count) => [.. Enumerable.Range(0, count).Select(_ => new Party(
+            shared ?? new Station(_line, cores), new Station(_line, 1, costs.Flush), device ?? Serial(), Serial(), Serial(), Serial()))];
+
+        Station Serial() => new(_line, 1);
     }
 
     /// <summary>Certified. Unit: messages per second.</summary>
@@ -90,6 +100,17 @@ public sealed class PlanSimulation
         return simulation;
     }
 
+    /// <summary>Simulates the plan's rate for long enough that many batches arrive.</summary>
+    internal static PlanSimulation AtRate(StageCosts costs, Plan plan, int seed) =>
+        Run(costs, plan.Deployment, plan.Rate, Duration(plan.Times, plan.BatchesPerSecond), seed);
+
+    /// <summary>Simulates publishers that send as fast as they can.</summary>
+    internal static PlanSimulation AtCapacity(StageCosts costs, Plan plan, int seed) => Run(
+        costs, plan.Deployment, double.PositiveInfinity, Duration(plan.Full, plan.Capacity / plan.Deployment.FullMessages), seed);
+
+    private static double Duration(BatchTimes times, double batchesPerSecond) =>
+        Math.Min(SecondsMax, Math.Ceiling(Math.Max(SecondsMin, Math.Max(TripsMin * times.Delivered(), BatchesMin / batchesPerSecond))));
+
     private void Run(double seconds)
     {
         const int samples = 10;
@@ -121,42 +142,45 @@ public sealed class PlanSimulation
     }
 
     /// <summary>A machine, or its part of the one that all share.</summary>
-    private sealed record Party(Station Processors, Station Disk, Station Link);
+    /// <param name="Processors">Parties on one machine share them.</param>
+    /// <param name="Disk">Its journal.</param>
+    /// <param name="Device">The bandwidth of the disk, which parties on one machine share.</param>
+    /// <param name="Link">What it sends.</param>
+    /// <param name="Ingress">What it receives.</param>
+    /// <param name="Window">A client's HTTP/2 windows, as a limit on its rate.</param>
+    private sealed record Party(Station Processors, Station Disk, Station Device, Station Link, Station Ingress, Station Window)
+    {
+        /// <summary>The batches that are on their way to a receiver.</summary>
+        public int Backlog { get; set; }
+    }
 
     /// <summary>Makes batches of what is due, and follows them.</summary>
     private sealed class Publisher(PlanSimulation simulation, Party party, int index)
     {
         private readonly double _rate = simulation._rate / simulation._publishers.Length;
-        private double _sealed;
+        private double _sealed = -(double)index / simulation._publishers.Length; // Publishers do not send in step.
         private double _sealedAt;
         private double _leftAt;
         private int _inFlight;
         private double _bytesInFlight;
-        private bool _isWaiting;
+        private double _wakeAt = double.PositiveInfinity;
         private bool _isSealing;
+
+        public long LastCertified { get; private set; }
 
         /// <summary>Seals what may leave now, and looks again when there is more.</summary>
         public void Look()
         {
             double due = double.IsFinite(_rate) ? (_rate * simulation._line.Now) - _sealed : double.PositiveInfinity;
             double full = simulation._deployment.FullMessages;
-            bool hasRoom = _bytesInFlight == 0 || _bytesInFlight + simulation._full.Bytes <= simulation._deployment.WindowBytes(simulation._full.Bytes);
+            bool hasRoom = _inFlight == 0 || _bytesInFlight + simulation._full.Bytes <= simulation._deployment.WindowBytes(simulation._full.Bytes);
             double wait = _inFlight == 0 ? 0 : _inFlight < PublisherOptions.Default.PipelineDepth ? _leftAt + Deployment.BatchSpacing - simulation._line.Now : double.PositiveInfinity;
             double wanted = wait <= 1e-9 ? 1 : full;
 
             // Rounding must not make a message late by a look.
             if (due < wanted - 1e-6)
             {
-                if (!_isWaiting)
-                {
-                    _isWaiting = true;
-                    simulation._line.After(Math.Min((wanted - due) / _rate, wait <= 1e-9 ? double.PositiveInfinity : wait), () =>
-                    {
-                        _isWaiting = false;
-                        Look();
-                    });
-                }
-
+                LookAfter(Math.Min((wanted - due) / _rate, wait <= 1e-9 ? double.PositiveInfinity : wait));
                 return;
             }
 
@@ -166,7 +190,7 @@ public sealed class PlanSimulation
             }
 
             double messages = Math.Min(full, Math.Max(1, Math.Floor(due + 1e-6)));
-            new Batch(simulation, party, index, messages, FirstDue(), LastDue(messages)).Begin(this);
+            new Batch(simulation, this, party, index, messages, FirstDue(), LastDue(messages)).Begin();
             _sealed += messages;
             simulation._sentInAll += messages;
             Look();
@@ -189,8 +213,30 @@ public sealed class PlanSimulation
         public void Certified(Batch batch)
         {
             _inFlight--;
+            LastCertified = Math.Max(LastCertified, batch.Number);
             _bytesInFlight -= batch.Bytes;
             Look();
+        }
+
+        private void LookAfter(double seconds)
+        {
+            // The clock must move, however late it is.
+            seconds = Math.Max(seconds, 1e-6);
+            double at = simulation._line.Now + seconds;
+            if (at >= _wakeAt)
+            {
+                return;
+            }
+
+            _wakeAt = at;
+            simulation._line.After(seconds, () =>
+            {
+                if (simulation._line.Now >= _wakeAt)
+                {
+                    _wakeAt = double.PositiveInfinity;
+                    Look();
+                }
+            });
         }
 
         private double FirstDue() => double.IsFinite(_rate) ? (_sealed + 1) / _rate : _sealedAt;
@@ -199,121 +245,153 @@ public sealed class PlanSimulation
     }
 
     /// <summary>One on its way.</summary>
-    private sealed class Batch(PlanSimulation simulation, Party publisher, int index, double messages, double firstDue, double lastDue)
+    private sealed class Batch(
+        PlanSimulation simulation, Publisher owner, Party publisher, int index, double messages, double firstDue, double lastDue)
     {
         private readonly BatchTimes _times = new(simulation._costs, simulation._deployment, messages);
-        private readonly double _delay = simulation._deployment.Link.DelaySeconds;
-        private readonly int _quorum = simulation._deployment.Witnesses.Quorum;
+        private readonly Deployment _deployment = simulation._deployment;
+        private readonly StageCosts _costs = simulation._costs;
+        private readonly EventLine _line = simulation._line;
         private readonly int _count = simulation._witnesses.Length;
-        private readonly int[] _acks = new int[simulation._witnesses.Length];
-        private readonly int[] _tips = new int[simulation._receivers.Length];
-        private readonly bool[] _arrived = new bool[simulation._receivers.Length];
-        private int _acksAtPublisher;
+        private List<Action>? _waitingForTips = [];
+        private int _acks;
+        private int _tips;
+
+        public long Number { get; } = ++simulation._begun;
 
         public double Bytes => _times.Bytes;
 
-        public void Begin(Publisher owner)
+        public void Begin()
         {
             owner.Began(this);
-            publisher.Processors.Do(simulation.Noisy(_times.PublisherSeal), () =>
+            Work(publisher, _times.PublisherSeal, () =>
             {
                 owner.Sealed();
-                publisher.Disk.Do(simulation.Noisy(_times.Write), () => publisher.Processors.Do(simulation.Noisy(_times.PublisherSend), () =>
-                {
-                    for (int i = 0; i < _count; i++)
-                    {
-                        int witness = (i + index) % _count;
-                        publisher.Link.Do(_times.Copy, () => simulation._line.After(_delay, () => Arrive(witness, owner)));
-                    }
-                }));
+                Write(publisher, () => Work(publisher, _times.PublisherSend, Send));
             });
         }
 
-        private void Arrive(int witness, Publisher owner)
+        /// <summary>Returns an action that calls <paramref name="done"/> when it has been called so often.</summary>
+        private static Action AfterAll(int count, Action done) => () =>
         {
-            Party party = simulation._witnesses[witness];
-            party.Processors.Do(simulation.Noisy(_times.WitnessBefore), () => party.Disk.Do(simulation.Noisy(_times.Write), () =>
+            if (--count == 0)
             {
-                simulation._line.After(_delay + _times.Talk, () => AckToPublisher(owner));
-                for (int i = 0; i < _count; i++)
-                {
-                    int peer = i;
-                    simulation._line.After(peer == witness ? 0 : _delay + _times.Talk, () => AckToPeer(peer));
-                }
-            }));
+                done();
+            }
+        };
+
+        private void Send()
+        {
+            for (int i = 0; i < _count; i++)
+            {
+                Party witness = simulation._witnesses[(i + index) % _count];
+                Copy(publisher, witness, publisher.Window, _deployment.HeldPerByte.ToWitness / _count, () =>
+                    Work(witness, _times.WitnessBefore, () => Write(witness, () => Tell(Ack))));
+            }
         }
 
-        private void AckToPublisher(Publisher owner)
+        /// <summary>All links are alike, so an ack reaches all parties at once.</summary>
+        private void Ack()
         {
-            if (++_acksAtPublisher != _quorum)
+            if (++_acks != _deployment.Witnesses.Quorum)
             {
                 return;
             }
 
-            publisher.Processors.Do(simulation.Noisy(_times.PublisherAfter), () => simulation._line.After(simulation._costs.CertifiedRest, () =>
+            Work(publisher, _times.PublisherAfter, () => _line.After(_costs.CertifiedRest, Certified));
+            for (int i = 0; i < _count; i++)
             {
-                owner.Certified(this);
-                simulation._certifiedInAll += messages;
-                if (simulation._line.Now >= simulation._warm)
-                {
-                    simulation._batches++;
-                    simulation._certifiedMessages += messages;
-                    simulation._waited += messages * (simulation._line.Now - ((firstDue + lastDue) / 2));
-                    Record(simulation._certified);
-                }
-            }));
-        }
-
-        private void AckToPeer(int witness)
-        {
-            if (++_acks[witness] != _quorum)
-            {
-                return;
+                (int witness, Party party) = (i, simulation._witnesses[i]);
+                Follow(party, _times.WitnessAfter, _times.WitnessAfter, () => party.Disk.Do(Number, () => 0, () => Serve(witness)));
             }
-
-            Party party = simulation._witnesses[witness];
-            party.Processors.Do(simulation.Noisy(_times.WitnessAfter), () => party.Disk.Do(0, () =>
-            {
-                for (int i = 0; i < _tips.Length; i++)
-                {
-                    int receiver = i;
-                    simulation._line.After(_delay + _times.Talk, () => Tip(receiver));
-                    if (receiver % _count == witness)
-                    {
-                        party.Processors.Do(simulation.Noisy(_times.Serve), () => party.Link.Do(_times.Copy, () => simulation._line.After(_delay, () =>
-                        {
-                            _arrived[receiver] = true;
-                            Deliver(receiver);
-                        })));
-                    }
-                }
-            }));
         }
 
-        private void Tip(int receiver)
+        private void Certified()
         {
-            _tips[receiver]++;
-            Deliver(receiver);
+            owner.Certified(this);
+            simulation._certifiedInAll += messages;
+            if (_line.Now >= simulation._warm)
+            {
+                simulation._batches++;
+                simulation._certifiedMessages += messages;
+                simulation._waited += messages * (_line.Now - ((firstDue + lastDue) / 2));
+                Record(simulation._certified);
+            }
+        }
+
+        private void Serve(int witness)
+        {
+            Tell(Tip);
+            Party party = simulation._witnesses[witness];
+            for (int i = witness; i < simulation._receivers.Length; i += _count)
+            {
+                Party receiver = simulation._receivers[i];
+                if (receiver.Backlog * simulation._receivers.Length >= BacklogsMax)
+                {
+                    // The receiver is busy without this batch too, and a longer queue would only take memory.
+                    continue;
+                }
+
+                receiver.Backlog++;
+                Follow(party, _times.Serve, _costs.Serve.PerBatch, () =>
+                    Copy(party, receiver, receiver.Window, _deployment.HeldPerByte.ToReceiver, () => Deliver(receiver)));
+            }
+        }
+
+        private void Tip()
+        {
+            if (++_tips == _deployment.Witnesses.OneCorrect && _waitingForTips is { } waiting)
+            {
+                _waitingForTips = null;
+                waiting.ForEach(deliver => deliver());
+            }
         }
 
         /// <summary>R5.</summary>
-        private void Deliver(int receiver)
+        private void Deliver(Party receiver)
         {
-            if (!_arrived[receiver] || _tips[receiver] < simulation._deployment.Witnesses.OneCorrect)
+            if (_waitingForTips is not null)
             {
+                _waitingForTips.Add(() => Deliver(receiver));
                 return;
             }
 
-            _arrived[receiver] = false; // once
-            simulation._receivers[receiver].Processors.Do(simulation.Noisy(_times.Receive), () => simulation._line.After(simulation._costs.DeliveredRest, () =>
+            Follow(receiver, _times.Receive, _costs.Receiver.Of(0, 0, _count), () => _line.After(_costs.DeliveredRest, () =>
             {
-                if (receiver == 0 && simulation._line.Now >= simulation._warm)
+                receiver.Backlog--;
+
+                // As in the formula, the last receiver of the busiest witness counts.
+                if (ReferenceEquals(receiver, simulation._receivers[(_deployment.CopiesMax - 1) * _count]) && _line.Now >= simulation._warm)
                 {
                     simulation._deliveredMessages += messages;
                     Record(simulation._delivered);
                 }
             }));
         }
+
+        private void Work(Party party, double seconds, Action done) => party.Processors.Do(Number, () => simulation.Noisy(seconds), done);
+
+        /// <summary>A party that lags saves the cost of a certificate, because a later one covers this batch too.</summary>
+        private void Follow(Party party, double seconds, double forCertificate, Action done) => party.Processors.Do(
+            Number, () => simulation.Noisy(owner.LastCertified > Number ? seconds - forCertificate : seconds), done);
+
+        private void Write(Party party, Action done)
+        {
+            (double seconds, Action part) = (simulation.Noisy(_times.Write), AfterAll(2, done));
+            party.Disk.Do(Number, () => seconds, part);
+            party.Device.Do(Number, () => seconds, part);
+        }
+
+        private void Copy(Party from, Party to, Station window, double heldPerByte, Action done)
+        {
+            Action arrived = AfterAll(2, done);
+            Action sent = AfterAll(2, () => _line.After(_deployment.Link.DelaySeconds, arrived));
+            from.Link.Do(Number, () => _times.Copy, sent);
+            to.Ingress.Do(Number, () => _times.Copy, sent);
+            window.Do(Number, () => Bytes * heldPerByte, arrived);
+        }
+
+        private void Tell(Action heard) => _line.After(_deployment.Link.DelaySeconds + _times.Talk, heard);
 
         private void Record(Histogram histogram)
         {

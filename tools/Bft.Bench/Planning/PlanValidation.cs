@@ -28,7 +28,6 @@ public readonly record struct Validated(string Name, double Predicted, double Si
 /// <remarks>Both know how many cores the run's processes had or could have had while it was measured: on a machine that does nothing else those are all.</remarks>
 public sealed class PlanValidation(StageCosts costs, Deployment deployment, TimeSpan warmUp, TimeSpan time, IBenchOutput output)
 {
-    private const double SimulatedSeconds = 5;
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(1);
     private static readonly double[] Loads = [0.1, 0.5, 0.8];
 
@@ -47,7 +46,7 @@ public sealed class PlanValidation(StageCosts costs, Deployment deployment, Time
             output.Doing($"validating: {name}, as fast as they go", warmUp + time);
             (Sustained run, ProcessorUse use) = await ProcessorUse.DuringAsync(cluster.CpuSeconds, () => group.RunFastAsync(warmUp, time, cancellationToken));
             Deployment here = Here(size, use);
-            PlanSimulation fast = PlanSimulation.Run(costs, here, double.PositiveInfinity, SimulatedSeconds, seed: 1);
+            PlanSimulation fast = PlanSimulation.AtCapacity(costs, Plan.Of(costs, here), seed: 1);
             all.Add(new Validated(Text($"{name}: certified/s, on {use.Cores:N2} cores"), Plan.Of(costs, here).Capacity, fast.PerSecond, run.CertifiedPerSecond));
             all.Add(new Validated($"{name}: CPU s per million", CpuPerMillion(here), CpuPerMillion(here), run.CpuSecondsPerMillion ?? double.NaN));
             if (size == sizes[0] && deployment.Publishers == 1)
@@ -69,7 +68,7 @@ public sealed class PlanValidation(StageCosts costs, Deployment deployment, Time
             ((LatencyProbe latency, Sustained run), ProcessorUse use) = await ProcessorUse.DuringAsync(group.Cluster.CpuSeconds, () => group.RunOpenLoopAsync(load * saturation, Settle, time, cancellationToken));
             Deployment here = Here(size, use);
             Plan plan = Plan.Of(costs, here, load * saturation);
-            PlanSimulation played = PlanSimulation.Run(costs, here, load * saturation, SimulatedSeconds, seed: 1);
+            PlanSimulation played = PlanSimulation.AtRate(costs, plan, seed: 1);
             all.Add(new Validated(Text($"{name}: certified, ms, on {use.Cores:N2} cores"), plan.CertifiedSeconds * 1e3, played.CertifiedP50 * 1e3, latency.Certified.Quantile(0.5) / 1e6));
             all.Add(new Validated($"{name}: delivered, ms", plan.DeliveredSeconds * 1e3, played.DeliveredP50 * 1e3, latency.Delivered.Quantile(0.5) / 1e6));
             all.Add(new Validated($"{name}: messages per batch", plan.BatchMessages, played.BatchMessages, run.CertifiedPerSecond * run.Seconds / run.After.BatchSizes.Count));

@@ -1,14 +1,19 @@
 namespace Bft.Bench.Planning;
 
-/// <summary>Something that does one job after the other, in the order in which they came: processors, a link, a disk.</summary>
+/// <summary>Something that does one job after the other: processors, a link, a disk.</summary>
+/// <remarks>The oldest batch goes first, because a real party finishes what it has admitted before it reads on.</remarks>
 /// <param name="line">The time.</param>
-/// <param name="servers">Jobs at a time; the part behind the point makes all of them a little slower or faster.</param>
+/// <param name="servers">Jobs at a time; a fraction is rounded up, and makes all of them slower.</param>
 /// <param name="commits">All that waits goes together, and costs this once (a disk's flush); null when each job goes alone.</param>
 internal sealed class Station(EventLine line, double servers, double? commits = null)
 {
-    private readonly Queue<(double Seconds, Action Done)> _waiting = new();
-    private readonly int _places = Math.Max(1, (int)servers);
-    private readonly double _speed = servers / Math.Max(1, (int)servers);
+    /// <summary>A real commit has a limited size too.</summary>
+    private const int FlushesPerCommitMax = 10;
+
+    private readonly PriorityQueue<(Func<double> Seconds, Action Done), (long Batch, long Arrival)> _waiting = new();
+    private readonly int _places = (int)Math.Ceiling(servers);
+    private readonly double _speed = servers / Math.Ceiling(servers);
+    private long _arrivals;
     private int _busy;
     private double _since;
     private double _area; // batches and seconds
@@ -19,10 +24,11 @@ internal sealed class Station(EventLine line, double servers, double? commits = 
     /// <summary>The same on average since the start.</summary>
     public double Mean => line.Now > 0 ? (_area + (Count * (line.Now - _since))) / line.Now : 0;
 
-    public void Do(double seconds, Action done)
+    /// <summary>Queues a job, whose duration is asked for when it begins.</summary>
+    public void Do(long batch, Func<double> seconds, Action done)
     {
         Counted(1);
-        _waiting.Enqueue((seconds, done));
+        _waiting.Enqueue((seconds, done), (batch, _arrivals++));
         Begin();
     }
 
@@ -34,11 +40,11 @@ internal sealed class Station(EventLine line, double servers, double? commits = 
             double time = commits ?? 0;
             do
             {
-                (double seconds, Action one) = _waiting.Dequeue();
-                time += seconds / _speed;
+                (Func<double> seconds, Action one) = _waiting.Dequeue();
+                time += seconds() / _speed;
                 done.Add(one);
             }
-            while (commits is not null && _waiting.Count > 0);
+            while (time < commits * FlushesPerCommitMax && _waiting.Count > 0);
 
             _busy++;
             line.After(time, () =>
