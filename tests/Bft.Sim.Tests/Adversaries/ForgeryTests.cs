@@ -15,10 +15,14 @@ public sealed class ForgeryTests
     private static readonly string[] Votes = ["ChallengeFrame.Chain", "CommitteeFrame.Extension", "CommitteeFrame.Message", "HelloFrame.NextChange"];
 
     /// <summary><see cref="ReleaseLiar"/> forges what witnesses say of releases. A witness relies on no signature in a claim.</summary>
-    private static readonly string[] Releases = ["ClaimFrame.Release", "GrantFrame.Certificate", "GrantFrame.Offer.Releases"];
+    private static readonly string[] Releases =
+        ["ClaimFrame.Release", "GrantFrame.Certificate", "GrantFrame.Offer.Releases", "StandingFrame.Offer.Releases"];
 
     /// <summary>Nothing in these is signed. <see cref="DirectoryLiar"/> falsifies them.</summary>
     private static readonly string[] Unsigned = ["DirectoryFrame.Message"];
+
+    /// <summary>The wire format has no place for these.</summary>
+    private static readonly string[] Unsent = ["BatchFrame.HandOver.Statements"];
 
     private static IEnumerable<(SignedField Field, Flaw Flaw)> AllForgeries =>
         SignedFields.All.SelectMany(one => SignedFields.FlawsOf(one.Credential).Select(flaw => (one, flaw)));
@@ -32,7 +36,7 @@ public sealed class ForgeryTests
             .SelectMany(frame => SignedParts(frame, frame.Name, depth: 0));
 
         Assert.Equal(
-            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Unsigned], StringComparer.Ordinal)
+            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Unsigned, .. Unsent], StringComparer.Ordinal)
                 .Order(StringComparer.Ordinal),
             SignedFields.All.Select(one => one.Name).Order(StringComparer.Ordinal),
             StringComparer.Ordinal);
@@ -83,6 +87,7 @@ public sealed class ForgeryTests
             Broadcasts = 20,
             BroadcastEveryMicroseconds = 200_000,
             ForgeryPpm = 600_000,
+            CarriesCertificates = true,
         };
         HashSet<string> unsent = [.. AllForgeries.Select(one => SignedFields.Describe(one.Field, one.Flaw))];
 
@@ -108,7 +113,7 @@ public sealed class ForgeryTests
         return type.IsArray ? SignedParts(type.GetElementType()!, path, depth)
             : type.IsGenericType ? type.GetGenericArguments().SelectMany(item => SignedParts(item, path, depth))
             : depth > 3 || type.Namespace?.StartsWith("Bft.", StringComparison.Ordinal) != true ? []
-            : type.GetProperties(BindingFlags.Public | BindingFlags.Instance)
+            : type.GetProperties(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance)
                 .SelectMany(property => SignedParts(property.PropertyType, $"{path}.{property.Name}", depth + 1));
     }
 
@@ -124,7 +129,7 @@ public sealed class ForgeryTests
         ISigner client = history.KeysOf(History.Publisher).Held[0];
         return
         [
-            new BatchFrame(new SignedBatch(original.Bytes, original.Signature, batch.Body)),
+            new BatchFrame(new SignedBatch(original.Bytes, original.Signature, batch.Body)) { HandOver = new(certificate, []) },
             new HelloFrame(client.PublicKey, Hellos.StatementFor(history.Cluster, client.PublicKey, 0).Sign(client)),
             new BodyFrame(batch.Reference.Slot, batch.Body),
             new AcksFrame(ack.Encode()),
@@ -148,9 +153,10 @@ public sealed class ForgeryTests
         return frame switch
         {
             HelloFrame hello => verify.Hello(0, hello),
-            BatchFrame { Batch: var batch } =>
+            BatchFrame { Batch: var batch, HandOver: var handOver } =>
                 verify.Original(new(batch.Statement, batch.Signature))
-                    ?? verify.Body(batch.Statement.Span, batch.Body.Span),
+                    ?? verify.Body(batch.Statement.Span, batch.Body.Span)
+                    ?? (handOver is null ? null : verify.Certificate(handOver.Certificate.Span)),
             BodyFrame body => verify.Body(((BatchFrame)genuine[0]).Batch.Statement.Span, body.Body.Span),
             AcksFrame acks => verify.Acks(acks.Bundle.Span),
             RecallFrame recall => verify.Acks(recall.Bundle.Span),

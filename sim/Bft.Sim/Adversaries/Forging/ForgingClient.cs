@@ -66,6 +66,11 @@ internal sealed class ForgingClient : HostileClient
                 Send(witness, certified);
                 Forge(witness, new BatchFrame(batch), ref lot);
             }
+            else if (Cluster.Plan.CarriesCertificates && lot.Below(2) == 0)
+            {
+                BatchFrame own = Extend(NewStream(Cluster.Topics[0], ref lot));
+                Forge(witness, own with { HandOver = certified with { Statements = [] } }, ref lot);
+            }
             else
             {
                 Forge(witness, certified, ref lot);

@@ -11,6 +11,9 @@ namespace Bft.Sim;
 internal sealed record SignedField(Type Frame, string Property, Credential Credential, Func<IFrame, Forgery, IFrame?> Forge)
 {
     public string Name => $"{Frame.Name}.{Property}";
+
+    /// <summary>Whether a frame of that type has the field at all.</summary>
+    public Predicate<IFrame> IsIn { get; init; } = _ => true;
 }
 
 /// <summary>Every signed field of every frame. A test compares this table with the frames' types.</summary>
@@ -31,6 +34,9 @@ internal static class SignedFields
                 : null),
         Bytes<BatchFrame>("Batch.Body", Credential.Body, frame => frame.Batch.Body,
             (frame, body) => new BatchFrame(frame.Batch with { Body = body, BodyOwner = null })),
+        Bytes<BatchFrame>("HandOver.Certificate", Credential.Certificate, frame => frame.HandOver?.Certificate ?? default,
+            (frame, certificate) => frame with { HandOver = new CertifiedFrame(certificate, []) })
+            with { IsIn = frame => frame is BatchFrame { HandOver: not null } },
         Bytes<BodyFrame>(nameof(BodyFrame.Body), Credential.Body, frame => frame.Body,
             (frame, body) => new BodyFrame(frame.Slot, body)),
         Bytes<AcksFrame>(nameof(AcksFrame.Bundle), Credential.Acks, frame => frame.Bundle,
@@ -80,7 +86,7 @@ internal static class SignedFields
     /// <param name="addressee">The witness that a hello is meant for.</param>
     public static (IFrame Frame, string What)? Forge(IFrame frame, ForgersKeys keys, ref Lot lot, int addressee = 0)
     {
-        SignedField[] fields = [.. All.Where(field => field.Frame == frame.GetType())];
+        SignedField[] fields = [.. All.Where(field => field.Frame == frame.GetType() && field.IsIn(frame))];
         if (fields.Length == 0)
         {
             return null;
