@@ -44,7 +44,10 @@ public sealed class PublishedTests
 
         Assert.NotNull(published.Machine);
         Assert.All(published.Cases.Where(one => one.Workload != "hash"), one => Assert.NotEmpty(Comparison.Of(one, published.Like(one)!)));
-        Assert.Equal(["hash", "latency", "throughput"], published.Cases.Select(one => one.Workload).Distinct().Order());
+        Assert.Equal(
+            ["hash", "latency", "peers, 1 KiB", "peers, 100 B", "throughput"],
+            published.Cases.Select(one => one.Workload).Distinct().Order(StringComparer.Ordinal),
+            StringComparer.Ordinal);
     }
 
     [Theory]
