@@ -46,8 +46,9 @@ public sealed class PlanValidation(StageCosts costs, Deployment deployment, Time
             output.Doing($"validating: {name}, as fast as they go", warmUp + time);
             (Sustained run, ProcessorUse use) = await ProcessorUse.DuringAsync(cluster.CpuSeconds, () => group.RunFastAsync(warmUp, time, cancellationToken));
             Deployment here = Here(size, use);
-            PlanSimulation fast = PlanSimulation.AtCapacity(costs, Plan.Of(costs, here), seed: 1);
-            all.Add(new Validated(Text($"{name}: certified/s, on {use.Cores:N2} cores"), Plan.Of(costs, here).Capacity, fast.PerSecond, run.CertifiedPerSecond));
+            Plan plan = Plan.Of(costs, here);
+            PlanSimulation fast = PlanSimulation.AtCapacity(costs, plan, seed: 1);
+            all.Add(new Validated(Text($"{name}: certified/s, on {use.Cores:N2} cores"), plan.Capacity, fast.PerSecond, run.CertifiedPerSecond));
             all.Add(new Validated($"{name}: CPU s per million", CpuPerMillion(here), CpuPerMillion(here), run.CpuSecondsPerMillion ?? double.NaN));
             if (size == sizes[0] && deployment.Publishers == 1)
             {

@@ -4,10 +4,10 @@ namespace Bft.Bench.Planning;
 /// <remarks>The oldest batch goes first, because a real party finishes what it has admitted before it reads on.</remarks>
 /// <param name="line">The time.</param>
 /// <param name="servers">Jobs at a time; a fraction is rounded up, and makes all of them slower.</param>
-/// <param name="commits">All that waits goes together, and costs this once (a disk's flush); null when each job goes alone.</param>
+/// <param name="commits">Waiting jobs go together, and cost this once (a disk's flush); null when each job goes alone.</param>
 internal sealed class Station(EventLine line, double servers, double? commits = null)
 {
-    /// <summary>A real commit has a limited size too.</summary>
+    /// <summary>A commit takes no further job once it lasts as long as this many flushes.</summary>
     private const int FlushesPerCommitMax = 10;
 
     private readonly PriorityQueue<(Func<double> Seconds, Action Done), (long Batch, long Arrival)> _waiting = new();
