@@ -131,6 +131,10 @@ public sealed partial class ClusterFile
             null => topic == BuiltInTopics.Keys.Name ? BuiltInTopics.Keys : wider,
             (var prefix and (BuiltInTopics.Inbox or BuiltInTopics.Reply), var name) when ClientWithName(name) is not null =>
                 BuiltInTopics.Mailbox(prefix, name),
+            (var prefix and (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus), var name) when ClientWithName(name) is { } client =>
+                BuiltInTopics.OfGateway(prefix, name, client.Organisation is null || owner is null
+                    ? wider?.Readers ?? []
+                    : [$"*@{owner.Name}", .. NamesOf(owner.Admins)]),
             (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when Directory.GroupOf(name) is { } group =>
                 BuiltInTopics.Group(prefix, group, owner!, NamesOf(owner!.Admins)),
 

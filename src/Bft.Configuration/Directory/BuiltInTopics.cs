@@ -7,8 +7,10 @@ internal static class BuiltInTopics
     public const string Reply = "reply/";
     public const string Progress = "group/";
     public const string Dead = "dead/";
+    public const string Gateway = "gateway/";
+    public const string GatewayStatus = "gateway-status/";
 
-    private static readonly string[] Prefixes = [Inbox, Reply, Progress, Dead];
+    private static readonly string[] Prefixes = [Inbox, Reply, Progress, Dead, Gateway, GatewayStatus];
     private static readonly string[] Everybody = [EntryReader.AllClients];
 
     /// <summary>It has no age limit, because nobody publishes an unchanged encryption key again.</summary>
@@ -34,11 +36,19 @@ internal static class BuiltInTopics
     /// <summary>Tells whether clients of every organisation can fill a topic without its owner's consent.</summary>
     public static bool IsMail(string topic) => Split(topic) is (Inbox or Reply, _);
 
-    public static string[] OfClient(string name) => [Inbox + name, Reply + name];
+    public static string[] OfClient(string name) => [Inbox + name, Reply + name, Gateway + name, GatewayStatus + name];
 
     public static string[] OfGroup(string name) => [Progress + name, Dead + name];
 
     public static DirectoryTopic Mailbox(string prefix, string owner) => Make(prefix, owner, Everybody, [owner]);
+
+    /// <summary>A gateway's state is limited by size, so that a gateway that is stopped keeps it.</summary>
+    public static DirectoryTopic OfGateway(string prefix, string owner, IEnumerable<string> statusReaders) =>
+        new(prefix + owner, [owner], prefix == Gateway ? [owner] : [.. statusReaders.Prepend(owner).Distinct(StringComparer.Ordinal)])
+        {
+            RetainBytes = prefix == Gateway ? 256_000_000 : 4_000_000,
+            RetainHistoryAge = TimeSpan.FromHours(1),
+        };
 
     public static DirectoryTopic Group(string prefix, DirectoryGroup group, Organisation owner, IEnumerable<string> admins)
     {

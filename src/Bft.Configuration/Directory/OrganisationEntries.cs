@@ -87,8 +87,8 @@ internal sealed class OrganisationEntries
 
     /// <summary>Returns the client, group or topic entry that a topic belongs to, even if that is a removal.</summary>
     public DirectoryEntry? ClosestTo(string topic) =>
-        (BuiltInTopics.Split(topic) is var (_, name)
-            ? Find(BuiltInTopics.IsMail(topic) ? EntryKind.Client : EntryKind.Group, name)
+        (BuiltInTopics.Split(topic) is var (prefix, name)
+            ? Find(prefix is BuiltInTopics.Progress or BuiltInTopics.Dead ? EntryKind.Group : EntryKind.Client, name)
             : null)
         ?? Find(EntryKind.Topic, topic)
         ?? Enumerable.Range(0, topic.Length + 1).Select(cut => Find(EntryKind.Topic, topic[..^cut] + '*'))
