@@ -44,6 +44,10 @@ internal sealed record Limits
         new("queues", (limits, value) => limits with { Queues = (int)value }),
         new("packet-bytes", (limits, value) => limits with { PacketBytes = (int)value }, KiB, 64 * MiB),
         new("queued-bytes", (limits, value) => limits with { QueuedBytes = value }, KiB, 1L << 40),
+        new("unacked", (limits, value) => limits with { Unacked = (int)value }),
+        new("cached-bytes", (limits, value) => limits with { CachedBytes = value }, KiB, 1L << 40),
+        new("index-bytes", (limits, value) => limits with { IndexBytes = value }, 64 * KiB, 1L << 40),
+        new("declared-bytes", (limits, value) => limits with { DeclaredBytes = value }, KiB, 1L << 40),
         new("retained-bytes", (limits, value) => limits with { RetainedBytes = value }, KiB, 1L << 40),
     ];
 
@@ -71,6 +75,18 @@ internal sealed record Limits
     public long QueuedBytes { get; init; } = 128 * MiB;
 
     public long RetainedBytes { get; init; } = 256 * MiB;
+
+    /// <summary>The AMQP messages that all consumers have and have not acknowledged.</summary>
+    public int Unacked { get; init; } = 500_000;
+
+    /// <summary>The new messages that AMQP queues keep in memory. As much again may be fetched ahead of consumers.</summary>
+    public long CachedBytes { get; init; } = 32 * MiB;
+
+    /// <summary>The positions of the messages in all AMQP queues.</summary>
+    public long IndexBytes { get; init; } = 256 * MiB;
+
+    /// <summary>All AMQP exchanges, queues and bindings.</summary>
+    public long DeclaredBytes { get; init; } = 128 * MiB;
 
     /// <summary>Applies a setting such as connections=1000.</summary>
     /// <exception cref="FormatException">The name is unknown, or the value is invalid.</exception>

@@ -1,0 +1,209 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>A channel's consumers and unsettled deliveries. Methods that refuse something throw <see cref="AmqpException"/>.</summary>
+internal sealed class ChannelState
+{
+    private readonly VirtualHost _host;
+    private readonly Dictionary<string, QueueConsumer> _consumers = new(StringComparer.Ordinal); // bound: session-subscriptions
+    private readonly List<QueueConsumer> _paused = []; // those that wait for the channel or its outbox; bound: the consumers
+    private ulong _lastTag;
+    private int _unacked;
+    private int _unackedOfConsumers;
+    private int _consumerPrefetch;
+    private int _channelPrefetch;
+
+    public ChannelState(ConnectionState connection, ushort number)
+    {
+        (_host, Connection, Number) = (connection.Host, connection, number);
+        if (_host.Budget.ChannelsAndConsumers >= _host.Budget.Limits.Subscriptions)
+        {
+            throw new AmqpException(ReplyCode.NotAllowed, "the gateway has too many channels. Raise --limit subscriptions");
+        }
+
+        _host.Budget.ChannelsAndConsumers++;
+    }
+
+    public ConnectionState Connection { get; }
+
+    public ushort Number { get; }
+
+    public UnackedDeliveries Unacked { get; } = new();
+
+    /// <summary>The consumer of direct reply-to.</summary>
+    public QueueConsumer? ReplyConsumer { get; private set; }
+
+    /// <summary>Whether one more message may stay unacknowledged.</summary>
+    public bool MayHoldMore => _unacked < QueueBudget.GuaranteedUnacked || _host.Budget.Unacked < _host.Budget.Limits.Unacked;
+
+    public void SetPrefetch(int count, bool isForChannel)
+    {
+        (_consumerPrefetch, _channelPrefetch) = isForChannel ? (_consumerPrefetch, count) : (count, 0);
+        foreach (QueueConsumer consumer in _consumers.Values.Where(_ => !isForChannel && Connection.UpdatesPrefetch))
+        {
+            consumer.Prefetch = count;
+            Resume(consumer);
+        }
+
+        ResumeConsumers();
+    }
+
+    /// <exception cref="AmqpException">A consumer has this tag, or there are too many.</exception>
+    public void RequireFreeTag(string tag)
+    {
+        if (_consumers.ContainsKey(tag))
+        {
+            throw new AmqpException(ReplyCode.NotAllowed, $"attempt to reuse consumer tag '{tag}'");
+        }
+
+        if (Connection.ConsumerCount >= _host.Budget.Limits.SessionSubscriptions
+            || _host.Budget.ChannelsAndConsumers >= _host.Budget.Limits.Subscriptions)
+        {
+            throw AmqpException.Precondition("there are too many consumers. Raise --limit subscriptions or session-subscriptions");
+        }
+    }
+
+    public void Consume(QueueConsumer consumer)
+    {
+        if (!consumer.Queue.Consumers.Admits(consumer.IsExclusive))
+        {
+            throw new AmqpException(ReplyCode.AccessRefused, $"{_host.Topology.Describe("queue", consumer.Queue.Name)} in exclusive use");
+        }
+
+        consumer.Prefetch = _consumerPrefetch;
+        _consumers.Add(consumer.Tag, consumer);
+        CountConsumer(1);
+        consumer.Queue.Consumers.Add(consumer);
+        _host.Schedule(consumer.Queue);
+    }
+
+    /// <summary>Direct reply-to is a temporary queue with a random name, so that answers can come from other gateways.</summary>
+    public void ConsumeReplies(string tag, bool needsAck)
+    {
+        if (needsAck || ReplyConsumer is not null)
+        {
+            throw AmqpException.Precondition(needsAck ? "reply consumer cannot acknowledge" : "reply consumer already set");
+        }
+
+        MessageQueue queue = new(
+            _host, _host.Saved.NextNumber(), WireText.Random($"{Topology.ReplyQueue}."), new(false, IsAutoDelete: true, default), Connection);
+        _host.Topology.Add(queue);
+        Consume(ReplyConsumer = new(this, queue, tag) { IsExclusive = true });
+    }
+
+    /// <summary>Ends a consumer. Its unsettled deliveries stay with the channel.</summary>
+    public void Cancel(string tag)
+    {
+        if (_consumers.Remove(tag, out QueueConsumer? consumer))
+        {
+            ReplyConsumer = consumer == ReplyConsumer ? null : ReplyConsumer;
+            _paused.Remove(consumer);
+            CountConsumer(-1);
+            consumer.Queue.RemoveConsumer(consumer);
+        }
+    }
+
+    public void OnQueueDeleted(QueueConsumer consumer)
+    {
+        Cancel(consumer.Tag);
+        if (Connection.TakesCancel)
+        {
+            Connection.Outbox.Send(Number, Outbox.Begin(Method.BasicCancel).ShortText(consumer.Tag).Flag(true));
+        }
+    }
+
+    /// <summary>If the answer is no, the channel resumes the consumer when that has changed.</summary>
+    public bool CanDeliverTo(QueueConsumer consumer)
+    {
+        if (!consumer.HasCredit)
+        {
+            return false;
+        }
+
+        bool hasRoom = Connection.Outbox.HasRoom;
+        if (hasRoom && (!consumer.NeedsAck || (MayHoldMore && (_channelPrefetch == 0 || _unackedOfConsumers < _channelPrefetch))))
+        {
+            return true;
+        }
+
+        _paused.Add(consumer);
+        if (!hasRoom && !Connection.Congested.Contains(this))
+        {
+            Connection.Congested.Add(this);
+        }
+
+        return false;
+    }
+
+    public void Deliver(QueueConsumer consumer, QueuedMessage message) =>
+        Send(Outbox.Begin(Method.BasicDeliver).ShortText(consumer.Tag), consumer.Queue, message, consumer, consumer.NeedsAck);
+
+    public void Get(MessageQueue queue, QueuedMessage message, bool needsAck) =>
+        Send(Outbox.Begin(Method.BasicGetOk), queue, message, null, needsAck);
+
+    /// <summary>Ends deliveries that were taken from <see cref="Unacked"/>.</summary>
+    public void Settle(List<UnackedDelivery> deliveries, Settlement settlement)
+    {
+        foreach (UnackedDelivery delivery in deliveries)
+        {
+            CountUnacked(delivery.Consumer, -1);
+            delivery.Queue.Settle(delivery.Message, settlement);
+            if (delivery.Consumer is { } consumer && consumer.Unacked == consumer.Prefetch - 1)
+            {
+                Resume(consumer);
+            }
+        }
+
+        ResumeConsumers();
+    }
+
+    public void ResumeConsumers()
+    {
+        _paused.ForEach(Resume);
+        _paused.Clear();
+    }
+
+    public void Close()
+    {
+        _consumers.Keys.ToList().ForEach(Cancel);
+        Settle(Unacked.TakeAll(), Settlement.Requeue);
+        Connection.Congested.Remove(this);
+        _host.Budget.ChannelsAndConsumers--;
+    }
+
+    private void Resume(QueueConsumer consumer)
+    {
+        consumer.Queue.Consumers.Resume(consumer);
+        _host.Schedule(consumer.Queue);
+    }
+
+    private void Send(FieldWriter method, MessageQueue queue, QueuedMessage message, QueueConsumer? consumer, bool needsAck)
+    {
+        Content content = message.Content!;
+        BasicProperties properties = message.Returns == 0
+            ? content.Properties
+            : content.Properties.With(content.Properties.Headers.With("x-delivery-count", FieldValue.Of(message.Returns)));
+        method.U64(++_lastTag).Flag(message.IsRedelivered).ShortText(content.Exchange).ShortText(content.RoutingKey);
+        Connection.Outbox.Send(Number, consumer is null ? method.Count(queue.Store.Ready - 1) : method, properties, content.Body);
+        if (needsAck)
+        {
+            Unacked.Add(new(_lastTag, queue, message, consumer));
+            CountUnacked(consumer, 1);
+        }
+
+        queue.OnDelivered(message, needsAck);
+    }
+
+    private void CountUnacked(QueueConsumer? consumer, int change)
+    {
+        _unacked += change;
+        _host.Budget.Unacked += change;
+        _unackedOfConsumers += consumer is null ? 0 : change;
+        consumer?.Unacked += change;
+    }
+
+    private void CountConsumer(int change)
+    {
+        Connection.ConsumerCount += change;
+        _host.Budget.ChannelsAndConsumers += change;
+    }
+}

@@ -1,0 +1,104 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>One basic.consume of a channel.</summary>
+internal sealed class QueueConsumer
+{
+    public QueueConsumer(ChannelState channel, MessageQueue queue, string tag) =>
+        (Channel, Queue, Tag, Node) = (channel, queue, tag, new(this));
+
+    public ChannelState Channel { get; }
+
+    public MessageQueue Queue { get; }
+
+    public string Tag { get; }
+
+    /// <summary>Its place among the consumers that may get the next message.</summary>
+    public LinkedListNode<QueueConsumer> Node { get; }
+
+    public bool NeedsAck { get; init; }
+
+    public bool IsExclusive { get; init; }
+
+    public long Priority { get; init; }
+
+    /// <summary>How many unacknowledged messages it may have. 0 means any number.</summary>
+    public int Prefetch { get; set; }
+
+    public int Unacked { get; set; }
+
+    public bool IsCancelled { get; set; }
+
+    public bool HasCredit => !NeedsAck || Prefetch == 0 || Unacked < Prefetch;
+}
+
+/// <summary>The consumers of one queue. They take turns, and those with a higher priority come first.</summary>
+internal sealed class Consumers(bool isSingle)
+{
+    private readonly List<QueueConsumer> _all = []; // bound: the limit on subscriptions
+    private readonly LinkedList<QueueConsumer> _turns = []; // those that have not been found unable to take a message
+
+    public IReadOnlyList<QueueConsumer> All => _all;
+
+    /// <summary>Whether a consumer may be able to take a message.</summary>
+    public bool MayTake => _turns.Count > 0;
+
+    public bool Admits(bool isExclusive) => isExclusive ? !isSingle && _all.Count == 0 : _all is not [{ IsExclusive: true }];
+
+    public void Add(QueueConsumer consumer)
+    {
+        _all.Add(consumer);
+        Resume(consumer);
+    }
+
+    public void Remove(QueueConsumer consumer)
+    {
+        consumer.IsCancelled = true;
+        _all.Remove(consumer);
+        consumer.Node.List?.Remove(consumer.Node);
+        if (isSingle && _all.Count > 0)
+        {
+            Resume(_all[0]);
+        }
+    }
+
+    /// <summary>Gives a consumer a turn after the others of its priority, unless it has one.</summary>
+    public void Resume(QueueConsumer consumer)
+    {
+        if (consumer.IsCancelled || consumer.Node.List is not null || (isSingle && consumer != _all[0]))
+        {
+            return;
+        }
+
+        LinkedListNode<QueueConsumer>? before = _turns.Last;
+        while (before?.Value.Priority < consumer.Priority)
+        {
+            before = before.Previous;
+        }
+
+        if (before is null)
+        {
+            _turns.AddFirst(consumer.Node);
+        }
+        else
+        {
+            _turns.AddAfter(before, consumer.Node);
+        }
+    }
+
+    /// <summary>Returns the consumer whose turn it is. Those that cannot take a message lose theirs until they can.</summary>
+    public QueueConsumer? Peek()
+    {
+        while (_turns.First?.Value is { } consumer && !consumer.Channel.CanDeliverTo(consumer))
+        {
+            _turns.RemoveFirst();
+        }
+
+        return _turns.First?.Value;
+    }
+
+    public void EndTurn(QueueConsumer consumer)
+    {
+        _turns.Remove(consumer.Node);
+        Resume(consumer);
+    }
+}

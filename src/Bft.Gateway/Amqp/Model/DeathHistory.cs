@@ -1,0 +1,141 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Why a queue gave up a message.</summary>
+internal enum DeathCause : byte
+{
+    Rejected,
+    Expired,
+    TooLong,
+    DeliveryLimit,
+}
+
+/// <summary>How often a message has left one queue for one cause, and how it had come there the first time.</summary>
+/// <param name="Queue">The queue.</param>
+/// <param name="Cause">The cause.</param>
+/// <param name="Time">The first time, in seconds since 1970.</param>
+/// <param name="Exchange">Null for the exchange to which the message was published.</param>
+/// <param name="RoutingKey">Null for the keys with which it was published.</param>
+/// <param name="Count">How often.</param>
+internal sealed record Death(string Queue, DeathCause Cause, long Time, string? Exchange, string? RoutingKey, long Count)
+{
+    public string CauseName => Cause switch
+    {
+        DeathCause.Rejected => "rejected",
+        DeathCause.Expired => "expired",
+        DeathCause.TooLong => "maxlen",
+        DeathCause.DeliveryLimit or _ => "delivery_limit",
+    };
+}
+
+/// <summary>What dead-lettering has changed in a message. A dead letter is the certified original and this history.</summary>
+/// <remarks>It names nothing of the message itself, so the dead letters of one second share one.</remarks>
+/// <param name="Deaths">The newest comes first.</param>
+/// <param name="Exchange">The last dead-letter exchange.</param>
+/// <param name="RoutingKey">The last dead-letter routing key, or null if the message has kept its own.</param>
+internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange, string? RoutingKey)
+{
+    private const string Header = "x-death";
+
+    public static DeathHistory After(DeathHistory? before, MessageQueue queue, DeathCause cause, long time)
+    {
+        Death? same = before?.Deaths.FirstOrDefault(death => death.Queue == queue.Name && death.Cause == cause);
+        Death newest = same is null
+            ? new Death(queue.Name, cause, time, before?.Exchange, before?.RoutingKey, 1)
+            : same with { Count = same.Count + 1 };
+        return new(
+            [newest, .. before?.Deaths.Where(death => death != same) ?? []],
+            queue.Settings.DeadLetterExchange!,
+            queue.Settings.DeadLetterKey ?? before?.RoutingKey);
+    }
+
+    /// <summary>Tells whether a dead letter would return to a queue without any consumer having rejected it meanwhile.</summary>
+    public static bool IsCycle(Content letter, string queue)
+    {
+        foreach (FieldTable? death in letter.Properties.Headers[Header]?.Items.Select(item => item.Table) ?? [])
+        {
+            if (death?["reason"]?.Text is null or "rejected")
+            {
+                return false;
+            }
+
+            if (death.Value["queue"]?.Text == queue)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    public static DeathHistory Read(BinaryReader reader) => new(
+        [.. Enumerable.Range(0, reader.Read7BitEncodedInt()).Select(_ => new Death(
+            reader.ReadString(), (DeathCause)reader.ReadByte(), reader.Read7BitEncodedInt64(), reader.ReadOptional(),
+            reader.ReadOptional(), reader.Read7BitEncodedInt64()))],
+        reader.ReadString(),
+        reader.ReadOptional());
+
+    public void Write(BinaryWriter writer)
+    {
+        writer.Write7BitEncodedInt(Deaths.Count);
+        foreach (Death death in Deaths)
+        {
+            writer.Write(death.Queue);
+            writer.Write((byte)death.Cause);
+            writer.Write7BitEncodedInt64(death.Time);
+            writer.WriteOptional(death.Exchange);
+            writer.WriteOptional(death.RoutingKey);
+            writer.Write7BitEncodedInt64(death.Count);
+        }
+
+        writer.Write(Exchange);
+        writer.WriteOptional(RoutingKey);
+    }
+
+    /// <summary>Returns the dead letter. A client that has published one again keeps the counts in its x-death.</summary>
+    public Content ApplyTo(Content original)
+    {
+        FieldTable headers = original.Properties.Headers;
+        List<FieldValue> earlier = [.. headers[Header]?.Items ?? []];
+        if (headers[Header] is null && Deaths.FirstOrDefault(death => death.Exchange is null) is { } first)
+        {
+            headers = headers.With("x-first-death-exchange", FieldValue.Of(original.Exchange))
+                .With("x-first-death-queue", FieldValue.Of(first.Queue))
+                .With("x-first-death-reason", FieldValue.Of(first.CauseName));
+        }
+
+        FieldValue[] own = [.. Deaths.Select(death => FieldValue.Of(EntryOf(death, original, earlier).Sorted()))];
+        headers = (RoutingKey is null ? headers : headers.Without(Content.CopyHeader))
+            .With(Header, FieldValue.Of([.. own, .. earlier]));
+        return new(Exchange, RoutingKey ?? original.RoutingKey, original.Properties.Without(Property.Expiration).With(headers), original.Body)
+        {
+            Copies = RoutingKey is null ? original.Copies : [],
+            Original = original,
+        };
+    }
+
+    private static FieldTable EntryOf(Death death, Content original, List<FieldValue> earlier)
+    {
+        int index = earlier.FindIndex(
+            item => item.Table is { } table && table["queue"]?.Text == death.Queue && table["reason"]?.Text == death.CauseName);
+        if (index >= 0)
+        {
+            FieldTable known = earlier[index].Table!.Value;
+            earlier.RemoveAt(index);
+            return known.With("count", FieldValue.Of(unchecked((known["count"]?.Integer ?? 1) + death.Count)));
+        }
+
+        IEnumerable<string> keys = death.RoutingKey is { } key
+            ? [key]
+            : [original.RoutingKey, .. Content.KeysIn(original.Properties.Headers, Content.CopyHeader)];
+        FieldTable entry = FieldTable.Of(
+            ("count", FieldValue.Of(death.Count)),
+            ("exchange", FieldValue.Of(death.Exchange ?? original.Exchange)),
+            ("queue", FieldValue.Of(death.Queue)),
+            ("reason", FieldValue.Of(death.CauseName)),
+            ("routing-keys", FieldValue.Of(keys.Select(FieldValue.Of))),
+            ("time", FieldValue.Timestamp(death.Time)));
+        return death.Exchange is null && original.Properties.Text(Property.Expiration) is { } expiration
+            ? entry.With("original-expiration", FieldValue.Of(expiration))
+            : entry;
+    }
+}

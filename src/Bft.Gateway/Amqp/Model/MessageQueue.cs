@@ -1,0 +1,303 @@
+using System.Numerics;
+
+namespace Bft.Gateway.Amqp;
+
+/// <summary>A queue's rules: who gets which message, and which messages expire or make room.</summary>
+internal sealed class MessageQueue : Declaration
+{
+    private readonly VirtualHost _host;
+    private long _usedAt;
+    private long _untilReadAhead;
+
+    public MessageQueue(VirtualHost host, long number, string name, QueueSettings settings, ConnectionState? owner)
+        : base(number, name)
+    {
+        (_host, Settings, Owner) = (host, settings, owner);
+        (Store, Consumers, DeadLetters) = (new(host, number, settings.IsDurable), new(settings.HasSingleConsumer), new(host, this));
+    }
+
+    public QueueSettings Settings { get; }
+
+    /// <summary>The connection of an exclusive queue.</summary>
+    public ConnectionState? Owner { get; }
+
+    public MessageStore Store { get; }
+
+    public Consumers Consumers { get; }
+
+    public DeadLetters DeadLetters { get; }
+
+    public override bool IsSaved => Settings.IsDurable;
+
+    public bool IsDeleted { get; private set; }
+
+    /// <summary>Whether it stands in the virtual host's list of work.</summary>
+    public bool IsScheduled { get; set; }
+
+    /// <summary>When its timer fires, or 0.</summary>
+    public long DueAt { get; set; }
+
+    public int Bytes => 1536 + (2 * Name.Length) + Settings.Arguments.Bytes.Length;
+
+    private bool IsTooLong => Store.Ready > Settings.LengthMax || Store.ReadyBytes > Settings.BytesMax;
+
+    /// <summary>Takes a message. Returns false if the queue is full and rejects new ones.</summary>
+    /// <param name="message">A new reference to it.</param>
+    /// <param name="content">Its content.</param>
+    /// <param name="arrivedAt">The time from which it ages.</param>
+    public bool Enqueue(QueuedMessage message, Content content, long arrivedAt)
+    {
+        message.BodyBytes = Settings.BytesMax is null ? 0 : content.Body.Length;
+        message.Magnitude = (byte)(BitOperations.Log2((uint)content.Bytes - 1) + 1);
+        long timeToLive = Math.Min(Settings.TimeToLiveMs ?? long.MaxValue, content.TimeToLiveMs ?? long.MaxValue);
+        if (timeToLive != long.MaxValue && (message.ExpiresAt == 0 || arrivedAt + timeToLive < message.ExpiresAt))
+        {
+            message.ExpiresAt = Math.Max(1, arrivedAt + timeToLive);
+        }
+
+        // After a crash the queue may seem fuller than it was when this message was confirmed.
+        bool isRejected = Settings.Overflow != Overflow.DropHead && !_host.IsRecovering
+            && (Store.Ready + 1 > Settings.LengthMax || Store.ReadyBytes + message.BodyBytes > Settings.BytesMax);
+        Store.Add(message, (int)Math.Min(content.Properties.Priority, Settings.PriorityMax));
+        Store.Attach(message, content);
+        if (isRejected)
+        {
+            DeadLetters.Add(message, DeathCause.TooLong, mayForward: Settings.Overflow == Overflow.RejectAndDeadLetter);
+        }
+        else if (Store.Ready == 1 && Consumers.Peek() is { } consumer)
+        {
+            // A message that goes straight to a consumer does not wait, so not even a TTL of 0 stops it.
+            Deliver(consumer, message);
+        }
+        else
+        {
+            KeepContentIfRoom(message);
+            DropOverflow();
+            _host.Schedule(this);
+        }
+
+        return !isRejected;
+    }
+
+    /// <summary>Does one piece of work, and returns whether there may be more.</summary>
+    public bool Step()
+    {
+        if (IsDeleted || DeadLetters.Step() || DropOverflow() || DropDeadHead())
+        {
+            return !IsDeleted;
+        }
+
+        QueuedMessage? head = Store.Peek();
+        if (head?.ExpiresAt > _host.Now)
+        {
+            _host.SetTimer(this, head.ExpiresAt);
+        }
+
+        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer || !HasContent(head))
+        {
+            return false;
+        }
+
+        Deliver(consumer, head);
+        return true;
+    }
+
+    /// <summary>Finds the message for a basic.get. Returns false if the caller must wait for the virtual host's progress.</summary>
+    public bool TryPeek(out QueuedMessage? head)
+    {
+        OnUsed();
+        head = Store.Peek();
+        _host.Schedule(this);
+        return head is null || (!IsDead(head) && HasContent(head));
+    }
+
+    /// <summary>Notes that a message was sent to a client.</summary>
+    public void OnDelivered(QueuedMessage message, bool needsAck)
+    {
+        Store.SetState(message, needsAck ? MessageState.Taken : MessageState.Gone);
+        KeepContentIfRoom(message);
+        _host.Events.OnDelivered();
+        if (--_untilReadAhead == 0)
+        {
+            _host.RequestContents(this);
+        }
+    }
+
+    /// <summary>Ends a delivery. The message may be gone with its queue.</summary>
+    public void Settle(QueuedMessage message, Settlement settlement)
+    {
+        if (message.State != MessageState.Taken)
+        {
+            return;
+        }
+
+        message.Returns += settlement == Settlement.Requeue && Settings.IsQuorum && message.Returns < ushort.MaxValue ? 1 : 0;
+        if (settlement == Settlement.Ack)
+        {
+            Store.SetState(message, MessageState.Gone);
+        }
+        else if (settlement == Settlement.Reject || (Settings.IsQuorum && message.Returns > Settings.ReturnsMax))
+        {
+            DeadLetters.Add(message, settlement == Settlement.Reject ? DeathCause.Rejected : DeathCause.DeliveryLimit);
+        }
+        else
+        {
+            message.IsRedelivered = true;
+            Store.SetState(message, MessageState.Returned);
+            _host.Schedule(this);
+        }
+    }
+
+    /// <summary>Returns the next messages whose contents are only at the witnesses, up to about so many bytes.</summary>
+    public List<QueuedMessage> FindMissing(long bytes)
+    {
+        (List<QueuedMessage> missing, long ahead) = ([], 0);
+        foreach (QueuedMessage message in DeadLetters.Waiting.Concat(Store.Waiting))
+        {
+            if ((bytes -= 1L << message.Magnitude) < 0 && missing.Count > 0)
+            {
+                break;
+            }
+
+            ahead++;
+            if (message is { Content: null, IsLost: false })
+            {
+                missing.Add(message);
+            }
+        }
+
+        // The next fetch begins when half of these are delivered, so that the consumers do not wait for it.
+        _untilReadAhead = bytes < 0 ? ahead / 2 : 0;
+        return missing;
+    }
+
+    /// <summary>Takes what a fetch has found. Null means that the message can no longer be read, as when its key is gone.</summary>
+    public void OnFetched(QueuedMessage message, Content? content)
+    {
+        if (message is not { Content: null, State: not MessageState.Gone })
+        {
+            return;
+        }
+
+        if (content is null)
+        {
+            Store.SetState(message, MessageState.Gone);
+            _host.Events.OnDropped(this, 1, "the gateway can no longer decrypt it");
+        }
+        else
+        {
+            Store.Attach(message, message.Deaths?.ApplyTo(content) ?? content);
+        }
+
+        _host.Schedule(this);
+    }
+
+    public void RemoveConsumer(QueueConsumer consumer)
+    {
+        Consumers.Remove(consumer);
+        OnUsed();
+        _host.Schedule(this);
+        if (Settings.IsAutoDelete && Consumers.All.Count == 0 && !IsDeleted)
+        {
+            _host.Topology.Delete(this);
+        }
+    }
+
+    /// <summary>Begins the time anew after which x-expires deletes an unused queue.</summary>
+    public void OnUsed()
+    {
+        _usedAt = _host.Now;
+        if (Settings.UnusedMs is { } unused && !IsDeleted)
+        {
+            _host.SetTimer(this, _usedAt + unused);
+        }
+    }
+
+    public void OnTimer()
+    {
+        _host.Schedule(this);
+        if (Settings.UnusedMs is not { } unused || Consumers.All.Count > 0)
+        {
+            return;
+        }
+
+        if (_host.IsRecovering)
+        {
+            OnUsed();
+        }
+        else if (_usedAt + unused > _host.Now)
+        {
+            _host.SetTimer(this, _usedAt + unused);
+        }
+        else
+        {
+            _host.Events.OnDropped(this, Store.Ready, "the queue was unused for longer than its x-expires");
+            _host.Topology.Delete(this);
+        }
+    }
+
+    public void OnDeleted()
+    {
+        IsDeleted = true;
+        _host.CancelTimer(this);
+        Consumers.All.Reverse().ToList().ForEach(consumer => consumer.Channel.OnQueueDeleted(consumer));
+        DeadLetters.Flush();
+        Store.Clear(includesTaken: true);
+    }
+
+    private void Deliver(QueueConsumer consumer, QueuedMessage message)
+    {
+        Consumers.EndTurn(consumer);
+        consumer.Channel.Deliver(consumer, message);
+    }
+
+    private bool HasContent(QueuedMessage message)
+    {
+        if (message.Content is null)
+        {
+            _host.RequestContents(this);
+        }
+
+        return message.Content is not null;
+    }
+
+    private void KeepContentIfRoom(QueuedMessage message)
+    {
+        if (Store.IsOverShare)
+        {
+            Store.Detach(message);
+        }
+    }
+
+    private bool IsDead(QueuedMessage message) => message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now);
+
+    private bool DropOverflow()
+    {
+        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong && DeadLetters.HasRoom;
+        if (drops)
+        {
+            DeadLetters.Add(Store.Peek()!, DeathCause.TooLong);
+        }
+
+        return drops;
+    }
+
+    private bool DropDeadHead()
+    {
+        if (Store.Peek() is not { } head || !IsDead(head) || !DeadLetters.HasRoom)
+        {
+            return false;
+        }
+
+        if (head.IsLost)
+        {
+            _host.Events.OnLost(this, Store.DropLost());
+        }
+        else
+        {
+            DeadLetters.Add(head, DeathCause.Expired);
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,59 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Counts what the virtual hosts of a gateway hold, against its limits. Callers must hold the state's lock.</summary>
+internal sealed class QueueBudget(Limits limits, StateChanges saved)
+{
+    /// <summary>A channel may have this many unacknowledged messages, however many the others have.</summary>
+    public const int GuaranteedUnacked = 1000;
+
+    private const int ReadAheadBytesMax = 16 * 1024 * 1024;
+
+    public Limits Limits => limits;
+
+    /// <summary>The contents that are in memory. Each counts once, however many queues hold it.</summary>
+    public long CachedBytes { get; set; }
+
+    /// <summary>The queues' references to their messages.</summary>
+    public long IndexBytes { get; set; }
+
+    /// <summary>Exchanges, queues and bindings.</summary>
+    public long DeclaredBytes { get; set; }
+
+    public int ChannelsAndConsumers { get; set; }
+
+    public int Unacked { get; set; }
+
+    public long TransactionBytes { get; set; }
+
+    /// <summary>How large the certified state may be, which the retention of the gateway's topic decides.</summary>
+    public long SavedBytesMax { get; set; } = long.MaxValue;
+
+    /// <summary>How many bytes of new messages one queue may keep in memory. That is half of what the others leave.</summary>
+    public long CacheShare => limits.CachedBytes - CachedBytes;
+
+    /// <summary>How many bytes one queue may fetch ahead of its consumers.</summary>
+    public long ReadAheadBytes => Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, 1, ReadAheadBytesMax);
+
+    /// <summary>Whether the gateway's own publishers must wait for consumers.</summary>
+    public bool IsNearlyFull => Fill > 0.8;
+
+    /// <summary>Whether further messages must wait at the witnesses, unrouted.</summary>
+    public bool IsFull => Fill > 1;
+
+    public double Fill => Math.Max((double)IndexBytes / limits.IndexBytes, (double)saved.Bytes / SavedBytesMax);
+
+    /// <exception cref="AmqpException">There is no room for the declaration.</exception>
+    public void RequireRoom(int bytes, bool isSaved)
+    {
+        if (DeclaredBytes + bytes > limits.DeclaredBytes)
+        {
+            throw AmqpException.Precondition(
+                "the gateway has no room for more exchanges, queues and bindings. Raise --limit declared-bytes");
+        }
+
+        if (isSaved && saved.Bytes > SavedBytesMax)
+        {
+            throw AmqpException.Precondition("the gateway's own topic has no room for more state. Raise its retention");
+        }
+    }
+}

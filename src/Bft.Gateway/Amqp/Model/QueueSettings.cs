@@ -1,0 +1,101 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>What a queue does with a message that would make it too long.</summary>
+internal enum Overflow
+{
+    DropHead,
+    RejectPublish,
+    RejectAndDeadLetter,
+}
+
+/// <summary>The flags and arguments with which a queue was declared. As in RabbitMQ, unknown arguments are ignored.</summary>
+internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTable Arguments)
+{
+    private const string TypeArgument = "x-queue-type";
+
+    /// <summary>A declaration of an existing queue must agree in these. Each has a test of its value.</summary>
+    private static readonly (string Name, Func<FieldValue, bool> IsValid)[] Known =
+    [
+        ("x-expires", value => value.Integer is > 0 and <= Content.TimeToLiveMaxMs),
+        ("x-message-ttl", value => value.Integer is >= 0 and <= Content.TimeToLiveMaxMs),
+        ("x-dead-letter-exchange", value => value.Text?.Length <= WireText.ShortLengthMax),
+        ("x-dead-letter-routing-key", value => value.Text?.Length <= WireText.ShortLengthMax),
+        ("x-dead-letter-strategy", value => value.Text is "at-most-once" or "at-least-once"),
+        ("x-max-length", value => value.Integer >= 0),
+        ("x-max-length-bytes", value => value.Integer >= 0),
+        ("x-max-in-memory-length", value => value.Integer >= 0),
+        ("x-max-in-memory-bytes", value => value.Integer >= 0),
+        ("x-max-priority", value => value.Integer is >= 0 and <= byte.MaxValue),
+        ("x-overflow", value => value.Text is "drop-head" or "reject-publish" or "reject-publish-dlx"),
+        ("x-queue-mode", value => value.Text is "default" or "lazy"),
+        ("x-queue-version", value => value.Integer is 1 or 2),
+        ("x-single-active-consumer", value => value.Flag is not null),
+        ("x-quorum-initial-group-size", value => value.Integer > 0),
+        ("x-queue-leader-locator", value => value.Text is "client-local" or "balanced" or "random" or "least-leaders"),
+        (TypeArgument, value => value.Text is "classic" or "quorum"),
+    ];
+
+    public bool IsQuorum { get; } = Arguments[TypeArgument]?.Text == "quorum";
+
+    public long? UnusedMs { get; } = Arguments["x-expires"]?.Integer;
+
+    public long? TimeToLiveMs { get; } = Arguments["x-message-ttl"]?.Integer;
+
+    public string? DeadLetterExchange { get; } = Arguments["x-dead-letter-exchange"]?.Text;
+
+    public string? DeadLetterKey { get; } = Arguments["x-dead-letter-routing-key"]?.Text;
+
+    public long? LengthMax { get; } = Arguments["x-max-length"]?.Integer;
+
+    public long? BytesMax { get; } = Arguments["x-max-length-bytes"]?.Integer;
+
+    public long PriorityMax { get; } = Arguments["x-max-priority"]?.Integer ?? 0;
+
+    /// <summary>Only a quorum queue has this limit. A negative one means none.</summary>
+    public long? ReturnsMax { get; } = Arguments["x-delivery-limit"]?.Integer is >= 0 and long limit ? limit : null;
+
+    public bool HasSingleConsumer { get; } = Arguments["x-single-active-consumer"]?.Flag == true;
+
+    public Overflow Overflow { get; } = Arguments["x-overflow"]?.Text switch
+    {
+        "reject-publish" => Overflow.RejectPublish,
+        "reject-publish-dlx" => Overflow.RejectAndDeadLetter,
+        _ => Overflow.DropHead,
+    };
+
+    /// <param name="queue">Names the queue in the error.</param>
+    /// <param name="isExclusive">Whether it belongs to one connection.</param>
+    /// <exception cref="AmqpException">An argument is invalid.</exception>
+    public void Validate(string queue, bool isExclusive)
+    {
+        foreach ((string name, Func<FieldValue, bool> isValid) in Known)
+        {
+            if (Arguments[name] is { } value && !isValid(value))
+            {
+                throw AmqpException.Precondition($"invalid arg '{name}' for {queue}: '{value}' is not supported");
+            }
+        }
+
+        string? problem = DeadLetterKey is not null && DeadLetterExchange is null
+            ? $"invalid arg 'x-dead-letter-routing-key' for {queue}: it needs x-dead-letter-exchange"
+            : IsQuorum && (isExclusive || IsAutoDelete || !IsDurable)
+            ? $"invalid property for {queue}: a quorum queue must be durable, and neither exclusive nor auto-delete"
+            : null;
+        if (problem is not null)
+        {
+            throw AmqpException.Precondition(problem);
+        }
+    }
+
+    /// <exception cref="AmqpException">A declaration differs from these settings.</exception>
+    public void RequireSame(QueueSettings declared, string queue)
+    {
+        Declaration.RequireSame("durable", declared.IsDurable, IsDurable, queue);
+        Declaration.RequireSame("auto_delete", declared.IsAutoDelete, IsAutoDelete, queue);
+        foreach ((string name, _) in Known)
+        {
+            FieldValue? usual = name == TypeArgument ? FieldValue.Of("classic") : null;
+            Declaration.RequireSame(name, declared.Arguments[name] ?? usual, Arguments[name] ?? usual, queue);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway.Amqp;
+
+internal enum MessageState : byte
+{
+    /// <summary>It waits for its first delivery since its page was read.</summary>
+    Fresh,
+
+    /// <summary>It waits again, because a consumer has given it back.</summary>
+    Returned,
+
+    /// <summary>A consumer has it, or it is on its way to a dead-letter exchange.</summary>
+    Taken,
+
+    Gone,
+}
+
+/// <summary>A queue's reference to a certified message, whose content may be only at the witnesses.</summary>
+internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int index)
+{
+    public KnownStream Stream => stream;
+
+    public ulong Sequence => sequence;
+
+    public int Index => index;
+
+    public MessagePosition Position => new(stream.Id, new Sequence(sequence), index);
+
+    /// <summary>When it expires, in milliseconds since 1970, or 0 if it never does.</summary>
+    public long ExpiresAt { get; set; }
+
+    /// <summary>The body's length in a queue that limits its bytes, and otherwise 0, which is shorter to save.</summary>
+    public int BodyBytes { get; set; }
+
+    /// <summary>The content takes at most two to the power of this many bytes.</summary>
+    public byte Magnitude { get; set; }
+
+    public bool IsRedelivered { get; set; }
+
+    /// <summary>How often consumers have given it back. Only quorum queues count that.</summary>
+    public int Returns { get; set; }
+
+    public DeathHistory? Deaths { get; init; }
+
+    public Content? Content { get; set; }
+
+    public MessageState State { get; set; }
+
+    public Page Page { get; set; } = null!;
+
+    /// <summary>Its place in its page.</summary>
+    public ushort Slot { get; set; }
+
+    /// <summary>Whether a purge of the topic has deleted it, or retention has and the gateway lacks its content.</summary>
+    public bool IsLost => stream.IsPurged || (Content is null && sequence < stream.Floor);
+
+    /// <summary>What the reference takes of memory.</summary>
+    public int IndexBytes => Deaths is null ? 96 : 256 + (128 * Deaths.Deaths.Count);
+}

@@ -1,0 +1,80 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Writes the declarations of a virtual host, and restores it from its saved values.</summary>
+internal static class SavedTopology
+{
+    public static void Write(BinaryWriter writer, Exchange exchange)
+    {
+        writer.Write(exchange.Name);
+        writer.Write((byte)exchange.Settings.Type);
+        writer.Write(exchange.Settings.IsDurable);
+        writer.Write(exchange.Settings.IsAutoDelete);
+        writer.Write(exchange.Settings.IsInternal);
+        writer.WriteOptional(exchange.Settings.Alternate);
+    }
+
+    public static void Write(BinaryWriter writer, MessageQueue queue)
+    {
+        writer.Write(queue.Name);
+        writer.Write(queue.Settings.IsAutoDelete);
+        writer.Write(queue.Settings.Arguments.Bytes.Span);
+    }
+
+    public static void Write(BinaryWriter writer, Binding binding)
+    {
+        writer.Write(binding.Source.Number);
+        writer.Write(binding.Destination.Number);
+        writer.Write(binding.Key);
+        writer.Write(binding.Arguments.Bytes.Span);
+    }
+
+    /// <exception cref="FormatException">A value is damaged.</exception>
+    public static void Restore(VirtualHost host)
+    {
+        ILookup<SavedKind, (long[] Numbers, byte[] Value)> saved = host.Saved.Load();
+        Dictionary<long, Declaration> declared = host.Topology.Exchanges.ToDictionary(one => one.Number, Declaration (one) => one);
+        Each(SavedKind.Stream, (number, reader) => host.Streams.Restore(number, reader));
+        Each(SavedKind.Exchange, (number, reader) =>
+        {
+            Exchange exchange = new(number, reader.ReadString(), new(
+                (ExchangeType)reader.ReadByte(), reader.ReadBoolean(), reader.ReadBoolean(), reader.ReadBoolean(), reader.ReadOptional()));
+            host.Topology.Add((Exchange)(declared[number] = exchange), isRestored: true);
+        });
+        Each(SavedKind.Queue, (number, reader) =>
+        {
+            MessageQueue queue = new(host, number, reader.ReadString(), new(true, reader.ReadBoolean(), new(reader.ReadRest())), null);
+            host.Topology.Add((MessageQueue)(declared[number] = queue), isRestored: true);
+        });
+        Each(SavedKind.Binding, (number, reader) => host.Topology.Add(
+            new Binding(
+                number, (Exchange)declared[reader.ReadInt64()], declared[reader.ReadInt64()], reader.ReadString(), new(reader.ReadRest())),
+            isRestored: true));
+        foreach ((long[] numbers, byte[] page) in saved[SavedKind.Page].OrderBy(page => page.Numbers[^1]))
+        {
+            if (numbers is not [long number, long priority, long pageNumber] || declared.GetValueOrDefault(number) is not MessageQueue queue)
+            {
+                throw new FormatException("A saved page belongs to no queue.");
+            }
+
+            if (!host.Saved.IsClean)
+            {
+                // The deliveries of the last moment were not saved. The start's snapshot keeps these marks.
+                PageCodec.MarkRedelivered(page);
+            }
+
+            queue.Store.Restore((int)priority, pageNumber, page);
+        }
+
+        void Each(SavedKind kind, Action<long, BinaryReader> restore)
+        {
+            foreach ((long[] numbers, byte[] value) in saved[kind].OrderBy(one => one.Numbers.FirstOrDefault()))
+            {
+                _ = Binary.Read(value, reader =>
+                {
+                    restore(numbers.FirstOrDefault(), reader);
+                    return true;
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,234 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway.Amqp;
+
+/// <summary>What a virtual host tells its surroundings. The methods are called under the lock, and must only signal.</summary>
+internal interface IHostEvents
+{
+    /// <summary>Milliseconds since 1970.</summary>
+    long Now { get; }
+
+    /// <summary>There is work left for <see cref="VirtualHost.Pump"/>, or its next timer is earlier.</summary>
+    void OnWork();
+
+    /// <summary>A queue has joined <see cref="VirtualHost.Starving"/>.</summary>
+    void OnStarving();
+
+    void OnDelivered();
+
+    void OnExpired(MessageQueue queue);
+
+    /// <summary>A queue has dropped so many messages, which may be none.</summary>
+    void OnDropped(MessageQueue queue, long count, string why);
+
+    /// <summary>Retention or a purge has deleted so many of a queue's messages, which may be none.</summary>
+    void OnLost(MessageQueue queue, long count);
+}
+
+/// <summary>How the routing of one message ended.</summary>
+internal enum Routing
+{
+    Queued,
+    Unroutable,
+
+    /// <summary>A full queue has rejected it.</summary>
+    Rejected,
+}
+
+/// <summary>One broker's exchanges and queues over one topic. Callers must hold the state's lock.</summary>
+/// <remarks>
+/// The classes of this folder have no thread, socket or clock. An operation only schedules the queues that it affects,
+/// and its caller runs <see cref="Pump"/> afterwards. So a reply comes before the deliveries that it causes.
+/// </remarks>
+internal sealed class VirtualHost
+{
+    /// <summary>The lock is free between so many steps.</summary>
+    private const int StepsPerPump = 4096;
+
+    private readonly Queue<MessageQueue> _scheduled = new(); // bound: the queues
+    private readonly SortedSet<MessageQueue> _timers = // bound: the queues
+        new(Comparer<MessageQueue>.Create((left, right) => (left.DueAt, left.Number).CompareTo((right.DueAt, right.Number))));
+    private readonly List<MessageQueue> _targets = [];
+    private Cursor? _recoveredAt;
+
+    /// <exception cref="FormatException">The saved state is damaged.</exception>
+    public VirtualHost(string name, Topic topic, StateChanges changes, QueueBudget budget, IHostEvents events)
+    {
+        (Name, Budget, Events, Saved) = (name, budget, events, new SavedValues(changes, topic));
+        (Streams, Topology) = (new StreamTable(Saved, topic), new Topology(this));
+        SavedTopology.Restore(this);
+        HasCrashed = !Saved.IsClean;
+        Saved.Mark(Saved.HasPosition, isClean: false);
+    }
+
+    /// <summary>Its name, as a <see cref="WireText"/>.</summary>
+    public string Name { get; }
+
+    public QueueBudget Budget { get; }
+
+    public IHostEvents Events { get; }
+
+    public SavedValues Saved { get; }
+
+    public StreamTable Streams { get; }
+
+    public Topology Topology { get; }
+
+    /// <summary>The queues that need contents from the witnesses, in the order in which they asked.</summary>
+    public OrderedDictionary<MessageQueue, bool> Starving { get; } = []; // bound: the queues
+
+    /// <summary>Whether it is still routing what was published before this start. It has no clients until then.</summary>
+    public bool IsRecovering { get; private set; } = true;
+
+    /// <summary>Whether the last run may have delivered messages without saving that.</summary>
+    public bool HasCrashed { get; }
+
+    public long Now => Events.Now;
+
+    /// <summary>When <see cref="FireTimers"/> has something to do.</summary>
+    public long NextDue => _timers.Min?.DueAt ?? long.MaxValue;
+
+    public bool HasWork => _scheduled.Count > 0;
+
+    /// <summary>Puts a certified message into the queues that its exchange leads to.</summary>
+    /// <param name="origin">Its position and marks, of which each queue gets a copy.</param>
+    /// <param name="content">Its content.</param>
+    /// <param name="arrivedAt">The time from which it ages.</param>
+    public Routing Route(QueuedMessage origin, Content content, long arrivedAt)
+    {
+        Routing routing = Reaches(content) ? Routing.Queued : Routing.Unroutable;
+        foreach (MessageQueue queue in _targets)
+        {
+            QueuedMessage message = new(origin.Stream, origin.Sequence, origin.Index)
+            {
+                ExpiresAt = origin.ExpiresAt,
+                IsRedelivered = origin.IsRedelivered || MayRepeat(origin),
+            };
+            routing = queue.Enqueue(message, content, arrivedAt) ? routing : Routing.Rejected;
+        }
+
+        return routing;
+    }
+
+    /// <summary>Tells whether a message would reach a queue now.</summary>
+    public bool Reaches(Content content)
+    {
+        _targets.Clear();
+        if (Topology.FindExchange(content.Exchange) is { Settings.IsInternal: false } exchange)
+        {
+            Topology.Route(exchange, content, _targets);
+        }
+
+        return _targets.Count > 0;
+    }
+
+    /// <summary>Tells whether a run that crashed had the message, and may have passed it on.</summary>
+    public bool MayRepeat(QueuedMessage message) =>
+        HasCrashed && (IsRecovering || message.Sequence < _recoveredAt!.PositionOf(message.Stream.Id).Next.Value);
+
+    /// <summary>Lets clients in. That may have to happen before the end is reached, because only they can make room.</summary>
+    /// <param name="end">The topic's end at this start.</param>
+    public void FinishRecovery(Cursor end)
+    {
+        (IsRecovering, _recoveredAt) = (false, end);
+        if (Streams.Position.Covers(end))
+        {
+            Topology.DeleteTransient();
+        }
+
+        Topology.AllQueues.ToList().ForEach(Schedule);
+    }
+
+    /// <summary>Marks the state as that of a clean stop. Call it when no client is left.</summary>
+    public void OnStopped() =>
+        Saved.Mark(Saved.HasPosition, isClean: !HasCrashed || (!IsRecovering && Streams.Position.Covers(_recoveredAt!)));
+
+    public void Schedule(MessageQueue queue)
+    {
+        if (!queue.IsScheduled)
+        {
+            queue.IsScheduled = true;
+            _scheduled.Enqueue(queue);
+        }
+    }
+
+    /// <summary>Lets the scheduled queues work. They take turns by the message, so that none starves another's consumers.</summary>
+    public void Pump()
+    {
+        for (int steps = 0; steps < StepsPerPump && _scheduled.TryDequeue(out MessageQueue? queue); steps++)
+        {
+            queue.IsScheduled = false;
+            if (queue.Step())
+            {
+                Schedule(queue);
+            }
+        }
+
+        if (HasWork)
+        {
+            Events.OnWork();
+        }
+    }
+
+    /// <summary>Makes a queue's timer fire at this time, unless it fires earlier.</summary>
+    public void SetTimer(MessageQueue queue, long dueAt)
+    {
+        if (queue.DueAt == 0 || dueAt < queue.DueAt)
+        {
+            if (dueAt < NextDue)
+            {
+                Events.OnWork();
+            }
+
+            CancelTimer(queue);
+            queue.DueAt = dueAt;
+            _timers.Add(queue);
+        }
+    }
+
+    public void CancelTimer(MessageQueue queue)
+    {
+        _timers.Remove(queue);
+        queue.DueAt = 0;
+    }
+
+    public void FireTimers()
+    {
+        for (long now = Now; _timers.Min is { } queue && queue.DueAt <= now;)
+        {
+            CancelTimer(queue);
+            queue.OnTimer();
+        }
+    }
+
+    public void RequestContents(MessageQueue queue)
+    {
+        if (Starving.TryAdd(queue, true))
+        {
+            Events.OnStarving();
+        }
+    }
+
+    /// <summary>Drops the waiting messages that retention or a purge has deleted.</summary>
+    public void DropLost()
+    {
+        foreach (MessageQueue queue in Topology.AllQueues)
+        {
+            Events.OnLost(queue, queue.Store.DropLost());
+            Schedule(queue);
+        }
+    }
+
+    /// <summary>When memory is short, frees that of the queues without consumers, so that the others can use it.</summary>
+    public void EvictIdle()
+    {
+        foreach (MessageQueue queue in Topology.AllQueues.Where(queue => queue.Consumers.All.Count == 0 && queue.Store.CachedBytes > 0))
+        {
+            if (Budget.CachedBytes > Budget.Limits.CachedBytes * 3 / 4)
+            {
+                queue.Store.Evict();
+            }
+        }
+    }
+}
