@@ -11,19 +11,21 @@ internal static class ConnectionBudget
     private const int ConnectionsMin = 16;
 
     /// <summary>Returns how many connections each listener may have.</summary>
-    public static (int Mqtt, int Http) Of(Hub hub, SystemLimits system)
+    public static (int Mqtt, int Http, int Amqp) Of(Hub hub, SystemLimits system)
     {
         GatewayOptions options = hub.Options;
         long free = system.Descriptors - system.DescriptorsInUse - ForAssemblies - (ForEachPublisher * hub.CallsForTopics);
         int wanted = options.Limits.Connections;
-        int http = options.Http is null ? 0 : Fit(options.Mqtt is null ? free : Math.Max(free / 4, free - wanted));
-        int mqtt = options.Mqtt is null ? 0 : Fit(free - http);
-        if (mqtt + http < wanted * (options.Http is null || options.Mqtt is null ? 1L : 2L))
+        long lasting = (options.Mqtt is null ? 0 : 1) + (options.Amqp is null ? 0 : 1);
+        int http = options.Http is null ? 0 : Fit(lasting == 0 ? free : Math.Max(free / 4, free - (lasting * wanted)));
+        int mqtt = options.Mqtt is null ? 0 : Fit((free - http) / lasting);
+        int amqp = options.Amqp is null ? 0 : Fit((free - http) / lasting);
+        if (mqtt + http + amqp < wanted * (lasting + (options.Http is null ? 0 : 1)))
         {
-            hub.Monitoring.Log.ConnectionsLowered(system.Descriptors, mqtt, http);
+            hub.Monitoring.Log.ConnectionsLowered(system.Descriptors, amqp, mqtt, http);
         }
 
-        return (mqtt, http);
+        return (mqtt, http, amqp);
 
         int Fit(long descriptors) => (int)Math.Min(wanted, Math.Max(descriptors, ConnectionsMin));
     }

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Bft.Client;
+using Bft.Gateway.Amqp;
 using Bft.Messaging;
 using Bft.ServiceDefaults;
 using Bft.Storage;
@@ -15,6 +16,7 @@ internal static class GatewayHost
     private static readonly TimeSpan TidyInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs until the token is cancelled.</summary>
+    /// <exception cref="GatewayReplacedException">A newer process has taken over.</exception>
     /// <exception cref="GatewayException">A port or the data directory is in use, or the state cannot be saved.</exception>
     public static async Task RunAsync(BftClient client, GatewayOptions options, CancellationToken cancellationToken)
     {
@@ -37,15 +39,17 @@ internal static class GatewayHost
         using CancellationTokenSource stopped = new(), saved = new();
         using Hub hub = new(bus, options, monitoring, folder) { Stopping = stopping.Token, Stopped = stopped.Token };
         (Broker broker, HttpApi api) = Load(hub);
+        AmqpBroker? amqp = options.Amqp is null ? null : new AmqpBroker(hub);
         Task saving = hub.Run(() => hub.State.RunAsync(saved.Token));
         Task[] loops =
         [
             hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
             hub.Run(() => TidyAsync(hub, broker, api)), hub.Run(hub.Directory.RunAsync),
+            amqp is null ? Task.CompletedTask : hub.Run(amqp.RunAsync),
         ];
         try
         {
-            await ServeAsync(hub, broker, api, stopping);
+            await ServeAsync(hub, broker, api, amqp, stopping);
         }
         finally
         {
@@ -94,7 +98,7 @@ internal static class GatewayHost
         }
     }
 
-    private static async Task ServeAsync(Hub hub, Broker broker, HttpApi api, CancellationTokenSource stopping)
+    private static async Task ServeAsync(Hub hub, Broker broker, HttpApi api, AmqpBroker? amqp, CancellationTokenSource stopping)
     {
         GatewayOptions options = hub.Options;
         Readiness readiness = hub.Readiness;
@@ -110,12 +114,16 @@ internal static class GatewayHost
             return;
         }
 
-        (int mqttMax, int httpMax) = ConnectionBudget.Of(hub, SystemLimits.Read());
+        (int mqttMax, int httpMax, int amqpMax) = ConnectionBudget.Of(hub, SystemLimits.Read());
         await using WebApplication? http = options.Http is null ? null : HttpServer.Build(hub, api, options.Http, httpMax);
-        using MqttListener? mqtt =
-            await ListenAsync(http, () => options.Mqtt is null ? null : new(broker, options.Mqtt, mqttMax));
-        Task accepting = mqtt is null ? Task.CompletedTask : hub.Run(mqtt.RunAsync);
-        string?[] addresses = [http?.Urls.Single(), mqtt is null ? null : $"mqtt{(hub.Access.Certificate is null ? "" : "s")}://{mqtt.Address}"];
+        using ClientListener? mqtt = await ListenAsync(http, () => options.Mqtt is null
+            ? null
+            : new(hub, "MQTT", options.Mqtt, mqttMax, transport => MqttConnection.ServeAsync(broker, transport)));
+        using ClientListener? forAmqp = await ListenAsync(null, () => amqp is null
+            ? null
+            : new(hub, "AMQP", options.Amqp!, amqpMax, transport => AmqpConnection.ServeAsync(amqp, transport)));
+        Task accepting = Task.WhenAll(new[] { mqtt, forAmqp }.OfType<ClientListener>().Select(one => hub.Run(one.RunAsync)));
+        string?[] addresses = [http?.Urls.Single(), mqtt?.Address, forAmqp?.Address];
         readiness.OnListening(string.Join(" and ", addresses.OfType<string>()));
 
         await Task.WhenAny(watching, hub.Failed);
@@ -123,7 +131,7 @@ internal static class GatewayHost
         await FinishAsync(hub, broker, accepting, http);
     }
 
-    private static async Task<MqttListener?> ListenAsync(WebApplication? http, Func<MqttListener?> listen)
+    private static async Task<ClientListener?> ListenAsync(WebApplication? http, Func<ClientListener?> listen)
     {
         try
         {
@@ -132,7 +140,7 @@ internal static class GatewayHost
         }
         catch (Exception error) when (error is IOException or SocketException)
         {
-            throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with --mqtt or --http.", error);
+            throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with --mqtt, --http or --amqp.", error);
         }
     }
 

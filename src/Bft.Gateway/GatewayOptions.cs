@@ -7,12 +7,23 @@ using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
 
+/// <summary>An AMQP virtual host, and the topic that holds its messages.</summary>
+/// <param name="Name">The name that clients ask for.</param>
+/// <param name="Topic">The topic.</param>
+/// <param name="IsShared">Whether other gateways have queues in it, so that no message is returned as unroutable.</param>
+internal sealed record VirtualHostOptions(string Name, Topic Topic, bool IsShared = false);
+
 /// <summary>The settings of a gateway.</summary>
 internal sealed record GatewayOptions
 {
     public IPEndPoint? Mqtt { get; init; }
 
     public IPEndPoint? Http { get; init; }
+
+    public IPEndPoint? Amqp { get; init; }
+
+    /// <summary>Their topics must be among <see cref="NamedTopics"/>.</summary>
+    public IReadOnlyList<VirtualHostOptions> VirtualHosts { get; init; } = [];
 
     /// <summary>The topics whose names are the first levels of MQTT names. One that ends in * is a pattern.</summary>
     public required IReadOnlyList<Topic> Topics { get; init; }
@@ -23,7 +34,7 @@ internal sealed record GatewayOptions
     /// <summary>Null lets every client of this machine do all that the gateway's key may do.</summary>
     public UserFile? Users { get; init; }
 
-    /// <summary>The TLS certificate of both listeners with its key, followed by its chain. Null means no TLS.</summary>
+    /// <summary>The TLS certificate of all listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
 
     /// <summary>Where a reload finds the users.</summary>
@@ -68,11 +79,15 @@ internal sealed record GatewayOptions
 
     /// <summary>Returns a sentence that says why a gateway must not start with these settings, or null.</summary>
     public string? WhyIllegal() =>
-        !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
+        Amqp is not null && VirtualHosts.Count == 0 ? "AMQP needs a topic for its virtual host. Add one, as in --vhost /=jobs."
+        : VirtualHosts.DistinctBy(host => host.Name, StringComparer.Ordinal).Count() != VirtualHosts.Count
+            ? "a name appears twice in --vhost."
+        : VirtualHosts.DistinctBy(host => host.Topic).Count() != VirtualHosts.Count ? "each --vhost needs a topic of its own."
+        : !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."
         : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."
         : Mqtt is not null && AllTopics.Any(topic => !NameMap.IsName(topic.Name)) ? "MQTT cannot name a topic that contains + or #."
-        : (Users is null || Certificates is null) && new[] { Mqtt, Http }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
+        : (Users is null || Certificates is null) && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
             ? $"{open} is not a loopback address, and every client would act with the gateway's key. Add --tls-cert, --tls-key and --users."
         : null;
 }

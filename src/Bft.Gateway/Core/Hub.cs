@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Messaging;
 using Bft.Protocol.Model;
@@ -72,6 +73,10 @@ internal sealed class Hub : IDisposable
 
     public UploadBudget Uploads { get; } = new();
 
+    /// <summary>A connection's share shrinks with the free memory, so that some is always left for the others.</summary>
+    public long PublishShare =>
+        Math.Clamp((Limits.PublishBytes - Volatile.Read(ref _publishBytes)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
+
     /// <summary>Is shown each new message once, under the lock, before its feed moves past it.</summary>
     public Action<TopicFeed, Entry> OnRead { get; set; } = (_, _) => { };
 
@@ -115,8 +120,13 @@ internal sealed class Hub : IDisposable
     public bool IsOwn(PublicKey key) => key == Client.Identity
         || (Directory.IsUsed && Client.Cluster.NameOf(key) is { } name && name == Client.Cluster.NameOf(Client.Identity));
 
-    /// <summary>Counts the bytes of all clients that wait for a certificate, and returns their sum.</summary>
-    public long CountPublishBytes(long change) => Interlocked.Add(ref _publishBytes, change);
+    /// <summary>Tells whether a topic holds this gateway's state or status. No client may use those with its key.</summary>
+    public bool IsOwn(Topic topic) => Options.Amqp is not null
+        && BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name)
+        && name == Client.Cluster.NameOf(Client.Identity);
+
+    /// <summary>Counts the bytes of all clients that wait for a certificate.</summary>
+    public void CountPublishBytes(long change) => Interlocked.Add(ref _publishBytes, change);
 
     /// <summary>Returns a number that is higher than all before, and than all that were restored.</summary>
     public long NextNumber() => Interlocked.Increment(ref _lastNumber);

@@ -34,9 +34,7 @@ internal sealed class PublishPipeline<TAck>
 
     public bool IsIdle => Volatile.Read(ref _bytes) == 0;
 
-    /// <summary>A connection's share shrinks with the free memory, so that some is always left for the others.</summary>
-    public bool HasRoom => Volatile.Read(ref _bytes)
-        < Math.Clamp((Limits.PublishBytes - _hub.CountPublishBytes(0)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
+    public bool HasRoom => Volatile.Read(ref _bytes) < _hub.PublishShare;
 
     public void Add(Item item)
     {
@@ -66,7 +64,8 @@ internal sealed class PublishPipeline<TAck>
                 {
                     await predecessor.WaitAsync(cancellationToken);
                     await item.Prepared.WaitAsync(cancellationToken);
-                    item.Certified = (await _hub.Writer.SendAsync(publication, cancellationToken)).Certified;
+                    PublishTicket ticket = await _hub.Writer.SendAsync(publication, cancellationToken);
+                    (item.Certified, item.Index) = (ticket.Certified, ticket.Position);
                 }
             }
             catch (Exception error) when (IsFailure(error))
@@ -140,6 +139,9 @@ internal sealed class PublishPipeline<TAck>
         public TaskCompletionSource<Task>? Outcome { get; init; }
 
         public Task<CertifiedBatch>? Certified { get; set; }
+
+        /// <summary>The message's position in its batch.</summary>
+        public int Index { get; set; }
 
         public int Bytes { get; } = Publication is null ? 4 * Limits.MessageOverhead : Entry.BytesOf(Publication.Message);
     }

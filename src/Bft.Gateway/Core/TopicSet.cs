@@ -58,7 +58,7 @@ internal sealed class TopicSet : IDisposable
     public HashSet<Topic> Unloaded { get; } = [];
 
     public bool MayRead(Topic topic) =>
-        _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && !_hub.Directory.IsRefused
+        _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && !_hub.Directory.IsRefused && !_hub.IsOwn(topic)
         && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
 
     /// <summary>

@@ -36,7 +36,8 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     }
 
     /// <summary>Tells whether the gateway serves a topic, and its key may publish in it.</summary>
-    public bool MayPublish(Topic topic) => hub.Names.Serves(topic) && hub.Client.Cluster.MayPublish(topic, hub.Client.Identity);
+    public bool MayPublish(Topic topic) =>
+        hub.Names.Serves(topic) && !hub.IsOwn(topic) && hub.Client.Cluster.MayPublish(topic, hub.Client.Identity);
 
     /// <summary>Returns the time with which a message is published.</summary>
     public DateTimeOffset TimeFor(Topic topic, string subject, bool isRetained)

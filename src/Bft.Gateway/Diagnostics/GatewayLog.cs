@@ -31,8 +31,9 @@ internal static partial class GatewayLog
     public static partial void ReloadFailed(this ILogger log, string file, string reason);
 
     [LoggerMessage(707, LogLevel.Information,
-        "The process may open {Descriptors} files, so it takes {Mqtt} MQTT and {Http} HTTP connections. Raise `ulimit -n` for more.")]
-    public static partial void ConnectionsLowered(this ILogger log, long descriptors, int mqtt, int http);
+        "The process may open {Descriptors} files, so it takes {Amqp} AMQP, {Mqtt} MQTT and {Http} HTTP connections. "
+        + "Raise `ulimit -n` for more.")]
+    public static partial void ConnectionsLowered(this ILogger log, long descriptors, int amqp, int mqtt, int http);
 
     [LoggerMessage(708, LogLevel.Warning, "Left {Count} further lines about {Subject} out of the log.")]
     public static partial void Omitted(this ILogger log, long count, string subject);
@@ -47,8 +48,8 @@ internal static partial class GatewayLog
     public static partial void SessionLost(this ILogger log, string client);
 
     [LoggerMessage(713, LogLevel.Warning,
-        "MQTT clients get the message {Position} of topic {Topic} without its {Part}, which is no valid text.")]
-    public static partial void LeftOut(this ILogger log, string position, string topic, string part);
+        "{Protocol} clients get the message {Position} of topic {Topic} without its {Part}, which they cannot take.")]
+    public static partial void LeftOut(this ILogger log, string protocol, string position, string topic, string part);
 
     [LoggerMessage(714, LogLevel.Information,
         "Ignoring {Name}, the state of a bridge. To keep it, use --root and let the bridge publish there.")]
@@ -124,4 +125,39 @@ internal static partial class GatewayLog
         "Waiting until the directory shows this key. Check the witnesses with `bft status`, or add it with `bft client add NAME`. "
         + "A key that was removed cannot be added again.")]
     public static partial void WaitingForName(this ILogger log);
+
+    [LoggerMessage(740, LogLevel.Error, "Using the gateway's own topic {Topic} failed, and will be tried again: {Reason}")]
+    public static partial void StateTopicFailed(this ILogger log, string topic, string reason);
+
+    [LoggerMessage(741, LogLevel.Warning, "The topic {Topic} holds the gateway's state, but {Risk}. Change its entry.")]
+    public static partial void StateTopicAtRisk(this ILogger log, string topic, string risk);
+
+    [LoggerMessage(742, LogLevel.Information,
+        "Virtual host {Host} has {Queues} queues with {Messages} messages.")]
+    public static partial void HostRestored(this ILogger log, string host, int queues, long messages);
+
+    [LoggerMessage(743, LogLevel.Warning,
+        "The last process did not stop cleanly, so the messages of virtual host {Host} are marked as redelivered.")]
+    public static partial void HostRecovered(this ILogger log, string host);
+
+    [LoggerMessage(744, LogLevel.Error, "Queue {Queue} has lost {Count} messages, because retention or a purge deleted them in topic {Topic}.")]
+    public static partial void QueueLost(this ILogger log, string queue, long count, string topic);
+
+    [LoggerMessage(745, LogLevel.Error,
+        "Retention deleted {Count} batches of topic {Topic} before they were routed, so its queues may lack messages.")]
+    public static partial void NotRouted(this ILogger log, long count, string topic);
+
+    [LoggerMessage(746, LogLevel.Warning, "Queue {Queue} of topic {Topic} dropped {Count} messages, because {Reason}.")]
+    public static partial void QueueDropped(this ILogger log, string queue, string topic, long count, string reason);
+
+    [LoggerMessage(747, LogLevel.Warning,
+        "The last acknowledgements could not be saved in topic {Topic}, so their messages will come again.")]
+    public static partial void LastCommitFailed(this ILogger log, string topic);
+
+    [LoggerMessage(748, LogLevel.Warning, "Blocked the AMQP client {Client}, because {Reason}.")]
+    public static partial void Blocked(this ILogger log, string client, string reason);
+
+    [LoggerMessage(749, LogLevel.Warning,
+        "The gateway's key may not publish in topic {Topic}, so `bft queues` and the dashboard do not show its queues.")]
+    public static partial void StatusNotPublished(this ILogger log, string topic);
 }

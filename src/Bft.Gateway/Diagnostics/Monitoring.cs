@@ -21,6 +21,7 @@ internal sealed class Monitoring : IDisposable
     private long _delivered;
     private long _refused;
     private long _dropped;
+    private long _lost;
     private int _connections;
 
     public Monitoring(ILogger log)
@@ -30,10 +31,12 @@ internal sealed class Monitoring : IDisposable
         Meter.CreateObservableCounter("bft_gateway_published_total", () => _published, description: "Messages of clients that were certified.");
         Meter.CreateObservableCounter("bft_gateway_delivered_total", () => _delivered, description: "Messages sent to clients.");
         Meter.CreateObservableCounter("bft_gateway_refused_total", () => _refused, description: "Connections, packets and requests that were refused.");
-        Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that expired, or that MQTT could not carry or retain.");
+        Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that expired, did not fit a queue, or could not be carried or retained.");
         Meter.CreateObservableCounter(
             "bft_gateway_skipped_total", () => _skipped, description: "Batches that were deleted before it read them.");
-        Meter.CreateObservableGauge("bft_gateway_connections", () => _connections, description: "Open MQTT connections and event streams.");
+        Meter.CreateObservableCounter(
+            "bft_gateway_lost_total", () => _lost, description: "Messages that were deleted while an AMQP queue held them.");
+        Meter.CreateObservableGauge("bft_gateway_connections", () => _connections, description: "Open MQTT and AMQP connections, and event streams.");
     }
 
     public ILogger Log { get; }
@@ -70,8 +73,30 @@ internal sealed class Monitoring : IDisposable
         Within(_gaps)?.Skipped(batches, topic.Name);
     }
 
-    public void OnLeftOut(Topic topic, MessagePosition position, string part) =>
-        Within(_losses)?.LeftOut($"{position}", topic.Name, part);
+    public void OnNotRouted(Topic topic, long batches)
+    {
+        Interlocked.Add(ref _skipped, batches);
+        Within(_gaps)?.NotRouted(batches, topic.Name);
+    }
+
+    public void OnQueueLost(Topic topic, string queue, long count)
+    {
+        Interlocked.Add(ref _lost, count);
+        Within(_gaps)?.QueueLost(queue, count, topic.Name);
+    }
+
+    public void OnQueueDropped(Topic topic, string queue, long count, string reason)
+    {
+        Interlocked.Add(ref _dropped, count);
+        Within(_losses)?.QueueDropped(queue, topic.Name, count, reason);
+    }
+
+    public void OnBlocked(string client, string reason) => Within(_refusals)?.Blocked(client, reason);
+
+    public void OnStateTopicFailed(Topic topic, string reason) => Within(_failures)?.StateTopicFailed(topic.Name, reason);
+
+    public void OnLeftOut(string protocol, Topic topic, MessagePosition position, string part) =>
+        Within(_losses)?.LeftOut(protocol, $"{position}", topic.Name, part);
 
     public void OnIgnored(string name) => Within(_losses)?.Ignored(name);
 

@@ -23,6 +23,9 @@ internal sealed class Readiness(Hub hub)
     /// <summary>Whether a quorum was serving when the witnesses were last asked.</summary>
     public bool HasQuorum => _hasQuorum;
 
+    /// <summary>Says why a protocol cannot serve yet, or returns null.</summary>
+    public Func<string?> WhyStarting { get; set; } = () => null;
+
     /// <summary>Keeps <see cref="HasQuorum"/> up to date from now on.</summary>
     public void WatchQuorum() => _isWatched = true;
 
@@ -32,7 +35,7 @@ internal sealed class Readiness(Hub hub)
     public async Task WhenStartedAsync()
     {
         (int left, long progressAt) = (-1, 0);
-        while (!hub.Stopping.IsCancellationRequested && !(_hasQuorum && AreTopicsReady()))
+        while (!hub.Stopping.IsCancellationRequested && !(_hasQuorum && AreTopicsReady() && WhyStarting() is null))
         {
             using (hub.State.Enter())
             {
@@ -89,6 +92,7 @@ internal sealed class Readiness(Hub hub)
         : hub.Directory.IsRefused ? "its key is refused"
         : !_hasQuorum ? "no quorum"
         : !AreTopicsReady() ? "reading its topics"
+        : WhyStarting() is { } why ? why
         : hub.State.Failure is not null || hub.Writer.IsDiskFailing ? "cannot write to its disk"
         : _addresses is null ? "starting"
         : null;

@@ -113,13 +113,13 @@ internal sealed class MessageMap(Hub hub)
             string why = entry.Error ?? "its subject has a wildcard or a control character, or makes a name of another topic";
             hub.Monitoring.OnDropped(feed.Topic, $"MQTT cannot carry {entry.Position} ({why}).");
         }
-        else if (entry.Message.Headers?.FirstOrDefault(header => !IsReserved(header.Name) && !IsCarried(header)) is { Name: { } name })
+        else if (entry.Message.Headers?.FirstOrDefault(IsLeftOut) is { Name: { } name })
         {
-            hub.Monitoring.OnLeftOut(feed.Topic, entry.Position, $"header '{name}'");
+            hub.Monitoring.OnLeftOut("MQTT", feed.Topic, entry.Position, $"header '{name}'");
         }
         else if (!NameMap.IsText(entry.Message.ContentType))
         {
-            hub.Monitoring.OnLeftOut(feed.Topic, entry.Position, "content type");
+            hub.Monitoring.OnLeftOut("MQTT", feed.Topic, entry.Position, "content type");
         }
     }
 
@@ -177,6 +177,10 @@ internal sealed class MessageMap(Hub hub)
         string decoded = Uri.UnescapeDataString(text is ['"', .., '"'] ? HeaderUtilities.UnescapeAsQuotedString(text).ToString() : text);
         return new(header.Name[CloudEventPrefix.Length..], NameMap.IsText(decoded) ? Encoding.UTF8.GetBytes(decoded) : header.Value);
     }
+
+    /// <summary>The binary headers of AMQP mean nothing to an MQTT client.</summary>
+    private static bool IsLeftOut(MessageHeader header) =>
+        !IsReserved(header.Name) && !header.Name.StartsWith("amqp-", StringComparison.Ordinal) && !IsCarried(header);
 
     private static bool IsCarried(MessageHeader header) => NameMap.IsText(header.Name) && IsText(header.Value.Span);
 

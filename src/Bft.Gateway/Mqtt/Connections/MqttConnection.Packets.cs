@@ -38,7 +38,7 @@ internal sealed partial class MqttConnection
             : connect.ClientId.Length > Limits.NameLength
                 ? throw new MqttRefusal(Reason.InvalidClientId, "The client identifier is longer than 255 characters.")
             : connect.ClientId.Length > 0 ? connect.ClientId : $"auto-{RandomNumberGenerator.GetHexString(24, lowercase: true)}";
-        silence.CancelAfter(ConnectTimeout);
+        silence.CancelAfter(Transport.ConnectTimeout);
         Reason wrong = connect.Username is null ? Reason.NotAuthorized : Reason.BadPassword;
         _client.IsBridge = connect.TryPrivate && !_codec.IsV5;
         _client.User = await _hub.Access.AuthenticateAsync(connect.Username, connect.Password, silence.Token)
@@ -291,7 +291,7 @@ internal sealed partial class MqttConnection
 
         if (_client.IsEnded)
         {
-            _publishing.CancelAfter(StallTimeout);
+            _publishing.CancelAfter(Transport.StallTimeout);
         }
     }
 

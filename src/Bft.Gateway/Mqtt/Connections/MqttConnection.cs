@@ -6,34 +6,16 @@ using MQTTnet.Protocol;
 
 namespace Bft.Gateway;
 
-/// <summary>The two directions of a connection, and what else its transport can do.</summary>
-internal sealed record MqttTransport(PipeReader Input, PipeWriter Output, string Address)
-{
-    /// <summary>Tells whether bytes have arrived that <see cref="Input"/> has not taken yet.</summary>
-    public Func<bool>? HasInput { get; init; }
-
-    /// <summary>Makes the input end after what has arrived so far.</summary>
-    public Action? StopInput { get; init; }
-
-    public Action? Close { get; init; }
-}
-
 /// <summary>One MQTT connection over any transport: its life cycle, and the loop that reads its packets.</summary>
 internal sealed partial class MqttConnection : IDisposable
 {
-    /// <summary>After a restart, a whole fleet connects at once, and waits for handshakes and the slow hashes of passwords.</summary>
-    public static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(30);
-
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan InputPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan LingerSilence = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long a large packet, or the messages of a client that has gone, may make no progress.</summary>
-    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
-
     private readonly Broker _broker;
     private readonly Hub _hub;
-    private readonly MqttTransport _transport;
+    private readonly Transport _transport;
     private readonly PipeReader _input;
     private readonly PacketCodec _codec;
     private readonly PacketWriter _writer;
@@ -45,11 +27,11 @@ internal sealed partial class MqttConnection : IDisposable
     private UploadBudget.Upload? _upload;
     private volatile MqttRefusal? _leaving;
     private long _reads; // odd while the connection waits for input
-    private TimeSpan _silenceMax = ConnectTimeout;
+    private TimeSpan _silenceMax = Transport.ConnectTimeout;
     private SequencePosition? _unread; // the end of the input that is being handled
     private string? _clientId;
 
-    private MqttConnection(Broker broker, MqttTransport transport)
+    private MqttConnection(Broker broker, Transport transport)
     {
         (_broker, _hub, _transport, _input) = (broker, broker.Hub, transport, transport.Input);
         _codec = new PacketCodec(_hub.Limits.PacketBytes);
@@ -61,7 +43,7 @@ internal sealed partial class MqttConnection : IDisposable
 
     private string Name => _clientId is null ? _transport.Address : $"'{_clientId}' at {_transport.Address}";
 
-    public static async Task ServeAsync(Broker broker, MqttTransport transport)
+    public static async Task ServeAsync(Broker broker, Transport transport)
     {
         using MqttConnection connection = new(broker, transport);
         await connection.RunAsync();
@@ -148,7 +130,7 @@ internal sealed partial class MqttConnection : IDisposable
         {
             if (_pipeline is not null)
             {
-                _publishing.CancelAfter(StallTimeout);
+                _publishing.CancelAfter(Transport.StallTimeout);
                 _pipeline.Complete();
                 await _pipeline.Completion;
                 _publishing.CancelAfter(SettleTimeout);
@@ -243,7 +225,9 @@ internal sealed partial class MqttConnection : IDisposable
                     await (_upload ??= new(_hub.Uploads)).OnReceivedAsync(partial, silence.Token);
                 }
 
-                Expect(_upload is not null && (_silenceMax < TimeSpan.Zero || _silenceMax > StallTimeout) ? StallTimeout : _silenceMax);
+                Expect(_upload is not null && (_silenceMax < TimeSpan.Zero || _silenceMax > Transport.StallTimeout)
+                    ? Transport.StallTimeout
+                    : _silenceMax);
             }
         }
         catch (OperationCanceledException) when (silence.IsCancellationRequested && !_reading.IsCancellationRequested)

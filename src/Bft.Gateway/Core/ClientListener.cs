@@ -6,34 +6,36 @@ using System.Security.Authentication;
 
 namespace Bft.Gateway;
 
-/// <summary>Accepts MQTT connections over TCP and TLS.</summary>
-internal sealed class MqttListener : IDisposable
+/// <summary>Accepts the connections of one protocol over TCP and TLS.</summary>
+internal sealed class ClientListener : IDisposable
 {
     private const int BufferBytes = 16 * 1024;
 
-    private readonly Broker _broker;
+    private readonly Hub _hub;
+    private readonly string _protocol;
+    private readonly Func<Transport, Task> _serve;
     private readonly Socket _socket;
     private readonly int _connectionsMax;
     private readonly Signal _closed = new();
     private int _connections;
 
     /// <exception cref="IOException">The address is taken, or is not this machine's.</exception>
-    public MqttListener(Broker broker, IPEndPoint address, int connectionsMax)
+    public ClientListener(Hub hub, string protocol, IPEndPoint address, int connectionsMax, Func<Transport, Task> serve)
     {
-        (_broker, _connectionsMax, _socket) = (broker, connectionsMax, Sockets.Listen(address));
-        Address = _socket.LocalEndPoint!;
+        (_hub, _protocol, _serve, _connectionsMax, _socket) = (hub, protocol, serve, connectionsMax, Sockets.Listen(address));
+        Address = $"{protocol.ToLowerInvariant()}{(hub.Access.Certificate is null ? "" : "s")}://{_socket.LocalEndPoint}";
     }
 
-    public EndPoint Address { get; }
+    /// <summary>Where it listens, as a URL.</summary>
+    public string Address { get; }
 
     /// <summary>Accepts until the gateway stops, and then waits for the connections to end.</summary>
     public async Task RunAsync()
     {
-        Hub hub = _broker.Hub;
-        while (await Sockets.AcceptAsync(_socket, hub.Stopping) is { } accepted)
+        while (await Sockets.AcceptAsync(_socket, _hub.Stopping) is { } accepted)
         {
             Interlocked.Increment(ref _connections);
-            _ = hub.Run(() => ServeAsync(accepted));
+            _ = _hub.Run(() => ServeAsync(accepted));
 
             // Those that are being refused need descriptors too, so further ones wait in the kernel.
             while (Volatile.Read(ref _connections) > _connectionsMax)
@@ -66,7 +68,7 @@ internal sealed class MqttListener : IDisposable
             if (Volatile.Read(ref _connections) > _connectionsMax)
             {
                 throw new AuthenticationException(
-                    $"The gateway has {_connectionsMax} MQTT connections. Raise --limit connections.");
+                    $"The gateway has {_connectionsMax} {_protocol} connections. Raise --limit connections.");
             }
 
             await using Stream stream = await OpenAsync(socket);
@@ -74,7 +76,7 @@ internal sealed class MqttListener : IDisposable
             PipeWriter output = PipeWriter.Create(stream, new(minimumBufferSize: BufferBytes, leaveOpen: true));
 
             // Only Linux goes on reading what it has received after a shutdown.
-            await MqttConnection.ServeAsync(_broker, new(input, output, address)
+            await _serve(new(input, output, address)
             {
                 HasInput = () => HasInput(socket),
                 StopInput = OperatingSystem.IsLinux() ? () =>
@@ -84,7 +86,7 @@ internal sealed class MqttListener : IDisposable
         }
         catch (AuthenticationException error)
         {
-            _broker.Hub.Monitoring.OnRefused(address, error.GetBaseException().Message);
+            _hub.Monitoring.OnRefused(address, error.GetBaseException().Message);
         }
         catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
@@ -92,7 +94,7 @@ internal sealed class MqttListener : IDisposable
         }
         catch (Exception error)
         {
-            _broker.Hub.Monitoring.Log.Defect(error);
+            _hub.Monitoring.Log.Defect(error);
         }
         finally
         {
@@ -105,7 +107,7 @@ internal sealed class MqttListener : IDisposable
     private async Task<Stream> OpenAsync(Socket socket)
     {
         NetworkStream plain = new(socket, ownsSocket: true);
-        if (_broker.Hub.Access.Certificate is not { } certificate)
+        if (_hub.Access.Certificate is not { } certificate)
         {
             return plain;
         }
@@ -113,8 +115,8 @@ internal sealed class MqttListener : IDisposable
         SslStream secure = new(plain);
         try
         {
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_broker.Hub.Stopping);
-            limit.CancelAfter(MqttConnection.ConnectTimeout);
+            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_hub.Stopping);
+            limit.CancelAfter(Transport.ConnectTimeout);
             await secure.AuthenticateAsServerAsync(new() { ServerCertificateContext = certificate }, limit.Token);
             return secure;
         }

@@ -1,0 +1,215 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>An open connection: its user, its channels, and the frames that go to them.</summary>
+/// <remarks>One task handles the frames in their order. The methods take the state's lock unless they say otherwise.</remarks>
+internal sealed class AmqpClient
+{
+    private readonly Dictionary<ushort, AmqpChannel> _channels = []; // changes under the lock; bound: channel_max
+    private readonly ushort _channelsMax;
+
+    public AmqpClient(AmqpBroker broker, HostFeed feed, Handshake handshake, FrameInput input, Outbox outbox, CancellationToken ended)
+    {
+        (Broker, Feed, Input, Ended) = (broker, feed, input, ended);
+        (User, Login, _channelsMax) = (handshake.User, handshake.Login, handshake.Channels);
+        State = new(feed.Host, outbox) { TakesCancel = handshake.Has("consumer_cancel_notify"), UpdatesPrefetch = handshake.UpdatesPrefetch };
+        Tracker = new PublishTracker(this, takesBlocked: handshake.Has("connection.blocked"));
+    }
+
+    public AmqpBroker Broker { get; }
+
+    public Hub Hub => Broker.Hub;
+
+    public HostFeed Feed { get; }
+
+    public VirtualHost Host => Feed.Host;
+
+    public ConnectionState State { get; }
+
+    public Outbox Outbox => State.Outbox;
+
+    public FrameInput Input { get; }
+
+    public PublishTracker Tracker { get; }
+
+    public User User { get; private set; }
+
+    public string Login { get; }
+
+    /// <summary>Names it in the log.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>Closes the connection from any thread.</summary>
+    public required Action<AmqpException> End { get; init; }
+
+    public CancellationToken Ended { get; }
+
+    /// <summary>The method that is being handled, for the error that may end it.</summary>
+    public Method Current { get; set; }
+
+    public void Open()
+    {
+        using (Hub.State.Enter())
+        {
+            Hub.Stopping.ThrowIfCancellationRequested();
+            Broker.Clients.Add(this);
+            CheckRights();
+        }
+
+        Outbox.Send(0, Outbox.Begin(Method.ConnectionOpenOk).ShortText(""));
+    }
+
+    /// <summary>Returns false when the client has closed the connection.</summary>
+    /// <exception cref="AmqpException">The connection must be closed.</exception>
+    public async ValueTask<bool> OnFrameAsync(Frame frame)
+    {
+        FieldReader arguments = new(frame.Payload);
+        Current = Method.None;
+        Current = frame.Type == FrameType.Method ? (Method)arguments.U32() : Method.None;
+        if (frame.Channel == 0)
+        {
+            return frame.Type == FrameType.Heartbeat || await OnConnectionMethodAsync(frame, arguments);
+        }
+
+        if (frame.Type == FrameType.Heartbeat || frame.Channel > _channelsMax)
+        {
+            throw frame.Type == FrameType.Heartbeat
+                ? new AmqpException(ReplyCode.UnexpectedFrame, "a heartbeat must be on channel 0")
+                : new AmqpException(ReplyCode.NotAllowed, $"channel {frame.Channel} is above the agreed channel_max of {_channelsMax}");
+        }
+
+        if (!_channels.TryGetValue(frame.Channel, out AmqpChannel? channel))
+        {
+            OpenChannel(frame);
+        }
+        else if (!await channel.OnFrameAsync(frame, arguments))
+        {
+            Hub.State.Locked(() => _channels.Remove(frame.Channel));
+        }
+
+        return true;
+    }
+
+    /// <summary>Does something to the virtual host, and then lets its queues deliver.</summary>
+    public void Change(Action change)
+    {
+        using (Hub.State.Enter())
+        {
+            try
+            {
+                change();
+            }
+            finally
+            {
+                Host.Pump();
+            }
+        }
+    }
+
+    /// <summary>Waits until the changes that have asked for a commit so far will survive the gateway.</summary>
+    public Task WhenCommittedAsync()
+    {
+        StateChanges changes = Broker.State.Changes;
+        long requested = Hub.State.Locked(() => changes.Requested);
+        return Hub.State.WaitUntilAsync(Broker.State.Committed, () => changes.Committed >= requested, Ended);
+    }
+
+    /// <exception cref="AmqpException">The user may not take messages from queues, or delete anything.</exception>
+    public void RequireRead(bool needsMessages = false)
+    {
+        if (!User.MayRead(Feed.Topic) || (needsMessages && !Feed.MayRead))
+        {
+            throw new AmqpException(ReplyCode.AccessRefused, $"the user or the gateway's key may not read the topic of vhost '{Host.Name}'");
+        }
+    }
+
+    /// <summary>Ends the connection if its user is gone, or if it consumes without the right. Hold the lock.</summary>
+    public void CheckRights()
+    {
+        User? present = Hub.Access.Renew(User);
+        User = present ?? User with { Publish = [], Read = [] };
+        bool mayStay = State.ConsumerCount > 0
+            ? User.MayRead(Feed.Topic) && Feed.MayRead
+            : User.MayRead(Feed.Topic) || User.MayPublish(Feed.Topic);
+        if (!mayStay)
+        {
+            End(new(ReplyCode.ConnectionForced, present is null
+                ? "the user was removed, or has a new password"
+                : "the user or the gateway's key has lost a right that the connection uses"));
+        }
+    }
+
+    /// <summary>Hold the lock.</summary>
+    public void OnTick()
+    {
+        Tracker.OnTick();
+        foreach (AmqpChannel channel in _channels.Values.Where(_ => State.ConsumerCount > 0))
+        {
+            // Other channels may have made room under the limit on all unacknowledged messages.
+            channel.State.ResumeConsumers();
+        }
+
+        Host.Pump();
+    }
+
+    public void OnSent()
+    {
+        using (Hub.State.Enter())
+        {
+            State.OnSent();
+        }
+    }
+
+    /// <summary>Gives back what the client holds. It may be called twice.</summary>
+    public void Close() => Change(() =>
+    {
+        Outbox.IsEnding = true;
+        _channels.Values.ToList().ForEach(channel => channel.Release());
+        _channels.Clear();
+        State.Close();
+        Broker.OnLeft(this);
+    });
+
+    private void OpenChannel(Frame frame)
+    {
+        // A client may answer a close twice when both sides have closed the channel at the same time.
+        if (Current == Method.ChannelCloseOk)
+        {
+            return;
+        }
+
+        if (Current != Method.ChannelOpen)
+        {
+            throw frame.Type == FrameType.Method
+                ? new AmqpException(ReplyCode.ChannelError, "expected 'channel.open'")
+                : new AmqpException(ReplyCode.UnexpectedFrame, "expected a method frame");
+        }
+
+        Change(() => _channels.Add(frame.Channel, new AmqpChannel(this, frame.Channel)));
+        Outbox.Send(frame.Channel, Outbox.Begin(Method.ChannelOpenOk).LongBytes([]));
+    }
+
+    private async Task<bool> OnConnectionMethodAsync(Frame frame, FieldReader arguments)
+    {
+        if (Current == Method.ConnectionClose)
+        {
+            // Many programs publish without confirms and close at once. When their close returns, the messages are safe.
+            Outbox.IsEnding = true;
+            await Tracker.WhenSettledAsync();
+            Close();
+            Outbox.Send(0, Method.ConnectionCloseOk);
+            return false;
+        }
+
+        if (Current != Method.ConnectionUpdateSecret)
+        {
+            throw frame.Type == FrameType.Method
+                ? new AmqpException(ReplyCode.ChannelError, "unexpected method on channel 0")
+                : new AmqpException(ReplyCode.UnexpectedFrame, "channel 0 takes no content");
+        }
+
+        _ = await Hub.Access.AuthenticateAsync(WireText.ToUnicode(Login), arguments.LongBytes().ToArray(), Ended)
+            ?? throw new AmqpException(ReplyCode.NotAllowed, "the new secret was refused");
+        Outbox.Send(0, Method.ConnectionUpdateSecretOk);
+        return true;
+    }
+}

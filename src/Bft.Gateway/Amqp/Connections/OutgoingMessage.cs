@@ -1,0 +1,38 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>A client's message between its checks and its confirm.</summary>
+/// <param name="channel">Where it came from.</param>
+/// <param name="publication">The message for the witnesses.</param>
+/// <param name="returnable">The message as it was sent, if it must be returned when it reaches no queue.</param>
+internal sealed class OutgoingMessage(AmqpChannel channel, Publication publication, Content? returnable)
+{
+    public AmqpChannel Channel => channel;
+
+    public Publication Publication => publication;
+
+    public Content? Returnable => returnable;
+
+    public int Bytes { get; } = Entry.BytesOf(publication.Message);
+
+    /// <summary>The number by which it is confirmed, or 0 on a channel without confirms.</summary>
+    public ulong Number { get; set; }
+
+    public PublishPipeline<OutgoingMessage>.Item Item { get; set; } = null!;
+
+    /// <summary>The commit that saves the declarations by which it was routed.</summary>
+    public long Commit { get; set; }
+
+    /// <summary>Whether a full queue has rejected it.</summary>
+    public bool IsRejected { get; set; }
+
+    public void Return(Outbox outbox)
+    {
+        Content sent = returnable!;
+        FieldTable headers = sent.Properties.Headers;
+        outbox.Send(
+            channel.Number,
+            Outbox.Begin(Method.BasicReturn).U16((int)ReplyCode.NoRoute).ShortText("NO_ROUTE").ShortText(sent.Exchange).ShortText(sent.RoutingKey),
+            headers[Content.BlindCopyHeader] is null ? sent.Properties : sent.Properties.With(headers.Without(Content.BlindCopyHeader)),
+            sent.Body);
+    }
+}

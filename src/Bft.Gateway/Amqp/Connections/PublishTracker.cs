@@ -1,0 +1,210 @@
+using Bft.Client;
+
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Follows one connection's messages, and confirms each when a crash can no longer lose it.</summary>
+/// <remarks>
+/// That is when it is certified, when it is routed, and when the declarations that routed it are certified too. A start
+/// then finds it in a saved queue, or routes it again in the same way.
+/// </remarks>
+#pragma warning disable CA1001 // DrainAsync disposes the token source.
+internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
+#pragma warning restore CA1001
+{
+    private const int BlockedAfterMs = 3000;
+    private static readonly TimeSpan LastConfirmsWait = TimeSpan.FromSeconds(1);
+
+    private readonly Queue<OutgoingMessage> _certified = new(); // under the lock; bound: Hub.PublishShare
+    private readonly Queue<OutgoingMessage> _routed = new(); // under the lock; bound: Hub.PublishShare
+    private readonly Signal _room = new();
+    private CancellationTokenSource? _publishing;
+    private PublishPipeline<OutgoingMessage>? _pipeline;
+    private int _unsettled;
+    private long _certifiedBytes;
+    private long _progressAt;
+    private bool _isBlocked;
+    private volatile bool _waitsForQueues;
+    private volatile bool _hasFailed;
+
+    private Hub Hub => client.Hub;
+
+    private bool HasRoom => _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
+        && !(_waitsForQueues = client.Host.Budget.IsNearlyFull);
+
+    public ValueTask WhenRoomAsync() => HasRoom ? ValueTask.CompletedTask : WaitAsync(() => HasRoom, client.Ended);
+
+    /// <summary>Completes when all messages so far are confirmed, or would be on a channel with confirms.</summary>
+    public ValueTask WhenSettledAsync() => WhenSettledAsync(client.Ended);
+
+    /// <summary>Gives the last confirms a moment before an error closes their channel.</summary>
+    public async Task TrySettleAsync()
+    {
+        using CancellationTokenSource limit = new(_hasFailed ? TimeSpan.Zero : LastConfirmsWait);
+        await WhenSettledAsync(limit.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>A message that is not published only keeps its place among the confirms.</summary>
+    public void Add(OutgoingMessage message, bool isPublished)
+    {
+        _publishing ??= CancellationTokenSource.CreateLinkedTokenSource(Hub.Stopped);
+        _pipeline ??= new(Hub, Hub.Writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
+        using (Hub.State.Enter())
+        {
+            _progressAt = _unsettled == 0 ? Environment.TickCount64 : _progressAt;
+            Count(1);
+        }
+
+        _pipeline.Add(message.Item = new(message, isPublished ? message.Publication : null));
+    }
+
+    /// <summary>Sends the confirms that are due, and returns whether certified messages still wait. Hold the lock.</summary>
+    public bool Settle()
+    {
+        StateChanges changes = client.Broker.State.Changes;
+        while (_certified.TryPeek(out OutgoingMessage? next) && TryRoute(next))
+        {
+            next.Commit = changes.Requested;
+            _routed.Enqueue(_certified.Dequeue());
+        }
+
+        int settled = 0;
+        for (int run = 0; _routed.TryPeek(out OutgoingMessage? next) && next.Commit <= changes.Committed; settled++)
+        {
+            CountCertified(-_routed.Dequeue().Bytes);
+            run++;
+            if (!(_routed.TryPeek(out OutgoingMessage? after) && after.Commit <= changes.Committed
+                && after.Channel == next.Channel && after.IsRejected == next.IsRejected))
+            {
+                Confirm(next, isMultiple: run > 1);
+                run = 0;
+            }
+        }
+
+        // The count falls only now, so that the confirms are in the outbox before the answer to a later method.
+        _progressAt = settled > 0 ? Environment.TickCount64 : _progressAt;
+        Count(-settled);
+        _room.Set();
+        return _certified.Count + _routed.Count > 0;
+    }
+
+    /// <summary>Tells the client whether the gateway has stopped taking its messages. Hold the lock.</summary>
+    public void OnTick()
+    {
+        string? reason = _waitsForQueues || (_unsettled > 0 && client.Host.Budget.IsFull) ? "the queues are full"
+            : _unsettled > 0 && Environment.TickCount64 - _progressAt > BlockedAfterMs ? "no quorum of witnesses answers"
+            : null;
+        if (_isBlocked != reason is not null)
+        {
+            _isBlocked = !_isBlocked;
+            if (_isBlocked)
+            {
+                Hub.Monitoring.OnBlocked(client.Name, reason!);
+            }
+
+            if (takesBlocked)
+            {
+                client.Outbox.Send(0, _isBlocked
+                    ? Outbox.Begin(Method.ConnectionBlocked).ShortText(reason!)
+                    : Outbox.Begin(Method.ConnectionUnblocked));
+            }
+        }
+
+        if (_isBlocked)
+        {
+            _room.Set();
+        }
+    }
+
+    /// <summary>Publishes what a client that has gone has sent, and frees the rest.</summary>
+    public async Task DrainAsync()
+    {
+        if (_pipeline is null)
+        {
+            return;
+        }
+
+        _publishing!.CancelAfter(Transport.StallTimeout);
+        _pipeline.Complete();
+        await _pipeline.Completion;
+        _publishing.Dispose();
+        using (Hub.State.Enter())
+        {
+            client.Feed.Trackers.Remove(this);
+            Hub.CountPublishBytes(-_certifiedBytes);
+            Count(-_unsettled);
+        }
+    }
+
+    private ValueTask WhenSettledAsync(CancellationToken cancellationToken) =>
+        Volatile.Read(ref _unsettled) == 0 ? ValueTask.CompletedTask : WaitAsync(() => Volatile.Read(ref _unsettled) == 0, cancellationToken);
+
+    private async ValueTask WaitAsync(Func<bool> isMet, CancellationToken cancellationToken)
+    {
+        while (!isMet())
+        {
+            await _room.WaitAsync(cancellationToken);
+        }
+    }
+
+    private void OnCertified(OutgoingMessage message)
+    {
+        using (Hub.State.Enter())
+        {
+            _certified.Enqueue(message);
+            CountCertified(message.Bytes);
+            _progressAt = Environment.TickCount64;
+            client.Feed.Trackers.Add(this);
+        }
+
+        client.Feed.OnWork();
+    }
+
+    private void OnFailed(Exception error)
+    {
+        _hasFailed = true;
+        client.End(new(error is PublishRefusedException ? ReplyCode.AccessRefused : ReplyCode.InternalError, WireText.FromUnicode(error.Message)));
+    }
+
+    private bool TryRoute(OutgoingMessage message)
+    {
+        if (message.Item.Certified?.Result is not { } batch)
+        {
+            return true;
+        }
+
+        if (!client.Feed.HasRouted(batch, message.Item.Index))
+        {
+            return false;
+        }
+
+        // A binding may have gone while the message was being certified.
+        Routing routing = client.Feed.TakeOutcome(batch, message.Item.Index);
+        if (routing == Routing.Unroutable && !message.Channel.IsClosed)
+        {
+            message.Return(client.Outbox);
+        }
+
+        message.IsRejected = routing == Routing.Rejected;
+        return true;
+    }
+
+    private static void Confirm(OutgoingMessage last, bool isMultiple)
+    {
+        if (last is { Number: > 0, Channel.IsClosed: false })
+        {
+            last.Channel.Send(Outbox.Begin(last.IsRejected ? Method.BasicNack : Method.BasicAck).U64(last.Number).Flag(isMultiple));
+        }
+    }
+
+    private void Count(int messages)
+    {
+        Volatile.Write(ref _unsettled, _unsettled + messages);
+        client.Feed.InFlight += messages;
+    }
+
+    private void CountCertified(long bytes)
+    {
+        Volatile.Write(ref _certifiedBytes, _certifiedBytes + bytes);
+        Hub.CountPublishBytes(bytes);
+    }
+}

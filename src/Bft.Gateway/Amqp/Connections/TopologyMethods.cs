@@ -1,0 +1,197 @@
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Handles the methods of the classes exchange and queue. What is durable is answered once it is certified.</summary>
+/// <remarks>Where RabbitMQ differs from the specification, these follow RabbitMQ.</remarks>
+internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
+{
+    private const string ReservedPrefix = "amq.";
+
+    private Topology Topology => client.Host.Topology;
+
+    public async Task OnMethodAsync(Method method, FieldReader arguments)
+    {
+        Outcome outcome = default;
+        _ = arguments.U16();
+        client.Change(() => outcome = method switch
+        {
+            Method.ExchangeDeclare => DeclareExchange(arguments),
+            Method.ExchangeDelete => DeleteExchange(arguments),
+            Method.ExchangeBind or Method.ExchangeUnbind or Method.QueueBind or Method.QueueUnbind => Bind(method, arguments),
+            Method.QueueDeclare => DeclareQueue(arguments),
+            Method.QueuePurge => Purge(arguments),
+            Method.QueueDelete => DeleteQueue(arguments),
+            _ => throw AmqpException.Unexpected(method),
+        });
+        if (!outcome.IsSilent)
+        {
+            await (outcome.IsDurable ? client.WhenCommittedAsync() : Task.CompletedTask);
+            channel.Send(outcome.Reply);
+        }
+    }
+
+    private static FieldWriter Reply(Method method) => new FieldWriter().U32((uint)method);
+
+    private static bool IsDurable(Declaration? declared) => declared is Exchange exchange ? exchange.Settings.IsDurable : declared?.IsSaved != false;
+
+    private static string NotDefault(string exchange) => exchange.Length > 0
+        ? exchange
+        : throw new AmqpException(ReplyCode.AccessRefused, "operation not permitted on the default exchange");
+
+    private static string NotReserved(string kind, string name) => !name.StartsWith(ReservedPrefix, StringComparison.Ordinal)
+        ? name
+        : throw new AmqpException(ReplyCode.AccessRefused, $"{kind} name '{name}' contains reserved prefix 'amq.*'");
+
+    private Exchange RequireExchange(string name) => Topology.FindExchange(name) ?? throw Topology.NotFound("exchange", name);
+
+    private Outcome DeclareExchange(FieldReader arguments)
+    {
+        (string name, string type, Bits bits, FieldTable table) =
+            (AmqpChannel.Strip(arguments.ShortText()), arguments.ShortText(), arguments.Bits(), arguments.Table());
+        if (bits[0])
+        {
+            return new(Reply(Method.ExchangeDeclareOk), bits[4], RequireExchange(NotDefault(name)).Settings.IsDurable);
+        }
+
+        FieldValue? alternate = table["alternate-exchange"];
+        ExchangeSettings settings = new(ExchangeSettings.TypeOf(type), bits[1], bits[2], bits[3], alternate?.Text);
+        Exchange? existing = Topology.FindExchange(NotDefault(name));
+        name = existing is null ? NotReserved("exchange", name) : name;
+        if (alternate is not (null or { Text.Length: <= WireText.ShortLengthMax }))
+        {
+            throw AmqpException.Precondition($"invalid arg 'alternate-exchange' for {Topology.Describe("exchange", name)}");
+        }
+
+        existing?.Settings.RequireSame(settings, Topology.Describe("exchange", name));
+        if (existing is null)
+        {
+            Topology.Add(new Exchange(client.Host.Saved.NextNumber(), name, settings));
+        }
+
+        return new(Reply(Method.ExchangeDeclareOk), bits[4], settings.IsDurable);
+    }
+
+    private Outcome DeleteExchange(FieldReader arguments)
+    {
+        (string name, Bits bits) = (NotReserved("exchange", NotDefault(AmqpChannel.Strip(arguments.ShortText()))), arguments.Bits());
+        client.RequireRead();
+        Exchange? exchange = Topology.FindExchange(name);
+        if (exchange is not null)
+        {
+            Topology.Delete(bits[0] && exchange.Outgoing.Count > 0
+                ? throw AmqpException.Precondition($"{Topology.Describe("exchange", name)} in use")
+                : exchange);
+        }
+
+        return new(Reply(Method.ExchangeDeleteOk), bits[1], IsDurable(exchange));
+    }
+
+    private Outcome Bind(Method method, FieldReader arguments)
+    {
+        bool isForQueue = method is Method.QueueBind or Method.QueueUnbind;
+        (string to, string from, string key) = (arguments.ShortText(), AmqpChannel.Strip(arguments.ShortText()), arguments.ShortText());
+        (bool isSilent, FieldTable table) = (method != Method.QueueUnbind && arguments.Bits()[0], arguments.Table());
+        key = isForQueue && to.Length == 0 && key.Length == 0 ? channel.QueueNamed(to) : key;
+        to = isForQueue ? AmqpChannel.Strip(channel.QueueNamed(to)) : NotDefault(AmqpChannel.Strip(to));
+        Exchange? source = Topology.FindExchange(NotDefault(from));
+        Declaration? destination = isForQueue ? Topology.FindQueue(to) : Topology.FindExchange(to);
+        if (method is Method.QueueBind or Method.ExchangeBind)
+        {
+            Binding binding = new(
+                client.Host.Saved.NextNumber(), RequireExchange(from), isForQueue ? channel.RequireQueue(to) : RequireExchange(to), key, table);
+            binding.Validate();
+            if (binding.Source.Find(binding) is null)
+            {
+                Topology.Add(binding);
+            }
+        }
+        else if (source is not null && destination is not null)
+        {
+            client.RequireRead();
+            if (source.Find(new Binding(0, source, isForQueue ? channel.RequireQueue(to) : destination, key, table)) is { } binding)
+            {
+                Topology.Delete(binding);
+            }
+        }
+
+        return new(Reply(method == Method.ExchangeUnbind ? Method.ExchangeUnbindOk : method + 1), isSilent, IsDurable(source) && IsDurable(destination));
+    }
+
+    private Outcome DeclareQueue(FieldReader arguments)
+    {
+        (string name, Bits bits, FieldTable table) = (AmqpChannel.Strip(arguments.ShortText()), arguments.Bits(), arguments.Table());
+        if (name.StartsWith(Topology.ReplyQueue, StringComparison.Ordinal))
+        {
+            // Spring finds out in this way that direct reply-to exists, and a server whether its caller is still there.
+            return name == Topology.ReplyQueue || Topology.FindQueue(name) is not null
+                ? new(Reply(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), bits[4], IsDurable: false)
+                : throw Topology.NotFound("queue", name);
+        }
+
+        MessageQueue queue = bits[0]
+            ? channel.RequireQueue(channel.QueueNamed(name))
+            : FindOrAdd(name, new QueueSettings(bits[1] && !bits[2], bits[3], table), isExclusive: bits[2]);
+        channel.LastQueue = queue.Name;
+        queue.OnUsed();
+        client.Host.FireTimers();
+        client.Host.Pump();
+        return new(
+            Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count), bits[4], queue.IsSaved);
+    }
+
+    private MessageQueue FindOrAdd(string name, QueueSettings settings, bool isExclusive)
+    {
+        name = name.Length > 0 ? NotReserved("queue", name)
+            : settings.IsQuorum ? throw AmqpException.Precondition("a quorum queue needs a name")
+            : WireText.Random("amq.gen-");
+        ConnectionState? owner = isExclusive ? client.State : null;
+        if (Topology.FindQueue(name) is { } existing)
+        {
+            (existing.Owner == owner ? existing : throw Topology.Locked(existing)).Settings.RequireSame(settings, Topology.Describe("queue", name));
+            return existing;
+        }
+
+        settings.Validate(Topology.Describe("queue", name), isExclusive);
+        MessageQueue queue = new(client.Host, client.Host.Saved.NextNumber(), name, settings, owner);
+        Topology.Add(queue);
+        return queue;
+    }
+
+    private Outcome Purge(FieldReader arguments)
+    {
+        (string name, bool isSilent) = (channel.QueueNamed(arguments.ShortText()), arguments.Bits()[0]);
+        client.RequireRead();
+        MessageQueue queue = channel.RequireQueue(name);
+        FieldWriter reply = Reply(Method.QueuePurgeOk).Count(queue.Store.Ready);
+        queue.Store.Clear(includesTaken: false);
+        if (queue.IsSaved)
+        {
+            client.Broker.State.Changes.Request();
+        }
+
+        return new(reply, isSilent, queue.IsSaved);
+    }
+
+    private Outcome DeleteQueue(FieldReader arguments)
+    {
+        (string name, Bits bits) = (AmqpChannel.Strip(channel.QueueNamed(arguments.ShortText())), arguments.Bits());
+        client.RequireRead();
+        MessageQueue? queue = Topology.FindQueue(name) is null ? null : channel.RequireQueue(name);
+        string? obstacle = bits[1] && queue?.Store.Ready > 0 ? "not empty" : bits[0] && queue?.Consumers.All.Count > 0 ? "in use" : null;
+        FieldWriter reply = obstacle is null
+            ? Reply(Method.QueueDeleteOk).Count(queue?.Store.Ready ?? 0)
+            : throw AmqpException.Precondition($"{Topology.Describe("queue", name)} {obstacle}");
+        if (queue is not null)
+        {
+            Topology.Delete(queue);
+        }
+
+        return new(reply, bits[2], IsDurable(queue));
+    }
+
+    /// <param name="Reply">The answer.</param>
+    /// <param name="IsSilent">Whether the client has asked for none.</param>
+    /// <param name="IsDurable">
+    /// Whether it tells of something that must outlive a crash. Another client's change of that may still be on its way.
+    /// </param>
+    private readonly record struct Outcome(FieldWriter Reply, bool IsSilent, bool IsDurable);
+}

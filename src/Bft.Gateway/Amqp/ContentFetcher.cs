@@ -1,0 +1,147 @@
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Fetches the contents that queues lack from the witnesses, and finds out what retention has deleted.</summary>
+/// <remarks>Its methods take the state's lock.</remarks>
+internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapping)
+{
+    private const int Workers = 4;
+
+    /// <summary>Queues often need the same batches, so one fetch serves several.</summary>
+    private const int QueuesPerFetch = 64;
+
+    /// <summary>A queue with a small part of a busy topic must not keep a worker for long.</summary>
+    private const int BatchesPerQueue = 256;
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RetentionInterval = TimeSpan.FromSeconds(5);
+
+    private readonly HashSet<MessageQueue> _fetching = []; // bound: Workers times QueuesPerFetch
+
+    public Signal Wanted { get; } = new();
+
+    private VirtualHost Host => feed.Host;
+
+    public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
+    [
+        .. Enumerable.Range(0, Workers).Select(_ => RepeatAsync(FetchNextAsync, cancellationToken)),
+        RepeatAsync(CheckRetentionAsync, cancellationToken),
+    ]);
+
+    private static IEnumerable<QueuedMessage> WithinFewBatches(List<QueuedMessage> messages)
+    {
+        HashSet<(KnownStream, ulong)> batches = [];
+        return messages.TakeWhile(message => !batches.Add((message.Stream, message.Sequence)) || batches.Count <= BatchesPerQueue);
+    }
+
+    private async Task RepeatAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                await work(cancellationToken);
+            }
+            catch (Exception error) when (error is BftException or IOException or OperationCanceledException)
+            {
+                if (!cancellationToken.IsCancellationRequested)
+                {
+                    hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
+                }
+
+                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private async Task FetchNextAsync(CancellationToken cancellationToken)
+    {
+        List<MessageQueue> queues = [];
+        await hub.State.WaitUntilAsync(Wanted, () => TakeStarving(queues), cancellationToken);
+        try
+        {
+            ILookup<MessagePosition, (MessageQueue Queue, QueuedMessage Message)> wanted = hub.State.Locked(() => queues
+                .SelectMany(queue => WithinFewBatches(queue.FindMissing(Host.Budget.ReadAheadBytes / queues.Count))
+                    .Select(message => (queue, message)))
+                .ToLookup(one => one.message.Position));
+            await FetchAsync(wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]), cancellationToken);
+        }
+        finally
+        {
+            using (hub.State.Enter())
+            {
+                _fetching.ExceptWith(queues);
+                queues.ForEach(Host.Schedule);
+                feed.OnWork();
+            }
+        }
+    }
+
+    private bool TakeStarving(List<MessageQueue> queues)
+    {
+        queues.AddRange(Host.Starving.Keys.Where(queue => !_fetching.Contains(queue)).Take(QueuesPerFetch));
+        queues.ForEach(queue => Host.Starving.Remove(queue));
+        _fetching.UnionWith(queues);
+        return queues.Count > 0;
+    }
+
+    private void OnFound(Delivery delivery, IEnumerable<(MessageQueue Queue, QueuedMessage Message)> wanted)
+    {
+        Entry entry = Entry.Of(delivery, hub.Bus, hub.Names);
+        Content? content = entry.Error is null ? mapping.ToContent(entry) : null;
+        using (hub.State.Enter())
+        {
+            foreach ((MessageQueue queue, QueuedMessage message) in wanted)
+            {
+                queue.OnFetched(message, content);
+            }
+
+            feed.OnWork();
+        }
+    }
+
+    /// <summary>A listing only says where to look. A message counts as deleted when a fetch has proved that.</summary>
+    private async Task CheckRetentionAsync(CancellationToken cancellationToken)
+    {
+        await Task.Delay(RetentionInterval, cancellationToken);
+        if (hub.State.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
+        {
+            IReadOnlyList<StreamInfo> listed = await hub.Client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);
+            List<MessagePosition> doubted = hub.State.Locked(() => listed
+                .Select(stream => (stream.Stream, Floor: Math.Min(stream.Start.Value, Host.Streams.Position.PositionOf(stream.Stream).Next.Value)))
+                .Where(stream => stream.Floor > Host.Streams.Find(stream.Stream)?.Floor)
+                .Select(stream => new MessagePosition(stream.Stream, new Sequence(stream.Floor - 1), 0)).ToList());
+            await FetchAsync(doubted, _ => { }, cancellationToken);
+        }
+    }
+
+    private async Task FetchAsync(IEnumerable<MessagePosition> positions, Action<Delivery> onFound, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MessagePosition> deleted = [];
+        if (positions.Any())
+        {
+            Cursor read = hub.State.Locked(Host.Streams.Position.Copy);
+            await hub.CatchUps.RunAsync(
+                async token => deleted = await hub.Client.FetchAsync(read, positions, onFound, token), () => false, cancellationToken);
+        }
+
+        using (hub.State.Enter())
+        {
+            foreach (MessagePosition position in deleted)
+            {
+                KnownStream? stream = Host.Streams.Find(position.Stream);
+                stream?.Floor = Math.Max(stream.Floor, position.Sequence.Value + 1);
+            }
+
+            if (deleted.Count > 0)
+            {
+                Host.DropLost();
+            }
+
+            feed.OnWork();
+        }
+    }
+}

@@ -1,0 +1,281 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway.Amqp;
+
+/// <summary>Runs a virtual host: it routes the topic's messages, and fires the timers. Callers must hold the state's lock.</summary>
+internal sealed class HostFeed : IHostEvents
+{
+    private const int EntriesPerLock = 256;
+    private const int TickMs = 1000;
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    private readonly Hub _hub;
+    private readonly MessageMapping _mapping;
+    private readonly Signal _work = new();
+
+    // bound: the messages in flight, since it is emptied whenever there are none
+    private readonly Dictionary<MessagePosition, Routing> _outcomes = [];
+    private TopicFeed? _feed;
+    private FeedReader? _reader;
+    private Cursor? _end; // of the topic at this start
+    private long _tickAt;
+
+    /// <exception cref="FormatException">The saved state is damaged.</exception>
+    public HostFeed(AmqpBroker broker, VirtualHostOptions options)
+    {
+        (_hub, _mapping, Options) = (broker.Hub, broker.Mapping, options);
+        Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, broker.State.Changes, broker.Budget, this);
+        Fetcher = new ContentFetcher(_hub, this, _mapping);
+        _hub.OnPurged += (_, _) => DropPurged();
+    }
+
+    public VirtualHostOptions Options { get; }
+
+    public Topic Topic => Options.Topic;
+
+    public VirtualHost Host { get; }
+
+    public ContentFetcher Fetcher { get; }
+
+    /// <summary>Is set after each round of work, for those who wait for a queue or for the end of the recovery.</summary>
+    public Signal Progress { get; } = new();
+
+    /// <summary>The connections whose certified messages wait to be routed.</summary>
+    public HashSet<PublishTracker> Trackers { get; } = []; // bound: the connections
+
+    /// <summary>The messages of the gateway's clients that are not settled yet.</summary>
+    public int InFlight { get; set; }
+
+    /// <summary>Whether the gateway's key may read the topic. Without that right, its clients can only publish.</summary>
+    public bool MayRead => _hub.Topics.MayRead(Topic);
+
+    public long Now => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    /// <summary>Tells whether a certified message is in its queues, or will not get there for now.</summary>
+    public bool HasRouted(CertifiedBatch batch, int index) =>
+        Host.Streams.Position.Covers(batch.Header.Id, new CursorPosition(batch.Sequence, MessagesTaken: index + 1))
+        || (_feed is null ? !MayRead : _feed.IsBarred || batch.Header.Incarnation.Counter <= _feed.PurgedUpTo);
+
+    public Routing TakeOutcome(CertifiedBatch batch, int index) =>
+        _outcomes.Count > 0 && _outcomes.Remove(new(batch.Header.Id, batch.Sequence, index), out Routing outcome) ? outcome : Routing.Queued;
+
+    /// <summary>The caller must not hold the lock.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        Task searching = FindEndAsync(cancellationToken);
+        await using Timer timer = new(_ => _work.Set());
+        for (long wakeAt = 0; !cancellationToken.IsCancellationRequested;)
+        {
+            using (_hub.State.Enter())
+            {
+                Work();
+                if (Math.Min(Host.NextDue, _tickAt) is var due && (due != wakeAt || due <= Now))
+                {
+                    timer.Change(Math.Clamp((wakeAt = due) - Now, 1, TickMs), TickMs);
+                }
+            }
+
+            Progress.Set();
+            await Task.Yield(); // Others get the lock and the thread between two rounds.
+            await _work.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await searching;
+    }
+
+    public void OnWork() => _work.Set();
+
+    public void OnStarving() => Fetcher.Wanted.Set();
+
+    public void OnDelivered() => _hub.Monitoring.OnDelivered();
+
+    public void OnExpired(MessageQueue queue) => _hub.Monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
+
+    public void OnDropped(MessageQueue queue, long count, string why)
+    {
+        if (count > 0)
+        {
+            _hub.Monitoring.OnQueueDropped(Topic, WireText.ToUnicode(queue.Name), count, why);
+        }
+    }
+
+    public void OnLost(MessageQueue queue, long count)
+    {
+        if (count > 0)
+        {
+            _hub.Monitoring.OnQueueLost(Topic, WireText.ToUnicode(queue.Name), count);
+        }
+    }
+
+    /// <summary>The feed has found its end before the last process stopped, so that end may be too early.</summary>
+    private async Task FindEndAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested && _hub.State.Locked(() => Host.IsRecovering && _end is null))
+        {
+            try
+            {
+                Cursor end = _hub.State.Locked(() => MayRead) ? await _hub.Client.GetHeadAsync(Topic, cancellationToken) : new(Topic);
+                using (_hub.State.Enter())
+                {
+                    _end = end;
+                    if (_hub.Topics.Find(Topic) is { } feed && !feed.Head.Covers(end))
+                    {
+                        feed.Loop.Restart();
+                    }
+
+                    _work.Set();
+                }
+            }
+            catch (Exception error) when (error is BftException or OperationCanceledException)
+            {
+                if (error is BftException)
+                {
+                    _hub.Monitoring.OnReadFailed(Topic, error.Message);
+                }
+
+                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private void Work()
+    {
+        OpenReader();
+        Host.FireTimers();
+        Host.Pump();
+        int routed = 0;
+        for (; routed < EntriesPerLock && !Host.Budget.IsFull && _reader?.TryRead() is { } entry; routed += Host.HasWork ? 64 : 1)
+        {
+            Route(entry);
+            Host.Pump();
+        }
+
+        if (routed >= EntriesPerLock)
+        {
+            _work.Set();
+        }
+
+        if (Host.IsRecovering && _end is not null
+            && (!MayRead || (_reader is not null && (Host.Streams.Position.Covers(_end) || Host.Budget.IsFull))))
+        {
+            FinishRecovery(_end);
+        }
+
+        Trackers.RemoveWhere(tracker => !tracker.Settle());
+        if (Math.Abs(Now - _tickAt + (TickMs / 2)) >= TickMs / 2)
+        {
+            _tickAt = Now + TickMs - 1;
+            Host.EvictIdle();
+            if (InFlight == 0)
+            {
+                _outcomes.Clear();
+            }
+        }
+    }
+
+    private void FinishRecovery(Cursor end)
+    {
+        Host.FinishRecovery(end);
+        Host.Pump();
+        long messages = Host.Topology.AllQueues.Sum(queue => queue.Store.Ready);
+        _hub.Monitoring.Log.HostRestored(Options.Name, Host.Topology.AllQueues.Count, messages);
+        if (Host.HasCrashed && messages > 0)
+        {
+            _hub.Monitoring.Log.HostRecovered(Options.Name);
+        }
+    }
+
+    private void OpenReader()
+    {
+        if (_reader is not null || _hub.Topics.Find(Topic) is not { IsBarred: false } feed)
+        {
+            return;
+        }
+
+        _feed = feed;
+        if (!feed.IsReady || !feed.HasPosition)
+        {
+            _tickAt = Math.Min(_tickAt, Now + 20);
+            return;
+        }
+
+        if (!Host.Saved.HasPosition)
+        {
+            // What was published before the first start belongs to no queue.
+            Host.Streams.Position.Raise(feed.Head).Positions.Keys.ToList().ForEach(stream => Host.Streams.OnMoved(stream));
+            Host.Saved.Mark(hasPosition: true, isClean: false);
+        }
+
+        _reader = new FeedReader(feed, Host.Streams.Position, _work.Set, OnGap);
+        DropPurged();
+    }
+
+    private void Route(Entry entry)
+    {
+        KnownStream stream = Host.Streams.OnMoved(entry.Position.Stream);
+        stream.Counter = entry.Counter;
+        if (entry.IsHidden && entry.Envelope.Expires is null)
+        {
+            return;
+        }
+
+        if (_mapping.ToContent(entry) is not { } content)
+        {
+            _hub.Monitoring.OnDropped(Topic, $"AMQP cannot carry {entry.Position}, whose exchange or routing key is too long.");
+        }
+        else if (entry.Error is not null || entry.IsHidden)
+        {
+            if (Host.Reaches(content))
+            {
+                _hub.Monitoring.OnDropped(Topic, $"No queue gets {entry.Position} ({entry.Error ?? "Expired"}).");
+            }
+        }
+        else
+        {
+            Enqueue(entry, stream, content);
+        }
+    }
+
+    private void Enqueue(Entry entry, KnownStream stream, Content content)
+    {
+        QueuedMessage origin = new(stream, entry.Position.Sequence.Value, entry.Position.Index)
+        {
+            ExpiresAt = entry.Envelope.Expires?.ToUnixTimeMilliseconds() ?? 0,
+            IsRedelivered = entry.IsPossibleRepeat,
+        };
+
+        // Only the sender's clock can tell the age of a message that came while the gateway was down.
+        long arrivedAt = Host.IsRecovering && entry.Envelope.Time is { } sent ? Math.Min(Now, sent.ToUnixTimeMilliseconds()) : Now;
+        Routing routing = Host.Route(origin, content, arrivedAt);
+        if (routing != Routing.Queued && InFlight > 0
+            && _mapping.MarksOf(entry).HasFlag(routing == Routing.Rejected ? PublishMarks.Confirmed : PublishMarks.Mandatory))
+        {
+            _outcomes[entry.Position] = routing;
+        }
+    }
+
+    private void OnGap(SlotsSkipped gap)
+    {
+        Host.Streams.OnMoved(gap.Stream);
+        _hub.Monitoring.OnNotRouted(Topic, (long)(gap.Floor.Value - gap.First.Value));
+    }
+
+    private void DropPurged()
+    {
+        if (_reader is not null && Host.Streams.Purge(stream => !Host.Streams.Position.Positions.ContainsKey(stream.Id)
+            || (stream.Counter != 0 && stream.Counter <= _feed!.PurgedUpTo)))
+        {
+            Host.DropLost();
+        }
+
+        // The end may name purged streams, which will never be read.
+        if (_feed is { PurgedUpTo: > 0 } && Host.IsRecovering)
+        {
+            _end?.KeepOnly(_feed.Head);
+        }
+
+        _work.Set();
+    }
+}

@@ -1,0 +1,175 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Unicode;
+using Bft.Crypto;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway.Amqp;
+
+/// <summary>What only the gateway that has published a message needs to know of it.</summary>
+[Flags]
+internal enum PublishMarks : byte
+{
+    None = 0,
+
+    /// <summary>The publisher must be told if the message reaches no queue.</summary>
+    Mandatory = 1,
+
+    /// <summary>The publisher must be told if a queue rejects the message.</summary>
+    Confirmed = 2,
+
+    /// <summary>The property user-id was checked against the login.</summary>
+    UserChecked = 4,
+}
+
+/// <summary>Turns AMQP messages into Bft's and back. docs/wire.md lists the headers. Thread-safe.</summary>
+internal sealed class MessageMapping(Hub hub)
+{
+    private const string ExchangeHeader = "amqp-exchange";
+    private const string KeyHeader = "amqp-key";
+    private const string PropertiesHeader = "amqp-properties";
+    private const string MarksHeader = "amqp-marks";
+    private const string TimeHeader = "bft-time";
+    private const string PublisherHeader = "bft-publisher";
+
+    /// <summary>With this bit the marks are no UTF-8, which all headers of the gateway's MQTT and HTTP clients are.</summary>
+    private const byte MarksBase = 0x80;
+    private const int CopiedHeadersMax = 32;
+    private const int CopiedBytesMax = 256;
+
+    /// <summary>The properties must fit one frame, also when the publisher and a dead letter's history are added.</summary>
+    private const int PropertyBytesMax = Frame.BytesMax - 4096;
+
+    private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
+    private volatile Tuple<PublicKey, string?, FieldValue>? _lastPublisher;
+
+    public int BodyBytesMax => Math.Min(hub.Limits.PacketBytes, hub.Client.Cluster.Limits.MessageBytesMax);
+
+    /// <exception cref="AmqpException">The message is too large.</exception>
+    public Publication ToPublication(Topic topic, Content sent, PublishMarks marks)
+    {
+        byte[] key = WireText.ToBytes(sent.RoutingKey);
+        List<MessageHeader> headers =
+        [
+            new(TimeHeader, Encoding.ASCII.GetBytes(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture))),
+            new(ExchangeHeader, WireText.ToBytes(sent.Exchange)), new(KeyHeader, key), new(PropertiesHeader, sent.Properties.Bytes),
+        ];
+        if (marks != PublishMarks.None)
+        {
+            headers.Add(new(MarksHeader, new[] { (byte)(MarksBase | (byte)marks) }));
+        }
+
+        headers.AddRange(sent.Properties.Headers.Bytes.IsEmpty ? [] : TextHeadersOf(sent.Properties.Headers));
+        Message message = new(sent.Body)
+        {
+            Subject = TextOf(key).Replace('.', '/'),
+            ContentType = TextOf(sent.Properties.Find(Property.ContentType).GetValueOrDefault().Span),
+            Headers = headers,
+        };
+        string? problem = sent.Properties.Bytes.Length > PropertyBytesMax
+            ? $"the properties are larger than {PropertyBytesMax} bytes"
+            : _judge.WhyIllegal(message);
+        return problem is null ? new Publication(topic, message) : throw AmqpException.Precondition(problem);
+    }
+
+    public PublishMarks MarksOf(Entry entry) =>
+        entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && hub.IsOwn(entry.Publisher) ? (PublishMarks)(marks - MarksBase) : PublishMarks.None;
+
+    /// <summary>Returns what the gateway's consumers will get of a message that one of its clients sends.</summary>
+    public Content AsDelivered(Content sent) => Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, hub.Client.Identity);
+
+    /// <summary>Other publishers choose these bytes, so nothing may pass that would make a consumer drop its connection.</summary>
+    /// <returns>Null if the exchange or the routing key is too long for AMQP.</returns>
+    public Content? ToContent(Entry entry)
+    {
+        (ReadOnlyMemory<byte>? exchange, ReadOnlyMemory<byte>? key) = (Find(entry, ExchangeHeader), Find(entry, KeyHeader));
+        if (exchange?.Length > WireText.ShortLengthMax || key?.Length > WireText.ShortLengthMax)
+        {
+            return null;
+        }
+
+        BasicProperties properties = CarriedBy(entry) ?? DerivedFrom(entry);
+        bool keepsUser = properties.Find(Property.UserId) is null || MarksOf(entry).HasFlag(PublishMarks.UserChecked);
+        return Complete(
+            exchange is null && key is null ? Topology.TopicExchange : WireText.Of(exchange.GetValueOrDefault().Span),
+            key is { } given ? WireText.Of(given.Span) : WireText.FromUnicode(entry.Message.Subject.Replace('/', '.')),
+            keepsUser ? properties : properties.Without(Property.UserId),
+            entry.Message.Payload,
+            entry.Publisher);
+    }
+
+    private static string TextOf(ReadOnlySpan<byte> bytes) => Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes) : "";
+
+    private static bool IsReserved(string name) => name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase)
+        || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("amqp-", StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>Readers of other protocols cannot decode the properties, so short texts are repeated for them.</summary>
+    private static IEnumerable<MessageHeader> TextHeadersOf(FieldTable headers) => headers.Entries
+        .Where(entry => entry.Value is { Type: 'S', Bytes.Length: <= CopiedBytesMax } && Utf8.IsValid(entry.Value.Bytes.Span))
+        .Select(entry => new MessageHeader(WireText.ToUnicode(entry.Name), entry.Value.Bytes))
+        .Where(header => header.Name.Length > 0 && !IsReserved(header.Name)).Take(CopiedHeadersMax);
+
+    private static ReadOnlyMemory<byte>? Find(Entry entry, string name)
+    {
+        for (int i = 0; i < entry.Message.Headers?.Count; i++)
+        {
+            if (entry.Message.Headers[i].Name == name)
+            {
+                return entry.Message.Headers[i].Value;
+            }
+        }
+
+        return null;
+    }
+
+    private BasicProperties? CarriedBy(Entry entry)
+    {
+        try
+        {
+            return Find(entry, PropertiesHeader) is not { } bytes ? null
+                : bytes.Length <= PropertyBytesMax ? BasicProperties.Parse(bytes)
+                : throw AmqpException.Malformed("they are too large");
+        }
+        catch (AmqpException error)
+        {
+            hub.Monitoring.OnLeftOut("AMQP", entry.Topic, entry.Position, $"properties ({error.Message})");
+            return null;
+        }
+    }
+
+    private BasicProperties DerivedFrom(Entry entry)
+    {
+        FieldWriter headers = new();
+        foreach (MessageHeader header in entry.Message.Headers?.Where(header => !IsReserved(header.Name)) ?? [])
+        {
+            string name = WireText.FromUnicode(header.Name);
+            if (name.Length > WireText.ShortLengthMax || headers.Written.Length + header.Value.Length > PropertyBytesMax - 1024)
+            {
+                hub.Monitoring.OnLeftOut("AMQP", entry.Topic, entry.Position, $"header '{header.Name[..Math.Min(header.Name.Length, 64)]}'");
+                continue;
+            }
+
+            headers.ShortText(name).Value(new(Utf8.IsValid(header.Value.Span) ? 'S' : 'x', header.Value));
+        }
+
+        BasicProperties properties = BasicProperties.None.With(Property.DeliveryMode, new byte[] { 2 }).With(new FieldTable(headers.Written));
+        properties = entry.Envelope.Id is { } id ? properties.With(Property.MessageId, Encoding.UTF8.GetBytes(id)) : properties;
+        return entry.Message.ContentType is { Length: > 0 } type ? properties.With(Property.ContentType, Encoding.UTF8.GetBytes(type)) : properties;
+    }
+
+    private Content Complete(string exchange, string key, BasicProperties properties, ReadOnlyMemory<byte> body, PublicKey publisher)
+    {
+        FieldTable headers = properties.Headers;
+        FieldTable shown = headers.Without(Content.BlindCopyHeader).With(PublisherHeader, ValueOf(publisher));
+        return new Content(exchange, key, properties.With(shown), body) { Copies = Content.CopiesIn(headers) };
+    }
+
+    private FieldValue ValueOf(PublicKey publisher)
+    {
+        (string? name, Tuple<PublicKey, string?, FieldValue>? last) = (hub.Client.Cluster.NameOf(publisher), _lastPublisher);
+        return (last?.Item1 == publisher && last.Item2 == name
+            ? last
+            : _lastPublisher = new(publisher, name, FieldValue.Of(WireText.FromUnicode(name ?? publisher.ToString())))).Item3;
+    }
+}
