@@ -34,6 +34,7 @@ internal static class Failures
         PublishException or SubscriptionException or MessagingException or DirectoryException =>
             (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
+        Gateway.GatewayReplacedException => (ExitCode.Replaced, error.Message),
         CryptoLibraryException or Gateway.GatewayException => (ExitCode.Machine, error.Message),
         IOException or UnauthorizedAccessException =>
             (ExitCode.Machine, $"a file operation failed: {FileProblem.Explain(error)} The system said: {error.Message}"),

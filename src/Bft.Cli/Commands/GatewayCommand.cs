@@ -13,14 +13,16 @@ using Bft.Storage;
 
 namespace Bft.Cli.Commands;
 
-/// <summary>`bft gateway`: serves MQTT and HTTP clients with this identity's key.</summary>
+/// <summary>`bft gateway`: serves AMQP, MQTT and HTTP clients with this identity's key.</summary>
 internal static class GatewayCommand
 {
-    private static readonly Option<string?> Mqtt = Text("--mqtt", "IP:PORT", "Listen here for MQTT 3.1.1 and 5. Default, without --http: 127.0.0.1:1883.");
-    private static readonly Option<string?> Http = Text("--http", "IP:PORT", "Listen here for HTTP, and for MQTT over WebSocket. Default, without --mqtt: 127.0.0.1:8080.");
+    private static readonly Option<string?> Mqtt = Text("--mqtt", "IP:PORT", "Listen here for MQTT 3.1.1 and 5. Default, without other addresses: 127.0.0.1:1883.");
+    private static readonly Option<string?> Http = Text("--http", "IP:PORT", "Listen here for HTTP, and for MQTT over WebSocket. Default, without other addresses: 127.0.0.1:8080.");
+    private static readonly Option<string?> Amqp =
+        Text("--amqp", "IP:PORT", "Listen here for AMQP 0-9-1, which RabbitMQ's clients speak. Default, with --vhost: 127.0.0.1:5672.");
     private static readonly Option<string?> Root = Text("--root", "TOPIC", "The topic that takes all other MQTT names as subjects. Without it, they are refused.");
     private static readonly Option<string?> Users = Text("--users", "FILE", "Require a name and password from this file, which also lists each user's topics.");
-    private static readonly Option<string?> Certificate = Text("--tls-cert", "FILE", "Use TLS on both addresses, with this PEM certificate and its chain.");
+    private static readonly Option<string?> Certificate = Text("--tls-cert", "FILE", "Use TLS on all addresses, with this PEM certificate and its chain.");
     private static readonly Option<string?> Key = Text("--tls-key", "FILE", "The certificate's private key, in PEM.");
 
     private static readonly Option<string[]> Topics = new("--topic")
@@ -50,11 +52,12 @@ internal static class GatewayCommand
         Description = "Do not add the user property bft-publisher, which names the verified publisher, to MQTT 5 messages.",
     };
 
-    public static Command Create() => new Subcommand("gateway", "Let MQTT and HTTP clients publish and read with this identity.", RunAsync)
+    public static Command Create() => new Subcommand("gateway", "Let AMQP, MQTT and HTTP clients publish and read with this identity.", RunAsync)
     {
         Takes =
         [
-            Options.Cluster, Options.Identity, Mqtt, Http, Topics, Root, Users, Certificate, Key, Origins, Limit, NoPublisher,
+            Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, VirtualHostOption.Option, Users,
+            Certificate, Key, Origins, Limit, NoPublisher,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
             {
@@ -70,6 +73,7 @@ internal static class GatewayCommand
             Examples:
               bft gateway --topic rates --root misc
               bft gateway --topic 'site-*' --limit connections=100000
+              bft gateway --amqp 127.0.0.1:5672 --vhost /=jobs --vhost trade=orders,shared
               mosquitto_pub -q 1 -t rates/fx/eur -m 1.08
               curl -N localhost:8080/topics/rates
 
@@ -90,14 +94,24 @@ internal static class GatewayCommand
             reload.Set();
         });
         await using Connection connection = Connection.Open(session, exportsTelemetry: false);
-        bool isDefault = !session.Has(Mqtt) && !session.Has(Http);
+        bool isDefault = !session.Has(Mqtt) && !session.Has(Http) && !session.Has(Amqp);
+        Topic[] topics = [.. session.Get(Topics).Select(name => name.EndsWith('*') ? PatternOf(connection, name) : Usable(connection, name))];
+        Topic? root = session.Get(Root) is { } rest ? Usable(connection, rest) : null;
+        VirtualHostOptions[] hosts = VirtualHostOption.Parse(session, name => Usable(connection, name));
+        if (hosts.Length == 0 && session.Has(Amqp) && (root ?? (topics is [var only] && !NameMap.IsPattern(only) ? only : null)) is { } usual)
+        {
+            hosts = [new("/", usual)];
+        }
+
         GatewayOptions options = new()
         {
             Mqtt = isDefault ? new IPEndPoint(IPAddress.Loopback, 1883) : AddressOf(session, Mqtt),
             Http = isDefault ? new IPEndPoint(IPAddress.Loopback, 8080) : AddressOf(session, Http),
             Metrics = AddressOf(session, NodeCommand.Metrics),
-            Topics = [.. session.Get(Topics).Select(name => name.EndsWith('*') ? PatternOf(connection, name) : Usable(connection, name))],
-            Root = session.Get(Root) is { } root ? Usable(connection, root) : null,
+            Amqp = AddressOf(session, Amqp) ?? (hosts.Length > 0 ? new IPEndPoint(IPAddress.Loopback, 5672) : null),
+            VirtualHosts = hosts,
+            Topics = [.. topics, .. hosts.Select(host => host.Topic).Except(topics).Where(topic => topic != root)],
+            Root = root,
             Secrets = new FileWatch(session.Get(Users), session.Get(Certificate), session.Get(Key)),
             Users = session.Get(Users) is { } users ? UserFile.Load(users) : null,
             Certificates = CertificatesOf(session),

@@ -2,11 +2,13 @@ using System.CommandLine;
 using System.Net;
 using System.Runtime.InteropServices;
 using Bft.Cli.Clusters;
+using Bft.Cli.Commands;
 using Bft.Cli.Dashboard;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Gateway;
+using Bft.Gateway.Amqp;
 using Bft.Node;
 using Bft.Protocol.Model;
 
@@ -15,6 +17,8 @@ namespace Bft.Cli.Dev;
 /// <summary>`bft dev`: runs a whole cluster in this process, with the gateway and the dashboard.</summary>
 internal sealed class DevCommand(Session session, ClusterFolder folder, CancellationToken stopping)
 {
+    private const string AmqpTopic = "amqp";
+
     private static readonly Option<string?> Place = new("--cluster", "-c")
     {
         HelpName = "DIR",
@@ -27,6 +31,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         PortOption("--mqtt-port", "The gateway's port for MQTT. Default: 1883, or the next free one.");
     private static readonly Option<int?> Http =
         PortOption("--http-port", "The gateway's port for HTTP. Default: 8080, or the next free one.");
+    private static readonly Option<int?> Amqp =
+        PortOption("--amqp-port", "The gateway's port for AMQP. Default: 5672, or the next free one.");
     private static readonly Option<int?> Dashboard =
         PortOption("--dashboard-port", $"The dashboard's port. Default: {DashboardServer.DefaultPort}, or a free one.");
     private static readonly Option<bool> NoContext = new("--no-context") { Description = "Leave the current context as it is." };
@@ -39,7 +45,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
     public static Command Create() =>
         new Subcommand("dev", "Run a local cluster with the gateway and the dashboard, for development.", RunAsync)
         {
-            Takes = [Place, Port, Mqtt, Http, Dashboard, NoContext, Verbose],
+            Takes = [Place, Port, Mqtt, Http, Amqp, VirtualHostOption.Option, Dashboard, NoContext, Verbose],
             Examples = """
             Examples:
               bft dev
@@ -47,6 +53,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
 
             The cluster becomes the current context, so other commands need no options. Its data is kept; delete the
             directory to start again. Everything listens on 127.0.0.1 without a password, and one process has all keys.
+            The AMQP virtual host / is the topic amqp, unless --vhost names another.
             """,
         };
 
@@ -118,16 +125,12 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         await using BftClient forDashboard = Connect(cluster, DevFolder.Client, StatusHistory.AnswerTime);
         await using BftClient forGateway = Connect(cluster, DevFolder.Gateway, TimeSpan.FromSeconds(5));
         await using DashboardServer dashboard = await DashboardServer.StartAsync(forDashboard, session.Get(Dashboard));
-        (IPEndPoint mqtt, IPEndPoint http) = (AddressOf(Mqtt, 1883), AddressOf(Http, 8080));
-        DevService gateway = new(
-            "ready on",
-            (log, stop) => GatewayHost.RunAsync(
-                forGateway, new GatewayOptions { Mqtt = mqtt, Http = http, Topics = [new Topic("*")], Log = log }, stop),
-            Show);
+        GatewayOptions options = OptionsOf(forGateway);
+        DevService gateway = new("ready on", (log, stop) => GatewayHost.RunAsync(forGateway, options with { Log = log }, stop), Show);
         try
         {
             await WaitAsync(gateway.Ready, gateway.Ended);
-            Announce(cluster, dashboard.Address, mqtt, http);
+            Announce(cluster, dashboard.Address, options);
             _isRunning = true;
             await WaitAsync(gateway.Ended);
         }
@@ -136,6 +139,28 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
             _isRunning = false;
             await gateway.StopAsync();
         }
+    }
+
+    /// <summary>A cluster whose cluster.yaml grants only certain topics goes on without AMQP, unless that was asked for.</summary>
+    private GatewayOptions OptionsOf(BftClient client)
+    {
+        VirtualHostOptions[] named = VirtualHostOption.Parse(session, name => new Topic(name));
+        VirtualHostOptions[] hosts = named.Any(host => host.Name == "/" || host.Topic.Name == AmqpTopic)
+            ? named
+            : [new("/", new Topic(AmqpTopic)), .. named];
+        bool servesAmqp = named.Length > 0 || session.Has(Amqp)
+            || (AmqpBroker.WhyNoState(client) is null && client.Cluster.MayPublish(hosts[0].Topic, client.Identity));
+        GatewayOptions options = new()
+        {
+            Mqtt = AddressOf(Mqtt, 1883),
+            Http = AddressOf(Http, 8080),
+            Amqp = servesAmqp ? AddressOf(Amqp, 5672) : null,
+            VirtualHosts = servesAmqp ? hosts : [],
+            Topics = [new Topic("*"), .. servesAmqp ? hosts.Select(host => host.Topic) : []],
+            Log = TextWriter.Null,
+        };
+        CommandException.ThrowIfAny(options.WhyIllegal());
+        return options;
     }
 
     /// <summary>Waits for one of the tasks, and fails as soon as a witness does.</summary>
@@ -157,7 +182,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
     private IPEndPoint AddressOf(Option<int?> option, int usual) =>
         new(IPAddress.Loopback, session.Get(option) ?? Enumerable.Range(usual, 100).FirstOrDefault(DevFolder.IsFree, usual));
 
-    private void Announce(ClusterFile cluster, Uri dashboard, IPEndPoint mqtt, IPEndPoint http)
+    private void Announce(ClusterFile cluster, Uri dashboard, GatewayOptions gateway)
     {
         string? context = session.Get(NoContext) ? null : DevFolder.UseAsContext(session, folder);
         session.Event("ready", fields =>
@@ -165,15 +190,20 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
             fields.WriteString("file", folder.ClusterFilePath);
             fields.WriteString("context", context);
             fields.WriteString("dashboard", dashboard.ToString());
-            fields.WriteString("mqtt", mqtt.ToString());
-            fields.WriteString("http", http.ToString());
+            fields.WriteString("mqtt", $"{gateway.Mqtt}");
+            fields.WriteString("http", $"{gateway.Http}");
+            fields.WriteString("amqp", gateway.Amqp?.ToString());
         });
         string where = context is null ? $" --cluster {Screen.Quoted(folder.Root)}" : "";
+        string amqp = gateway.Amqp is null
+            ? $"off, because cluster.yaml does not grant the topics {AmqpTopic} and gateway/NAME"
+            : $"amqp://{gateway.Amqp}{(gateway.Amqp.Port == 5672 || session.Has(Amqp) ? "" : " (another program has the port 5672)")}";
         session.Answer($"""
             The cluster is ready, with {cluster.Witnesses.Count} witnesses.
               Settings   {folder.ClusterFilePath}{(context is null ? "" : $" (context {context})")}
               Dashboard  {dashboard}
-              Gateway    mqtt://{mqtt} and http://{http}
+              Gateway    mqtt://{gateway.Mqtt} and http://{gateway.Http}
+              AMQP       {amqp}
             """);
         session.Say($"""
 
