@@ -74,7 +74,7 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
         await File.WriteAllTextAsync(Path.Combine(_root, "enabled_plugins"), "[].\n");
         await File.WriteAllTextAsync(Path.Combine(_root, "rabbitmq.conf"), """
             log.console = true
-            log.console.level = error
+            log.console.level = critical
             log.file = false
 
             """);
@@ -94,9 +94,10 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
             $"RABBITMQ_NODE_PORT={Port}",
             $"RABBITMQ_DIST_PORT={_ports[1]}",
 
-            // Idle schedulers must not spin, because they share few processors with the witnesses.
+            // With one scheduler, the node's processes take turns, so a round trip waits for those that have work. The
+            // scheduler must not spin, because it shares few processors with the witnesses.
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1} "
-                + "+sbwt none +sbwtdcpu none +sbwtdio none",
+                + "+S 1 +sbwt none +sbwtdcpu none +sbwtdio none",
             $"RABBITMQ_MNESIA_BASE={_root}/data",
             $"RABBITMQ_LOG_BASE={_root}/log",
             $"RABBITMQ_CONFIG_FILE={_root}/rabbitmq.conf",
