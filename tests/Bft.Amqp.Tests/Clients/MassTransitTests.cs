@@ -24,14 +24,19 @@ public sealed class MassTransitTests(Brokers brokers) : ClientTests(brokers)
     [ClientTheory, MemberData(nameof(Targets))]
     public async Task A_request_gets_its_response(Target target)
     {
-        IBus bus = await StartAsync(target, endpoint => endpoint.Handler<PriceRequest>(
-            request => request.RespondAsync(new Price(request.Message.Article, 250))));
+        string? publisher = null;
+        IBus bus = await StartAsync(target, endpoint => endpoint.Handler<PriceRequest>(request =>
+        {
+            // The request's own Headers come from MassTransit's envelope in the body.
+            publisher = request.ReceiveContext.TransportHeaders.Get("bft-publisher", "none");
+            return request.RespondAsync(new Price(request.Message.Article, 250));
+        }));
 
         Response<Price> response = await bus.CreateRequestClient<PriceRequest>(ChildProcess.StepTimeout)
             .GetResponse<Price>(new PriceRequest("tea"));
 
         Assert.Equal(new Price("tea", 250), response.Message);
-        Assert.Equal(PublisherOn(target), response.Headers.Get("bft-publisher", "none"));
+        Assert.Equal(PublisherOn(target), publisher);
     }
 
     [ClientTheory, MemberData(nameof(Targets))]
