@@ -12,7 +12,7 @@ public sealed class CommandLineTests
     [Fact]
     public void Each_block_has_a_known_language_and_one_that_is_not_run_says_why()
     {
-        string[] languages = ["sh", "console", "csharp", "json", "yaml", "ini", "text", "mermaid", "proto", ""];
+        string[] languages = ["sh", "console", "csharp", "python", "js", "json", "yaml", "ini", "text", "mermaid", "proto", ""];
 
         Assert.All(Blocks, block => Assert.Contains(block.Language, languages));
         Assert.All(Blocks.Where(block => block.Mark != ""), block => Assert.True(
