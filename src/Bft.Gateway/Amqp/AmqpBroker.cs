@@ -90,7 +90,13 @@ internal sealed class AmqpBroker
                 throw new GatewayReplacedException();
             });
             Restore(await State.TakeOverAsync(Hub.Stopping));
-            Array.ForEach(_feeds, feed => Start(token => Task.WhenAll(feed.RunAsync(token), feed.Fetcher.RunAsync(token))));
+            foreach (HostFeed feed in _feeds)
+            {
+                Start(feed.RunAsync);
+                Start(feed.FindEndAsync);
+                Start(feed.Fetcher.RunAsync);
+            }
+
             Start(TickAsync);
             Start(PassOnCommitsAsync);
             await ServeAsync(over);

@@ -27,8 +27,8 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
     [
-        .. Enumerable.Range(0, Workers).Select(_ => RepeatAsync(FetchNextAsync, cancellationToken)),
-        RepeatAsync(CheckRetentionAsync, cancellationToken),
+        .. Enumerable.Range(0, Workers).Select(_ => hub.Run(() => RepeatAsync(FetchNextAsync, cancellationToken))),
+        hub.Run(() => RepeatAsync(CheckRetentionAsync, cancellationToken)),
     ]);
 
     private static IEnumerable<QueuedMessage> WithinFewBatches(List<QueuedMessage> messages)

@@ -9,6 +9,7 @@ internal sealed class HostFeed : IHostEvents
 {
     private const int EntriesPerLock = 256;
     private const int TickMs = 1000;
+    private const int StartPollMs = 20;
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly Hub _hub;
@@ -64,14 +65,14 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>The caller must not hold the lock.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        Task searching = FindEndAsync(cancellationToken);
         await using Timer timer = new(_ => _work.Set());
         for (long wakeAt = 0; !cancellationToken.IsCancellationRequested;)
         {
             using (_hub.State.Enter())
             {
                 Work();
-                if (Math.Min(Host.NextDue, _tickAt) is var due && (due != wakeAt || due <= Now))
+                long due = Math.Min(Host.NextDue, _reader is null && _feed is { IsBarred: false } ? Now + StartPollMs : _tickAt);
+                if (due != wakeAt || due <= Now)
                 {
                     timer.Change(Math.Clamp((wakeAt = due) - Now, 1, TickMs), TickMs);
                 }
@@ -81,8 +82,6 @@ internal sealed class HostFeed : IHostEvents
             await Task.Yield(); // Others get the lock and the thread between two rounds.
             await _work.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-
-        await searching;
     }
 
     public void OnWork() => _work.Set();
@@ -109,8 +108,9 @@ internal sealed class HostFeed : IHostEvents
         }
     }
 
-    /// <summary>The feed has found its end before the last process stopped, so that end may be too early.</summary>
-    private async Task FindEndAsync(CancellationToken cancellationToken)
+    /// <summary>Finds out where the recovery ends. The caller must not hold the lock.</summary>
+    /// <remarks>The topic's feed has found its end before the last process stopped, so that end may be too early.</remarks>
+    public async Task FindEndAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested && _hub.State.Locked(() => Host.IsRecovering && _end is null))
         {
@@ -164,9 +164,11 @@ internal sealed class HostFeed : IHostEvents
         }
 
         Trackers.RemoveWhere(tracker => !tracker.Settle());
-        if (Math.Abs(Now - _tickAt + (TickMs / 2)) >= TickMs / 2)
+
+        // The clock may have been set back.
+        if (_tickAt <= Now || _tickAt > Now + TickMs)
         {
-            _tickAt = Now + TickMs - 1;
+            _tickAt = Now + TickMs;
             Host.EvictIdle();
             if (InFlight == 0)
             {
@@ -197,7 +199,6 @@ internal sealed class HostFeed : IHostEvents
         _feed = feed;
         if (!feed.IsReady || !feed.HasPosition)
         {
-            _tickAt = Math.Min(_tickAt, Now + 20);
             return;
         }
 

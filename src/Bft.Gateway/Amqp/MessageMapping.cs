@@ -79,7 +79,7 @@ internal sealed class MessageMapping(Hub hub)
     /// <summary>Returns what the gateway's consumers will get of a message that one of its clients sends.</summary>
     public Content AsDelivered(Content sent) => Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, hub.Client.Identity);
 
-    /// <summary>Other publishers choose these bytes, so nothing may pass that would make a consumer drop its connection.</summary>
+    /// <summary>Other publishers choose these bytes, so only what makes valid frames is passed on.</summary>
     /// <returns>Null if the exchange or the routing key is too long for AMQP.</returns>
     public Content? ToContent(Entry entry)
     {

@@ -189,7 +189,7 @@ internal sealed class AmqpConnection : IDisposable
         }
         catch (Exception error) when (IsDisconnection(error))
         {
-            _reading.CancelAfter(GoodbyeTimeout);
+            _reading.CancelAfter(Transport.StallTimeout);
         }
         finally
         {

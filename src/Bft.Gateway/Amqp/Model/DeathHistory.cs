@@ -35,6 +35,7 @@ internal sealed record Death(string Queue, DeathCause Cause, long Time, string? 
 internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange, string? RoutingKey)
 {
     private const string Header = "x-death";
+    private const int CopiedKeyBytesMax = 1024;
 
     public static DeathHistory After(DeathHistory? before, MessageQueue queue, DeathCause cause, long time)
     {
@@ -124,9 +125,12 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
             return known.With("count", FieldValue.Of(unchecked((known["count"]?.Integer ?? 1) + death.Count)));
         }
 
+        // The header must still fit a frame, however many keys the publisher has listed.
+        int room = CopiedKeyBytesMax;
         IEnumerable<string> keys = death.RoutingKey is { } key
             ? [key]
-            : [original.RoutingKey, .. Content.KeysIn(original.Properties.Headers, Content.CopyHeader)];
+            : [original.RoutingKey, .. Content.KeysIn(original.Properties.Headers, Content.CopyHeader)
+                .TakeWhile(copy => (room -= copy.Length + 5) >= 0)];
         FieldTable entry = FieldTable.Of(
             ("count", FieldValue.Of(death.Count)),
             ("exchange", FieldValue.Of(death.Exchange ?? original.Exchange)),
