@@ -62,6 +62,8 @@ services:
       - --root=misc
       - --mqtt=127.0.0.1:${BFT_MQTT_PORT:-1883}
       - --http=127.0.0.1:${BFT_HTTP_PORT:-8080}
+      - --amqp=127.0.0.1:${BFT_AMQP_PORT:-5672}
+      - --vhost=/=amqp
 
   dashboard:
     <<: *server

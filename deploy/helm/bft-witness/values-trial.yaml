@@ -23,6 +23,7 @@ gateway:
   enabled: true
   topics: [rates]
   root: misc
+  vhosts: [{name: /, topic: amqp}]
   persistence:
     size: 1Gi
   resources:

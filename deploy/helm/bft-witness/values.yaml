@@ -115,6 +115,9 @@ gateway:
   keySecret: bft-gateway
   topics: []
   root: ""
+  # The AMQP virtual hosts, such as {name: /, topic: jobs}. Without one, the gateway does not serve AMQP.
+  # Add `shared: true` if other gateways have queues in the same topic.
+  vhosts: []
   allowOrigins: []
   # The names of a Secret with tls.crt and tls.key, and of one with users.yaml. With both, the gateway gets a Service.
   # With neither, it listens on its pod's loopback, where only `kubectl port-forward` reaches it.
@@ -124,6 +127,7 @@ gateway:
     type: ClusterIP
     mqttPort: 8883
     httpPort: 443
+    amqpPort: 5671
     annotations: {}
   persistence:
     size: 5Gi

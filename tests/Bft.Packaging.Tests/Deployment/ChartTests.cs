@@ -89,11 +89,26 @@ public sealed class ChartTests
     [InlineData("gateway.enabled=true", "The gateway needs a topic")]
     [InlineData("gateway.enabled=true,gateway.root=a,gateway.tlsSecret=tls", "Set both")]
     [InlineData("gateway.enabled=true,gateway.root=a,gateway.service.type=NodePort", "gets a Service only with")]
+    [InlineData("gateway.vhosts[0].name=/", "topic")]
+    [InlineData("gateway.vhosts[0].name=/,gateway.vhosts[0].topic=a,gateway.vhosts[1].name=/,gateway.vhosts[1].topic=b", "twice")]
     public async Task Bad_values_are_refused_with_the_reason(string settings, string reason)
     {
         string output = await Child.RunAsync(Chart.Helm("template", "bft", Chart.Folder, $"--set={settings}"), exitCode: 1);
 
         Assert.Contains(reason, output, StringComparison.Ordinal);
+    }
+
+    [ProgramFact("helm")]
+    public async Task Virtual_hosts_open_the_AMQP_port_of_a_single_gateway()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Everything);
+
+        JsonNode gateway = manifests.Find("StatefulSet", "bft-gateway"), service = manifests.Find("Service", "bft-gateway");
+        string arguments = gateway.Text("spec.template.spec.containers.0.args");
+        Assert.Contains("--vhost=/=jobs", arguments, StringComparison.Ordinal);
+        Assert.Contains("--vhost=trade=orders,shared", arguments, StringComparison.Ordinal);
+        Assert.Equal("1", gateway.Text("spec.replicas"));
+        Assert.Equal(("5671", "amqp"), (service.Text("spec.ports.2.port"), service.Text("spec.ports.2.targetPort")));
     }
 
     [ProgramFact("helm")]

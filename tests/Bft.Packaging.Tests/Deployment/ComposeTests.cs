@@ -17,7 +17,7 @@ public sealed class ComposeTests : IDisposable
     [ProgramFact("docker-compose", "setpriv")]
     public async Task The_trial_makes_its_keys_once_and_serves_the_gateway_and_the_dashboard_on_loopback()
     {
-        int[] ports = FreePorts.Take(3);
+        int[] ports = FreePorts.Take(4);
         string file = Path.Combine(Repository.Root, "deploy", "container", "compose.yaml");
         ProcessStartInfo config = new("docker-compose", ["-f", file, "config", "--format=json"])
         {
@@ -26,6 +26,7 @@ public sealed class ComposeTests : IDisposable
                 ["BFT_MQTT_PORT"] = $"{ports[0]}",
                 ["BFT_HTTP_PORT"] = $"{ports[1]}",
                 ["BFT_DASHBOARD_PORT"] = $"{ports[2]}",
+                ["BFT_AMQP_PORT"] = $"{ports[3]}",
             },
         };
         JsonNode services = JsonNode.Parse(await Child.ReadAsync(config))!["services"]!;

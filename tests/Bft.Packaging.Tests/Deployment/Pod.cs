@@ -130,6 +130,6 @@ internal sealed class Pod
 
     private string Relocate(string argument) => Regex.Replace(
         argument.Replace("=/", $"={Root}/", StringComparison.Ordinal),
-        @"(?<=^--(?:listen|metrics|mqtt|http)=).*:(?<port>\d+)$",
+        @"(?<=^--(?:listen|metrics|mqtt|http|amqp)=).*:(?<port>\d+)$",
         match => $"127.0.0.1:{_ports[match.Groups["port"].Value]}");
 }

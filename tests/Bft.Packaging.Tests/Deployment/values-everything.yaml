@@ -27,6 +27,7 @@ gateway:
   enabled: true
   topics: [rates, "a: b"]
   allowOrigins: ["https://app.example.test"]
+  vhosts: [{name: /, topic: jobs}, {name: trade, topic: orders, shared: true}]
   tlsSecret: gateway-tls
   usersSecret: gateway-users
   service: {type: NodePort, annotations: {example.test/address: gateway}}

@@ -49,11 +49,18 @@
 {{- end }}
 
 {{- with .Values.gateway }}
-  {{- if and .enabled (not (or .topics .root)) }}
-    {{- fail "The gateway needs a topic. Set gateway.topics or gateway.root." }}
+  {{- if and .enabled (not (or .topics .root .vhosts)) }}
+    {{- fail "The gateway needs a topic. Set gateway.topics, gateway.root or gateway.vhosts." }}
   {{- else if and .enabled (ne (empty .tlsSecret) (empty .usersSecret)) }}
     {{- fail "Set both gateway.tlsSecret and gateway.usersSecret, or neither." }}
   {{- else if and .enabled (not .tlsSecret) (ne .service.type "ClusterIP") }}
     {{- fail "The gateway gets a Service only with gateway.tlsSecret and gateway.usersSecret." }}
+  {{- end }}
+  {{- $names := list }}
+  {{- range .vhosts }}
+    {{- if has .name $names }}
+      {{- fail (printf "gateway.vhosts has the name %s twice." .name) }}
+    {{- end }}
+    {{- $names = append $names .name }}
   {{- end }}
 {{- end }}

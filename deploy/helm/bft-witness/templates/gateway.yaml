@@ -7,7 +7,8 @@
   {{- /* A gateway of 0.2.0 reads cluster.yaml only when it starts. */}}
   {{- $_ := set $annotations "checksum/cluster" (sha256sum .) }}
 {{- end }}
-# A StatefulSet never runs two gateways with one key and journal, as a Deployment could.
+# A StatefulSet never runs two gateways with one key and journal, as a Deployment could. It stops the old pod
+# before it starts the new one, so the two never take the AMQP queues from each other.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -40,6 +41,12 @@ spec:
             - --data=/var/lib/bft/data
             - --mqtt={{ $host }}:1883
             - --http={{ $host }}:8080
+            {{- if $gateway.vhosts }}
+            - --amqp={{ $host }}:5672
+            {{- end }}
+            {{- range $gateway.vhosts }}
+            - {{ printf "--vhost=%s=%s%s" .name .topic (empty .shared | ternary "" ",shared") | quote }}
+            {{- end }}
             - --metrics={{ include "bft.listenHost" . }}:9464
             - --log-format={{ .Values.log.format }}
             - --log-level={{ .Values.log.level }}
@@ -66,6 +73,9 @@ spec:
           ports:
             - {name: mqtt, containerPort: 1883}
             - {name: http, containerPort: 8080}
+            {{- if $gateway.vhosts }}
+            - {name: amqp, containerPort: 5672}
+            {{- end }}
             - {name: metrics, containerPort: 9464}
           resources: {{- toYaml $gateway.resources | nindent 12 }}
           volumeMounts:
@@ -126,5 +136,8 @@ spec:
   ports:
     - {name: mqtt, port: {{ int $gateway.service.mqttPort }}, targetPort: mqtt, appProtocol: tcp}
     - {name: http, port: {{ int $gateway.service.httpPort }}, targetPort: http, appProtocol: tcp}
+    {{- if $gateway.vhosts }}
+    - {name: amqp, port: {{ $gateway.service.amqpPort | default 5671 | int }}, targetPort: amqp, appProtocol: tcp}
+    {{- end }}
 {{- end }}
 {{- end }}
