@@ -42,6 +42,7 @@ internal static class BftCommand
             ConsumeCommand.Create(),
             GroupCommand.Create(),
             DeadCommand.Create(),
+            Queues.QueuesCommand.Create(),
             EncryptionKeyCommand.Create(),
             ExportCommand.Create(),
             VerifyCommand.Create(),
