@@ -79,6 +79,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
         ("GET", "/api/directory") => await _directory.PageAsync(request.Query["filter"].ToString(), cancellationToken),
         ("GET", "/api/groups") => await _groups.PageAsync(cancellationToken),
         ("GET", "/api/dead") => await _groups.DeadLettersAsync(request.Query["group"].ToString(), cancellationToken),
+        ("GET", "/api/queues") => await QueueViews.PageAsync(client, cancellationToken),
         ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),
         ("GET", "/api/receipt") => await _topics.ReceiptAsync(TopicIn(request), PositionIn(request), cancellationToken),
         ("GET", "/api/evidence") => await _proofs.EvidenceAsync(cancellationToken),

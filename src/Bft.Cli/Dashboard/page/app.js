@@ -5,6 +5,7 @@ import { refreshGroups } from "./groups.js";
 import { showMessages } from "./messages.js";
 import { showPlots } from "./plots.js";
 import { faultyClients, faultyWitnesses, refreshEvidence } from "./proofs.js";
+import { refreshQueues } from "./queues.js";
 import { refreshTopics } from "./topics.js";
 import { showWitnesses } from "./witnesses.js";
 
@@ -46,5 +47,6 @@ void showMessages();
 void repeat(refreshStatus, 700, 0);
 void repeat(refreshTopics, 2000, 2);
 void repeat(refreshGroups, 2000, 2);
+void repeat(refreshQueues, 2000, 2);
 void repeat(refreshDirectory, 2000, 2);
 void repeat(refreshEvidence, 5000, 2);
