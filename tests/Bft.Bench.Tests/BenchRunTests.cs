@@ -86,6 +86,25 @@ public sealed class BenchRunTests : IBenchOutput
         Assert.True(Of(_cases[0], "ackedPerSecond") > 0);
     }
 
+    [Fact]
+    public async Task A_queue_of_the_gateway_is_measured_at_both_sizes()
+    {
+        await BenchRun.RunAsync(Options("amqp") with { Sizes = [], Rounds = 1 }, this, _deadline.Token);
+
+        Assert.Equal(["100 B", "1 KiB"], _cases.Select(one => one.Name));
+        Assert.All(_cases, one => Assert.True(Of(one, "ackedPerSecond") > 0));
+    }
+
+    [ProgramFact("rabbitmq-server")]
+    [Trait("Category", "Long")]
+    public async Task A_queue_of_the_gateway_is_compared_with_a_quorum_queue()
+    {
+        await BenchRun.RunAsync(Options("amqp") with { Sizes = [100], Rounds = 1, HasPeers = true }, this, _deadline.Token);
+
+        BenchCase only = Assert.Single(_cases);
+        Assert.Equal(Of(only, "ackedPerSecond") / Of(only, "rabbitmqPerSecond"), Of(only, "ackedRatioToRabbitmq"), 6);
+    }
+
     /// <summary>A loop that waited for answers would send one message into the pause, and hide the rest: coordinated omission.</summary>
     [Fact]
     public async Task A_pause_of_all_witnesses_shows_in_every_message_that_was_due_in_it()

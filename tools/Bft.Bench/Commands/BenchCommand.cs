@@ -28,7 +28,7 @@ internal static class BenchCommand
     {
         Description = "For throughput and latency: also send the same messages through NATS JetStream (three replicas) "
             + "and RabbitMQ (a quorum queue on three nodes), if they are installed, and show the ratios. "
-            + "For queues: do so with RabbitMQ. For gateway: with Mosquitto.",
+            + "For queues and amqp: do so with RabbitMQ. For gateway: with Mosquitto.",
     };
 
     private static readonly Option<SmartBuild?> BftSmart = new("--bft-smart")
@@ -74,7 +74,7 @@ internal static class BenchCommand
     private static readonly Option<int> Rounds = new("--rounds")
     {
         HelpName = "N",
-        Description = "How often to repeat faulty, recovery, transport, queues and --peers (3 by default for --peers). "
+        Description = "How often to repeat faulty, recovery, transport, queues, amqp and --peers (3 by default for --peers). "
             + "The medians are shown.",
         DefaultValueFactory = _ => 5,
     };
@@ -166,7 +166,7 @@ internal static class BenchCommand
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
-            "--peers works only with throughput and latency, and with queues and gateway.");
+            "--peers works only with throughput and latency, and with queues, gateway and amqp.");
         Options.Demand(command, result => result.GetValue(Peers) || result.GetValue(BftSmart) is null, "--bft-smart needs --peers.");
         HelpWithExamples.Add(command, """
             Examples:
@@ -183,6 +183,7 @@ internal static class BenchCommand
               bft bench --peers                                     compare with NATS and RabbitMQ (about half an hour)
               bft bench --peers --bft-smart build/install/library   also compare with BFT-SMaRt
               bft bench queues --peers                              compare a work queue with RabbitMQ's
+              bft bench amqp --peers                                compare an AMQP queue with RabbitMQ's
 
             Workloads:
               throughput    the highest rate of one publisher and one receiver, on a fresh cluster for each size
@@ -200,6 +201,7 @@ internal static class BenchCommand
               wan           rate and latency with all parties apart, and with one distant witness
               hash          Bft's hashing of a 2 MiB body beside the framework's SHA-256
               gateway       MQTT at QoS 1 beside the library, and the gateway's memory with --count subscribers
+              amqp          persistent messages through a gateway's queue, with confirms and acks, at 100 B and 1 KiB
               messaging     work queues, encryption, requests and subjects beside plain publishing
               queues        the rate of one worker, and the time that three need for jobs of very uneven length
 

@@ -7,7 +7,7 @@ namespace Bft.Bench.Queues;
 /// <summary>A quorum queue on three nodes, with publisher confirms. All clients use the node that leads the queue.</summary>
 internal sealed class RabbitJobQueue(RabbitNodes nodes) : IJobQueue
 {
-    private const string Queue = "jobs";
+    public const string Queue = "jobs";
 
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly BasicProperties _properties = new() { Persistent = true };
@@ -35,14 +35,19 @@ internal sealed class RabbitJobQueue(RabbitNodes nodes) : IJobQueue
     public ValueTask PublishAsync(ReadOnlyMemory<byte> job, CancellationToken cancellationToken) =>
         _publisher!.BasicPublishAsync(CachedString.Empty, _key, mandatory: false, _properties, job, cancellationToken);
 
-    public async Task WorkAsync(int worker, bool areJobsUneven, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop)
+    /// <remarks>With the default prefetch, uneven jobs would wait behind a long one while other workers are idle.</remarks>
+    public Task WorkAsync(int worker, bool areJobsUneven, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop) =>
+        ConsumeAsync("RabbitMQ", nodes.Port, areJobsUneven ? 1 : null, handler, stop);
+
+    /// <summary>Runs a worker at any AMQP server, with the server's own prefetch if none is given.</summary>
+    public static async Task ConsumeAsync(
+        string server, int port, ushort? prefetch, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop)
     {
-        await using IConnection connection = await RabbitNodes.FactoryFor(nodes.Port).CreateConnectionAsync(stop);
+        await using IConnection connection = await RabbitNodes.FactoryFor(port).CreateConnectionAsync(stop);
         await using IChannel channel = await connection.CreateChannelAsync(cancellationToken: stop);
-        if (areJobsUneven)
+        if (prefetch is { } count)
         {
-            // With the default prefetch, jobs would wait behind a long one while other workers are idle.
-            await channel.BasicQosAsync(0, prefetchCount: 1, global: false, stop);
+            await channel.BasicQosAsync(0, count, global: false, stop);
         }
 
         TaskCompletionSource drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -57,7 +62,7 @@ internal sealed class RabbitJobQueue(RabbitNodes nodes) : IJobQueue
         await drained.Task.WaitAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!stop.IsCancellationRequested)
         {
-            throw new PeerFailedException($"RabbitMQ ended a worker: {channel.CloseReason?.ReplyText}");
+            throw new PeerFailedException($"{server} ended a worker: {channel.CloseReason?.ReplyText}");
         }
 
         // The consumer is unregistered after its last handler, so the last ack is sent before the channel closes.

@@ -26,13 +26,14 @@ public static class BenchRun
         (WanWorkload.Name, WanWorkload.RunAsync),
         (HashWorkload.Name, HashWorkload.RunAsync),
         (GatewayWorkload.Name, GatewayWorkload.RunAsync),
+        (AmqpWorkload.Name, AmqpWorkload.RunAsync),
     ];
 
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];
 
     /// <summary>Those that can go through peers, too.</summary>
     public static IReadOnlyList<string> WorkloadsOfPeers { get; } =
-        [PeersWorkload.Throughput, PeersWorkload.Latency, QueuesWorkload.Name, GatewayWorkload.Name];
+        [PeersWorkload.Throughput, PeersWorkload.Latency, QueuesWorkload.Name, GatewayWorkload.Name, AmqpWorkload.Name];
 
     public static IReadOnlyList<string> Faults { get; } = [.. Fault.All.Select(fault => fault.Name)];
 
@@ -43,7 +44,7 @@ public static class BenchRun
         ArgumentNullException.ThrowIfNull(output);
         if (options.HasPeers)
         {
-            string[] own = [.. options.Workloads.Where(name => name is QueuesWorkload.Name or GatewayWorkload.Name)];
+            string[] own = [.. options.Workloads.Where(name => name is QueuesWorkload.Name or GatewayWorkload.Name or AmqpWorkload.Name)];
             if (options.Workloads.Count > own.Length)
             {
                 await PeersWorkload.RunAsync(options, output, cancellationToken);
