@@ -87,6 +87,7 @@ public sealed class BenchRunTests : IBenchOutput
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_queue_of_the_gateway_is_measured_at_both_sizes()
     {
         await BenchRun.RunAsync(Options("amqp") with { Sizes = [], Rounds = 1 }, this, _deadline.Token);
