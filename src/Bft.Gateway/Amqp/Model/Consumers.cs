@@ -52,12 +52,16 @@ internal sealed class Consumers(bool isSingle)
 
     public void Remove(QueueConsumer consumer)
     {
+        bool wasActive = isSingle && _all[0] == consumer;
         consumer.IsCancelled = true;
         _all.Remove(consumer);
         consumer.Node.List?.Remove(consumer.Node);
-        if (isSingle && _all.Count > 0)
+        if (wasActive && _all.MaxBy(waiting => waiting.Priority) is { } next)
         {
-            Resume(_all[0]);
+            // The active consumer stands first. As in RabbitMQ, the oldest of the highest priority follows it.
+            _all.Remove(next);
+            _all.Insert(0, next);
+            Resume(next);
         }
     }
 
