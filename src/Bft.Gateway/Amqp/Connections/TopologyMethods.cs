@@ -107,8 +107,10 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         else if (source is not null && destination is not null)
         {
             client.RequireRead();
-            if (source.Find(new Binding(0, source, isForQueue ? channel.RequireQueue(to) : destination, key, table)) is { } binding)
+            if (source.Find(new Binding(0, source, destination, key, table)) is { } binding)
             {
+                // As in RabbitMQ, the lock of an exclusive queue matters only if there is such a binding.
+                _ = isForQueue ? channel.RequireQueue(to) : null;
                 Topology.Delete(binding);
             }
         }
@@ -122,13 +124,14 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         if (name.StartsWith(Topology.ReplyQueue, StringComparison.Ordinal))
         {
             // Spring finds out in this way that direct reply-to exists, and a server whether its caller is still there.
-            return name == Topology.ReplyQueue || Topology.FindQueue(name) is not null
-                ? new(Reply(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), bits[4], IsDurable: false)
+            channel.LastQueue = name == Topology.ReplyQueue || Topology.FindQueue(name) is not null
+                ? name
                 : throw Topology.NotFound("queue", name);
+            return new(Reply(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), bits[4], IsDurable: false);
         }
 
         MessageQueue queue = bits[0]
-            ? channel.RequireQueue(channel.QueueNamed(name))
+            ? channel.RequireQueue(name)
             : FindOrAdd(name, new QueueSettings(bits[1] && !bits[2], bits[3], table), isExclusive: bits[2]);
         channel.LastQueue = queue.Name;
         queue.OnUsed();
