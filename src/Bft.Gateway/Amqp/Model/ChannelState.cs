@@ -183,7 +183,7 @@ internal sealed class ChannelState
             ? content.Properties
             : content.Properties.With(content.Properties.Headers.With("x-delivery-count", FieldValue.Of(message.Returns)));
         method.U64(++_lastTag).Flag(message.IsRedelivered).ShortText(content.Exchange).ShortText(content.RoutingKey);
-        Connection.Outbox.Send(Number, consumer is null ? method.Count(queue.Store.Ready - 1) : method, properties, content.Body);
+        Connection.Outbox.Send(Number, consumer is null ? method.Count(queue.ReadyAfterHead) : method, properties, content.Body);
         if (needsAck)
         {
             Unacked.Add(new(_lastTag, queue, message, consumer));

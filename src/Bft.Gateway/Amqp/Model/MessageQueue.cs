@@ -39,6 +39,9 @@ internal sealed class MessageQueue : Declaration
 
     public int Bytes => 1536 + (2 * Name.Length) + Settings.Arguments.Bytes.Length;
 
+    /// <summary>How many messages wait once the first is taken. The expired ones right behind it go with it.</summary>
+    public long ReadyAfterHead => Store.Ready - 1 - Store.Waiting.Skip(1).TakeWhile(IsDead).Count();
+
     private bool IsTooLong => Store.Ready > Settings.LengthMax || Store.ReadyBytes > Settings.BytesMax;
 
     /// <summary>Takes a message. Returns false if the queue is full and rejects new ones.</summary>
