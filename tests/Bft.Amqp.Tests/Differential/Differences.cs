@@ -100,9 +100,12 @@ internal static class Differences
         };
     }
 
+    /// <summary>RabbitMQ forgets original-expiration for a message that it has read from its disk, which is a bug.</summary>
     private static object? WithoutTime(object? death) =>
         death is Table table && table["time"] is DateTimeOffset time && time > DateTimeOffset.UtcNow.AddHours(-1)
-            && time < DateTimeOffset.UtcNow.AddMinutes(1) ? Sorted(table.With("time", "recent")) : death;
+            && time < DateTimeOffset.UtcNow.AddMinutes(1)
+            ? Sorted(table.With("time", "recent").Without("original-expiration"))
+            : death;
 
     private static Table Sorted(Table table) => new(table.OrderBy(entry => entry.Name, StringComparer.Ordinal));
 }

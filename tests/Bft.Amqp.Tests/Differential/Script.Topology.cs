@@ -131,10 +131,14 @@ internal sealed partial class Script
             : Do(new Command("exchange.unbind", [("source", binding.Source), ("destination", binding.Destination), NoWait(), .. rest]));
     }
 
-    private Step Delete() => (Chance(0.4)
-        ? Do(new Command("exchange.delete", ("exchange", AnyExchangeName()), ("if-unused", Chance(0.3)), NoWait()))
-        : On((Chance(0.8) ? UsableQueue() : null) ?? AnyQueueName(), "queue.delete",
-            ("if-unused", Chance(0.25)), ("if-empty", Chance(0.25)), NoWait())) with { Ends = Ending.Channel };
+    private Step Delete()
+    {
+        Step step = Chance(0.4)
+            ? Do(new Command("exchange.delete", ("exchange", AnyExchangeName()), ("if-unused", Chance(0.3)), NoWait()))
+            : On((Chance(0.8) ? UsableQueue() : null) ?? AnyQueueName(), "queue.delete",
+                ("if-unused", Chance(0.25)), ("if-empty", Chance(0.25)), NoWait());
+        return step with { Ends = Ending.Channel };
+    }
 
     private Step? Purge() => UsableQueue() is { } queue ? On(queue, "queue.purge", NoWait()) : null;
 }

@@ -41,10 +41,12 @@ internal sealed partial class Script
             yield return Choose();
         }
 
-        foreach (Step step in _part++ < Restarts ? PrepareRestart() : Drain())
+        foreach (Step step in _part < Restarts ? PrepareRestart() : Drain())
         {
             yield return step;
         }
+
+        _part++;
     }
 
     private Step Choose()
