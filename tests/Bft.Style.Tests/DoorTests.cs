@@ -56,6 +56,20 @@ public sealed class DoorTests
             [.. Repository.Sources($"src/Bft.Gateway/{folder}").Select(path => Regex.Replace(Repository.Text(path), "\"[^\"\n]*\"|//.*", ""))];
     }
 
+    [Theory]
+    [InlineData("Core", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("Mqtt", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("Http", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("Amqp", @"\b(MQTTnet|Mqtt[A-Z]|AspNetCore|Http[A-Z])")]
+    [InlineData("Amqp/Model", @"\b(Task|Hub|DateTime(Offset)?|Environment|Thread)\b")]
+    public void The_AMQP_side_keeps_to_itself_and_its_model_has_no_thread_or_clock(string part, string foreign)
+    {
+        string[] files = [.. Repository.Sources($"src/Bft.Gateway/{part}")];
+
+        Assert.NotEmpty(files);
+        Assert.DoesNotContain(files, path => Regex.IsMatch(Repository.Text(path), foreign));
+    }
+
     [Fact]
     public void The_gateway_keeps_each_lock_private_and_sees_no_internals_of_the_client_or_the_bus()
     {

@@ -32,6 +32,8 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
 
     public int MqttPort { get; private set; }
 
+    public int AmqpPort { get; private set; }
+
     public HttpClient Http { get; private set; } = null!;
 
     public string Log => string.Join('\n', _log.Lines);
@@ -67,13 +69,14 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         await (_running.IsCompleted ? _running : Task.CompletedTask);
         GroupCollection addresses = Starts()[^1].Groups;
         MqttPort = int.Parse(addresses["mqtt"].Value, CultureInfo.InvariantCulture);
+        AmqpPort = addresses["amqp"].Success ? int.Parse(addresses["amqp"].Value, CultureInfo.InvariantCulture) : 0;
         Http = new HttpClient(new SocketsHttpHandler { UseProxy = false, MaxResponseDrainSize = 0 })
         {
             BaseAddress = new Uri(addresses["http"].Value),
         };
 
-        MatchCollection Starts() =>
-            Regex.Matches(Log, @"(?:ready|Listening) on (?<http>\S+) and mqtts?://127.0.0.1:(?<mqtt>\d+)");
+        MatchCollection Starts() => Regex.Matches(
+            Log, @"(?:ready|Listening) on (?<http>\S+) and mqtts?://127.0.0.1:(?<mqtt>\d+)( and amqps?://127.0.0.1:(?<amqp>\d+))?");
     }
 
     public async Task StopAsync()

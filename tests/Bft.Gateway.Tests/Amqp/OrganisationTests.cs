@@ -1,0 +1,105 @@
+using System.Net;
+using System.Security.Cryptography;
+using Bft.Amqp.Tests.Support;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Storage;
+using static Bft.Gateway.Tests.Amqp.AmqpSteps;
+
+namespace Bft.Gateway.Tests.Amqp;
+
+/// <summary>The organisations acme and globex each have a gateway, whose key is their client gate.</summary>
+public sealed class OrganisationTests : IAsyncLifetime
+{
+    private const string Orders = "acme/orders";
+
+    private BftTestCluster _cluster = null!;
+
+    public async Task InitializeAsync() =>
+        _cluster = await BftTestCluster.StartAsync(new() { Clients = ["other"], Organisations = ["acme", "globex"] });
+
+    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+
+    [Theory]
+    [InlineData("*")]
+    [InlineData("*@globex")]
+    public async Task One_publishes_to_an_exchange_and_the_other_binds_its_own_queue(string readers)
+    {
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*@acme"], [readers])));
+        await using LocalGateway acme = await StartAsync("acme"), globex = await StartAsync("globex");
+        using RawAmqp seller = await acme.OpenAmqpAsync(), buyer = await globex.OpenAmqpAsync();
+        Command exchange = new("exchange.declare", ("exchange", "orders"), ("type", "headers"), ("durable", true));
+        await Task.WhenAll(seller.CallAsync(1, exchange), buyer.CallAsync(1, exchange));
+        await buyer.DeclareAsync("from acme");
+        await buyer.BindAsync("from acme", "orders", "", ("bft-publisher", "gate@acme"));
+        await buyer.ConsumeAsync("from acme");
+
+        await seller.ConfirmAsync(Publish("orders", "", "order 1").With("mandatory", true) with { Properties = [("user-id", "guest")] });
+
+        Command order = await buyer.NextAsync();
+        Assert.Equal(("order 1", "gate@acme", false), (order.Text(), order.Header("bft-publisher"), order.Properties.Has("user-id")));
+        await buyer.SendAsync(1, Publish("orders", "", "forged"));
+        Assert.Equal(403, await buyer.CloseCodeAsync(1));
+        Assert.DoesNotContain("holds the gateway's state", acme.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_state_is_private_and_outlasts_a_rotation_a_lost_disk_and_a_purge_of_either_topic()
+    {
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));
+        await using LocalGateway gateway = await StartAsync("acme");
+        (ClusterFile cluster, Topic state) = (gateway.Client.Cluster, new("gateway/gate@acme"));
+        Assert.Equal([gateway.Client.Identity], cluster.PolicyFor(state)!.Readers.Union(cluster.PolicyFor(state)!.Publishers));
+        Assert.Equal(["admin@acme", "gate@acme"], cluster.PolicyFor(new("gateway-status/gate@acme"))!.Readers.Select(cluster.NameOf).Order());
+        Assert.Equal(HttpStatusCode.Forbidden, await gateway.PostAsync($"/topics/{state}", "through the gateway's own key"));
+        using (RawAmqp client = await gateway.OpenAmqpAsync())
+        {
+            await client.DeclareAsync("q");
+            await client.ConfirmAsync(Publish("", "q", "purged"));
+            await ChangeAsync("acme", edit => edit.PurgeTopic(Orders));
+            await gateway.LogsAsync("Queue q has lost 1 messages");
+            await ChangeAsync("acme", edit => edit.PurgeTopic(state.Name));
+            await client.DeclareAsync("after");
+            await client.ConfirmAsync(Publish("", "q", "kept"));
+        }
+
+        await gateway.StopAsync();
+        Directory.Delete(Path.GetDirectoryName(KeyOf("acme"))!, recursive: true);
+        await ChangeAsync("acme", edit => edit.RotateClient(NewKey("acme")));
+        await gateway.StartAsync();
+
+        using RawAmqp again = await gateway.OpenAmqpAsync();
+        Assert.Equal(1, await again.DeclareAsync("q"));
+        await again.ConsumeAsync("q");
+        Assert.Equal("kept", (await again.NextAsync()).Text());
+    }
+
+    private string KeyOf(string organisation) => Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
+
+    private DirectoryClient NewKey(string organisation)
+    {
+        byte[] seed = RandomNumberGenerator.GetBytes(Ed25519Signer.SeedLength);
+        KeyFile.Create(KeyOf(organisation), seed);
+        using Ed25519Signer key = new(seed);
+        return DirectoryClient.Sign($"gate@{organisation}", key, ClusterFile.Load(_cluster.ClusterFilePath).Committee.Cluster);
+    }
+
+    private async Task ChangeAsync(string organisation, Action<DirectoryEdit> change)
+    {
+        await using BftClient admin = _cluster.Connect($"admin@{organisation}");
+        await admin.Directory.ChangeAsync(change);
+    }
+
+    private async Task<LocalGateway> StartAsync(string organisation)
+    {
+        await ChangeAsync(organisation, edit => edit.AddClient(NewKey(organisation)));
+        LocalGateway gateway = new(_cluster, "gate", options => options.WithAmqp(Orders, isShared: true) with { Topics = [new(Orders), new("gateway/*")] })
+        {
+            KeyFile = KeyOf(organisation),
+        };
+        await gateway.StartAsync();
+        return gateway;
+    }
+}

@@ -1,0 +1,203 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using Bft.Gateway.Amqp;
+
+namespace Bft.Gateway.Tests.Amqp;
+
+/// <summary>Seeded runs with crashes, torn commits and little memory lose no confirmed message, and mark each repeat.</summary>
+public sealed class QueueCrashTests
+{
+    [Fact]
+    public void No_confirmed_message_is_lost_and_each_repeat_is_marked()
+    {
+        long repeats = 0;
+        for (int seed = 1; seed <= TestRun.Size(40, 2000); seed++)
+        {
+            Run run = new(seed);
+            run.Play();
+            repeats += run.Repeats;
+        }
+
+        Assert.True(repeats > 100, "The runs repeat too little to show anything.");
+    }
+
+    /// <summary>The queues a and b get messages through a transient exchange. All that they give up goes to the queue dead.</summary>
+    private sealed class Run(int seed)
+    {
+        private readonly Random _random = new(seed);
+        private readonly HashSet<(string Queue, int Id)> _owed = [];
+        private readonly HashSet<(string Queue, int Id)> _routed = [];
+        private readonly HashSet<(string Queue, int Id, string Origin)> _seen = [];
+        private readonly List<(ulong Tag, string Origin, int Id, bool IsDead)> _held = [];
+        private SimulatedHost _simulated = null!;
+        private ChannelState _channel = null!;
+        private int _lastId;
+
+        public int Repeats { get; private set; }
+
+        private VirtualHost Host => _simulated.Host;
+
+        public void Play()
+        {
+            _simulated = new SimulatedHost(_random, new Limits { CachedBytes = _random.Next(3) switch { 0 => 1024, 1 => 40_000, _ => 1 << 25 } });
+            (string, FieldValue)[] toDead = [("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead"))];
+            Declare("dead");
+            Declare("a", [.. toDead, ("x-max-priority", FieldValue.Of(2)), ("x-message-ttl", FieldValue.Of(5000))]);
+            Declare("b", [.. toDead, ("x-max-length-bytes", FieldValue.Of(2500))]);
+            _simulated.Commit();
+            Connect();
+            for (int step = 0; step < 150; step++)
+            {
+                Step();
+            }
+
+            Drain();
+        }
+
+        private void Step()
+        {
+            switch (_random.Next(14))
+            {
+                case < 4:
+                    Publish(_random.Next(6) == 0 ? 400 : _random.Next(1, 9));
+                    break;
+                case < 8 when _held.Count > 0:
+                    Settle(_random.Next(_held.Count), (Settlement)_random.Next(3));
+                    break;
+                case 8:
+                    _simulated.Now += _random.Next(1500);
+                    _simulated.Settle();
+                    break;
+                case 9:
+                    _simulated.Commit();
+                    break;
+                case 10:
+                    Host.EvictIdle();
+                    _channel.Close();
+                    Connect();
+                    break;
+                case 11:
+                    Restart(isClean: _random.Next(3) == 0);
+                    break;
+                default:
+                    _simulated.Settle();
+                    break;
+            }
+
+            Receive();
+            _owed.UnionWith(_simulated.MayConfirm ? _routed : []);
+            _routed.RemoveWhere(_owed.Contains);
+        }
+
+        private void Declare(string name, params (string, FieldValue)[] arguments) =>
+            Host.Topology.Add(new MessageQueue(Host, Host.Saved.NextNumber(), name, new(true, false, FieldTable.Of(arguments)), null));
+
+        private void Connect()
+        {
+            if (Host.Topology.FindExchange("in") is null)
+            {
+                Exchange exchange = new(Host.Saved.NextNumber(), "in", new(ExchangeType.Topic, false, false, false, null));
+                Host.Topology.Add(exchange);
+                Host.Topology.Add(new Binding(Host.Saved.NextNumber(), exchange, Host.Topology.FindQueue("a")!, "#.a.#", default));
+                Host.Topology.Add(new Binding(Host.Saved.NextNumber(), exchange, Host.Topology.FindQueue("b")!, "#.b", default));
+            }
+
+            _held.Clear();
+            _channel = new ChannelState(new ConnectionState(Host, new Outbox(new())), 1);
+            _channel.SetPrefetch(_random.Next(1, 30), isForChannel: _random.Next(2) == 0);
+            foreach (MessageQueue queue in Host.Topology.AllQueues)
+            {
+                _channel.Consume(new QueueConsumer(_channel, queue, queue.Name) { NeedsAck = true });
+            }
+
+            Host.Pump();
+        }
+
+        private void Publish(int count)
+        {
+            for (int i = 0; i < count; i++)
+            {
+                string key = _random.GetItems<string>(["a", "b", "a.b"], 1)[0];
+                BasicProperties properties = BasicProperties.None.With(Property.Priority, new[] { (byte)_random.Next(4) });
+                _simulated.Publish(new Content("in", key, properties, Encoding.ASCII.GetBytes($"{++_lastId}")));
+                _routed.UnionWith(key.Split('.').Select(queue => (queue, _lastId)));
+            }
+
+            _simulated.RouteAll();
+        }
+
+        private void Settle(int index, Settlement settlement)
+        {
+            (ulong tag, string origin, int id, bool isDead) = _held[index];
+            settlement = isDead && settlement == Settlement.Reject ? Settlement.Ack : settlement;
+            _held.RemoveAt(index);
+            _channel.Settle(_channel.Unacked.Take(tag, isMultiple: false), settlement);
+            Host.Pump();
+            if (settlement == Settlement.Ack)
+            {
+                _owed.Remove((origin, id));
+                _routed.Remove((origin, id));
+            }
+        }
+
+        private void Restart(bool isClean)
+        {
+            if (isClean)
+            {
+                _channel.Close();
+                Host.OnStopped();
+            }
+
+            if (isClean || _random.Next(2) == 0)
+            {
+                _simulated.Commit(isTorn: !isClean);
+            }
+
+            _routed.Clear();
+            _simulated.Start();
+            Connect();
+        }
+
+        private void Receive()
+        {
+            Outbox outbox = _channel.Connection.Outbox;
+            ReadOnlySequence<byte> bytes = new([.. outbox.Take().SelectMany(part => part.ToArray())]);
+            while (Frame.TryRead(ref bytes, Frame.BytesMax) is { } method)
+            {
+                FieldReader fields = new(method.Payload[4..]);
+                (string queue, ulong tag, bool isRedelivered) = (fields.ShortText(), fields.U64(), fields.Bits()[0]);
+                FieldTable headers = BasicProperties.Parse(Frame.TryRead(ref bytes, Frame.BytesMax)!.Value.Payload[12..]).Headers;
+                int id = int.Parse(Frame.TryRead(ref bytes, Frame.BytesMax)!.Value.Payload.Span, CultureInfo.InvariantCulture);
+                string origin = headers["x-first-death-queue"]?.Text ?? queue;
+                bool isRepeat = !_seen.Add((queue, id, origin));
+                Assert.True(isRedelivered || !isRepeat, $"Seed {seed}: message {id} comes again from {queue} without a mark.");
+                Repeats += isRepeat ? 1 : 0;
+                _held.Add((tag, origin, id, queue == "dead"));
+            }
+
+            outbox.OnSent();
+            _channel.Connection.OnSent();
+        }
+
+        private void Drain()
+        {
+            do
+            {
+                while (_held.Count > 0)
+                {
+                    Settle(0, Settlement.Ack);
+                }
+
+                _simulated.Settle();
+                Receive();
+            }
+            while (_held.Count > 0);
+
+            Assert.True(_owed.Count == 0, $"Seed {seed} has lost {string.Join(", ", _owed.Take(5))}.");
+            _channel.Close();
+            Host.Topology.AllQueues.ToList().ForEach(queue => Assert.Equal((0, 0), (queue.Store.Ready, queue.Store.Taken)));
+            Assert.Equal((0, 0, 0, 0), (Host.Budget.IndexBytes, Host.Budget.CachedBytes, Host.Budget.Unacked, Host.Budget.ChannelsAndConsumers));
+        }
+    }
+}
