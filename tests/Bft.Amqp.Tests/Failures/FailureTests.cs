@@ -1,0 +1,100 @@
+using Bft.Cli.Processes;
+using RabbitMQ.Client;
+using Xunit.Abstractions;
+
+namespace Bft.Amqp.Tests.Failures;
+
+/// <summary>Processes are killed, frozen and replaced under load.</summary>
+public sealed class FailureTests(ITestOutputHelper output)
+{
+    private const int ReplacedExitCode = 15;
+
+    [Fact]
+    public async Task Killing_the_gateway_and_a_witness_and_deleting_the_disk_loses_no_confirmed_message()
+    {
+        await using GatewayServer gateway = await GatewayServer.StartAsync();
+        Load load = new();
+        for (int round = 0; round < TestRun.Size(1, 12); round++)
+        {
+            using IConnection consuming = await Load.ConnectAsync(gateway.Port), publishing = await Load.ConnectAsync(gateway.Port);
+            await load.ConsumeAsync(consuming, acksMax: round % 2 == 0 ? 1000 : int.MaxValue);
+            (Task published, int enough) = (load.PublishAsync(publishing), load.Confirmed.Count + 3000 + (round * 700));
+            await Load.UntilAsync(() => load.Confirmed.Count > enough);
+
+            await Task.WhenAll(gateway.Cluster.KillAsync(round % 4), gateway.KillAsync());
+            await published;
+            gateway.DeleteData();
+            await gateway.StartAgainAsync();
+            await (round == TestRun.Size(0, 11) ? Task.CompletedTask : gateway.Cluster.StartAsync(round % 4));
+        }
+
+        await load.AssertAllArriveAsync(gateway.Port);
+        output.WriteLine($"{load.Confirmed.Count} confirmed, {load.Repeats} marked repeats");
+        Assert.NotEqual(0, load.Repeats);
+    }
+
+    [Fact]
+    public async Task A_standby_takes_over_from_a_running_and_from_a_frozen_gateway_and_the_older_one_stops()
+    {
+        await using GatewayServer gateway = await GatewayServer.StartAsync();
+        (Load load, ChildProcess older, int port) = (new(), gateway.Process, gateway.Port);
+        foreach (bool isFrozen in (bool[])[false, true])
+        {
+            using IConnection connection = await Load.ConnectAsync(port);
+            await load.ConsumeAsync(connection, acksMax: 200);
+            (Task published, int enough) = (load.PublishAsync(connection), load.Confirmed.Count + 1000);
+            using RawAmqp late = await RawAmqp.OpenAsync(port);
+            await late.CallAsync(1, new Command("channel.open"));
+            await Load.UntilAsync(() => load.Confirmed.Count > enough);
+            await (isFrozen ? older.FreezeAsync() : Task.CompletedTask);
+
+            port = FreePorts.Take(1)[0];
+            ChildProcess standby = gateway.Cluster.Start(Programs.Bft,
+            [
+                "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity), "--data", $"{gateway.DataDirectory}-{port}",
+                "--stop-with-input", "--amqp", $"127.0.0.1:{port}", "--vhost", "/=jobs",
+            ]);
+            await standby.Ready;
+            await late.SendAsync(1, new Command("queue.declare", ("queue", "too late"), ("durable", true)));
+            await (isFrozen ? older.ThawAsync() : Task.CompletedTask);
+
+            Assert.NotEqual("queue.declare-ok", (await late.ReadAsync())?.Command.Name);
+            Assert.Equal(ReplacedExitCode, await older.EndedAsync());
+            Assert.DoesNotContain("Internal error", older.Log, StringComparison.Ordinal);
+            await published;
+            older = standby;
+        }
+
+        await load.AssertAllArriveAsync(port);
+    }
+
+    [Fact]
+    public async Task Without_a_quorum_nothing_is_confirmed_and_heartbeats_go_on()
+    {
+        await using GatewayServer gateway = await GatewayServer.StartAsync();
+        await using IConnection connection = await new ConnectionFactory
+        {
+            HostName = "127.0.0.1",
+            Port = gateway.Port,
+            RequestedHeartbeat = TimeSpan.FromSeconds(TestRun.Size(2, 1)),
+            ContinuationTimeout = ChildProcess.StepTimeout,
+            AutomaticRecoveryEnabled = false,
+        }.CreateConnectionAsync();
+        TaskCompletionSource blocked = new(), unblocked = new();
+        connection.ConnectionBlockedAsync += (_, _) => Task.FromResult(blocked.TrySetResult());
+        connection.ConnectionUnblockedAsync += (_, _) => Task.FromResult(unblocked.TrySetResult());
+        IChannel channel = await connection.CreateChannelAsync(new(true, true)), other = await connection.CreateChannelAsync();
+        await channel.QueueDeclareAsync("q", durable: true, exclusive: false, autoDelete: false);
+        await Task.WhenAll(gateway.Cluster[0].FreezeAsync(), gateway.Cluster[1].FreezeAsync());
+
+        Task confirmed = channel.BasicPublishAsync("", "q", "job"u8.ToArray()).AsTask();
+        Task declared = other.QueueDeclareAsync("new", durable: true, exclusive: false, autoDelete: false);
+        await blocked.Task.WaitAsync(ChildProcess.StepTimeout);
+        await Task.Delay(TimeSpan.FromSeconds(TestRun.Size(3, 60)));
+
+        Assert.Equal((false, false, true), (confirmed.IsCompleted, declared.IsCompleted, connection.IsOpen));
+        await Task.WhenAll(gateway.Cluster[0].ThawAsync(), gateway.Cluster[1].ThawAsync());
+        await Task.WhenAll(confirmed, declared, unblocked.Task).WaitAsync(ChildProcess.StepTimeout);
+        Assert.Equal(1u, await other.MessageCountAsync("q"));
+    }
+}
