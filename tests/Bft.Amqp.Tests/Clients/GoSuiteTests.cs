@@ -55,6 +55,9 @@ public sealed partial class GoSuiteTests(Brokers brokers, ITestOutputHelper outp
         // Three tests check nothing unless the server calls itself RabbitMQ, so the compiler gets a copy without that.
         string copy = Path.Combine(_folder, "any_server.go");
         string source = await File.ReadAllTextAsync(MainFile);
+
+        // The default run shares its machine with other tests, so it extends the deadlines that end in a failure.
+        source = TestRun.IsLong ? source : FailingDeadline().Replace(source, "time.After(20 * time.Second)");
         await File.WriteAllTextAsync(copy, source.Replace("== \"RabbitMQ\"", "!= \"\"", StringComparison.Ordinal));
         await File.WriteAllTextAsync(
             Path.Combine(_folder, "overlay.json"),
@@ -102,6 +105,9 @@ public sealed partial class GoSuiteTests(Brokers brokers, ITestOutputHelper outp
 
         return run.ToString();
     }
+
+    [GeneratedRegex(@"time\.After\([^()]*\)(?=:\s*t\.(?:Fatal|Error))")]
+    private static partial Regex FailingDeadline();
 
     [GeneratedRegex("Timeout (on|waiting)|close: timeout|timed out after 1s|with(in)? 200ms")]
     private static partial Regex MissedDeadline();

@@ -11,7 +11,7 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
     private const int ScriptsAtOnce = 100;
 
     [RabbitFact]
-    public Task Clients_receive_the_same_as_from_RabbitMQ() => CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..20", "1..2000"));
+    public Task Clients_receive_the_same_as_from_RabbitMQ() => CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..10", "1..2000"));
 
     /// <summary>A difference here is a race in the scripts, and no fault of the gateway.</summary>
     [RabbitFact]

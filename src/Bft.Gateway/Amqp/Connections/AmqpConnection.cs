@@ -88,7 +88,7 @@ internal sealed class AmqpConnection : IDisposable
 
         _outbox.Close();
         _writing.CancelAfter(GoodbyeTimeout);
-        await Task.WhenAll(written, error is null ? Task.CompletedTask : GuardAsync(_input.LingerAsync(_writing.Token)));
+        await Task.WhenAll(written, GuardAsync(_input.LingerAsync(_writing.Token)));
         _transport.Close?.Invoke();
         await (_client?.Tracker.DrainAsync() ?? Task.CompletedTask);
     }

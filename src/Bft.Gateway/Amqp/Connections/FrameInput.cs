@@ -41,8 +41,11 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
     /// <exception cref="AmqpException">The frame is invalid, or the client is silent.</exception>
     public ValueTask<Frame> ReadAsync() => Frame.TryRead(ref _buffer, FrameBytesMax) is { } frame ? new(frame) : WaitAsync();
 
-    /// <summary>Drops input until the client has answered a close. Closing at once would reset what it has not read yet.</summary>
-    /// <remarks>The input may be no frames any more, so it only looks at the last bytes.</remarks>
+    /// <summary>Drops input until the client has answered a close, or has closed its socket.</summary>
+    /// <remarks>
+    /// Closing first would reset what the client has not read yet, and some clients take it for an error. The input may be
+    /// no frames any more, so this only looks at the last bytes.
+    /// </remarks>
     public async Task LingerAsync(CancellationToken limit)
     {
         byte[] closeOk = new FieldWriter().U8((int)FrameType.Method).U16(0).U32(4).U32((uint)Method.ConnectionCloseOk).U8(Frame.End)
