@@ -168,6 +168,10 @@ internal sealed class AmqpBroker
         await Task.Delay(Timeout.Infinite, Hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Hub.State.WaitUntilAsync(_left, () => Clients.Count == 0, over.Token).WaitAsync(StopWait, over.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // A rejected message whose content is still being fetched would be saved in its old queue.
+        await Task.WhenAll(_feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)))
+            .WaitAsync(StopWait, over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using (Hub.State.Enter())
         {
             Array.ForEach(Clients.Count == 0 ? _feeds : [], feed => feed.Host.OnStopped());

@@ -39,7 +39,7 @@ internal sealed class MessageMapping(Hub hub)
     private const int CopiedBytesMax = 256;
 
     /// <summary>The properties must fit one frame, also when the publisher and a dead letter's history are added.</summary>
-    private const int PropertyBytesMax = Frame.BytesMax - 4096;
+    private const int PropertyBytesMax = Frame.BytesMax - (16 * 1024);
 
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
     private volatile Tuple<PublicKey, string?, FieldValue>? _lastPublisher;

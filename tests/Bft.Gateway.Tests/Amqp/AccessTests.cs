@@ -33,8 +33,8 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
         Assert.Equal(403, await CodeOfAsync(() => writing.BasicGetAsync("q", autoAck: true)));
         Assert.Equal(403, await CodeOfAsync(async () => await (await writer.CreateChannelAsync()).QueuePurgeAsync("q")));
         Assert.Equal(403, await CodeOfAsync(() => reading.BasicPublishAsync("", "q", "job"u8.ToArray()).AsTask()));
-        Assert.Contains("ACCESS_REFUSED", $"{await Record.ExceptionAsync(() => ConnectAsync("nobody"))}", StringComparison.Ordinal);
-        Assert.Equal(530, await CodeOfAsync(() => ConnectAsync("reader", host: "other")));
+        Assert.Equal(403, await CodeOfAsync(async () => await (await ConnectAsync("nobody")).CreateChannelAsync()));
+        Assert.Equal(530, await CodeOfAsync(async () => await (await ConnectAsync("reader", host: "other")).CreateChannelAsync()));
         Assert.IsType<AuthenticationFailureException>((await Record.ExceptionAsync(() => ConnectAsync("reader", "wrong")))?.InnerException);
 
         await File.WriteAllLinesAsync(path, users[..2]);

@@ -97,6 +97,35 @@ public sealed class MessageTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task Dead_letters_outlast_their_queue_and_a_stop_which_deletes_no_durable_queue()
+    {
+        const int Count = 50;
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { CachedBytes = 1024 } });
+        using RawAmqp client = await gateway.OpenAmqpAsync(), holder = await gateway.OpenAmqpAsync();
+        Command autoDelete = new("queue.declare", ("queue", "held"), ("durable", true), ("auto-delete", true));
+        await holder.CallAsync(1, autoDelete);
+        await holder.ConsumeAsync("held", acks: true);
+        await client.ConfirmAsync(Publish("", "held", "unacked"));
+        await client.DeclareAsync("dead");
+        await client.DeclareAsync("q", ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead"));
+        using RawAmqp worker = await gateway.OpenAmqpAsync();
+        await worker.ConsumeAsync("q", acks: true);
+        await client.SendAsync(1, Enumerable.Repeat(Publish("", "q", new string('x', 2000)), Count));
+        for (int i = 0; i < Count; i++)
+        {
+            await worker.NextAsync();
+        }
+
+        await worker.SendAsync(1, new Command("basic.nack", ("multiple", true)), new Command("queue.delete", ("queue", "q")));
+        await worker.ExpectAsync(1, "basic.cancel");
+        await gateway.RestartAsync();
+
+        using RawAmqp after = await gateway.OpenAmqpAsync();
+        Assert.Equal(Count, await after.DeclareAsync("dead"));
+        Assert.Equal(1, (await after.CallAsync(1, autoDelete)).Arguments.Number("message-count"));
+    }
+
+    [Fact]
     public async Task Full_queues_block_their_publishers_until_a_consumer_has_made_room()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { IndexBytes = 64 << 10 } });

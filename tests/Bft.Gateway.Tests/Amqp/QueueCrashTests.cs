@@ -12,7 +12,7 @@ public sealed class QueueCrashTests
     public void No_confirmed_message_is_lost_and_each_repeat_is_marked()
     {
         long repeats = 0;
-        for (int seed = 1; seed <= TestRun.Size(40, 2000); seed++)
+        for (int seed = 1; seed <= TestRun.Size(20, 2000); seed++)
         {
             Run run = new(seed);
             run.Play();

@@ -39,6 +39,17 @@ public sealed class RoutingTests
         Assert.Empty(Match(string.Join('.', Enumerable.Repeat("a", 127))));
     }
 
+    [Fact]
+    public void A_binding_that_many_keys_of_a_message_match_is_found_once()
+    {
+        _exchange.Add(new Binding(1, _exchange, _exchange, "#", default));
+        List<Binding> found = [];
+
+        _exchange.Match(new Content("x", "a", BasicProperties.None, default) { Copies = ["b", "c.d"] }, found);
+
+        Assert.Single(found);
+    }
+
     private static string[] Words(string key) => key.Length == 0 ? [] : key.Split('.');
 
     private static bool Matches(string[] pattern, string[] key) => pattern switch

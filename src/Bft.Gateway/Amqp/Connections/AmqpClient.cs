@@ -162,7 +162,7 @@ internal sealed class AmqpClient
     /// <summary>Gives back what the client holds. It may be called twice.</summary>
     public void Close() => Change(() =>
     {
-        Outbox.IsEnding = true;
+        (Outbox.IsEnding, Host.IsStopping) = (true, Hub.Stopping.IsCancellationRequested);
         _channels.Values.ToList().ForEach(channel => channel.Release());
         _channels.Clear();
         State.Close();

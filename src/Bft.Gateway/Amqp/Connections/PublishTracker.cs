@@ -12,6 +12,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 #pragma warning restore CA1001
 {
     private const int BlockedAfterMs = 3000;
+    private const int TicksPerProbe = 8;
     private static readonly TimeSpan LastConfirmsWait = TimeSpan.FromSeconds(1);
 
     private readonly Queue<OutgoingMessage> _certified = new(); // under the lock; bound: Hub.PublishShare
@@ -23,6 +24,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private long _certifiedBytes;
     private long _progressAt;
     private bool _isBlocked;
+    private long _blockedTicks;
     private volatile bool _waitsForQueues;
     private volatile bool _hasFailed;
 
@@ -112,6 +114,12 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         if (_isBlocked)
         {
             _room.Set();
+
+            // Nothing is read from a blocked client, so only a write shows that it has gone.
+            if (++_blockedTicks % TicksPerProbe == 0 && client.Outbox.Bytes == 0)
+            {
+                client.Outbox.SendHeartbeat();
+            }
         }
     }
 

@@ -39,5 +39,5 @@ internal sealed class Content(string exchange, string routingKey, BasicPropertie
         headers[name]?.Items.Select(item => item.Text).OfType<string>() ?? [];
 
     public static string[] CopiesIn(FieldTable headers) =>
-        headers.Bytes.IsEmpty ? [] : [.. KeysIn(headers, CopyHeader), .. KeysIn(headers, BlindCopyHeader)];
+        headers.Bytes.IsEmpty ? [] : [.. KeysIn(headers, CopyHeader).Union(KeysIn(headers, BlindCopyHeader), StringComparer.Ordinal)];
 }

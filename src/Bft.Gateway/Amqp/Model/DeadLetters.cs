@@ -14,8 +14,6 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     public bool HasRoom => _waiting.Count < WaitingMax;
 
-    public int Count => _waiting.Count;
-
     public IEnumerable<QueuedMessage> Waiting => _waiting.Select(letter => letter.Message);
 
     public void Add(QueuedMessage message, DeathCause cause, bool mayForward = true)
@@ -24,6 +22,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         {
             queue.Store.SetState(message, MessageState.Taken);
             _waiting.Enqueue((message, cause));
+            host.WaitingLetters++;
             host.Schedule(queue);
             return;
         }
@@ -50,7 +49,8 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         (QueuedMessage message, Content? content, bool isLost) = (next.Message, next.Message.Content, next.Message.IsLost);
         if (message.State == MessageState.Gone)
         {
-            return _waiting.TryDequeue(out _);
+            Dequeue();
+            return true;
         }
 
         if (content is null && !isLost)
@@ -59,7 +59,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             return false;
         }
 
-        _waiting.Dequeue();
+        Dequeue();
         queue.Store.SetState(message, MessageState.Gone);
         if (isLost)
         {
@@ -73,16 +73,34 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         return true;
     }
 
-    /// <summary>Forwards what it can, because the queue is being deleted.</summary>
-    public void Flush()
+    /// <summary>Leaves the waiting letters of a queue that is being deleted to a hidden one, which ends with the last.</summary>
+    public void HandOver()
     {
-        while (Step())
+        MessageQueue? heir = null;
+        while (_waiting.Count > 0)
         {
-            // Each step forwards one message.
-        }
+            (QueuedMessage message, DeathCause cause) = Dequeue();
+            if (message.State == MessageState.Gone)
+            {
+                continue;
+            }
 
-        host.Events.OnDropped(queue, _waiting.Count, "the queue was deleted before its dead letters had been fetched");
-        _waiting.Clear();
+            heir ??= new(host, host.Saved.NextNumber(), queue.Name, queue.Settings with { IsDurable = false }, owner: null);
+            QueuedMessage copy = new(message.Stream, message.Sequence, message.Index) { Magnitude = message.Magnitude, Deaths = message.Deaths };
+            heir.Store.Add(copy, priority: 0);
+            if (message.Content is { } content)
+            {
+                heir.Store.Attach(copy, content);
+            }
+
+            heir.DeadLetters.Add(copy, cause);
+        }
+    }
+
+    private (QueuedMessage Message, DeathCause Cause) Dequeue()
+    {
+        host.WaitingLetters--;
+        return _waiting.Dequeue();
     }
 
     private void Forward(QueuedMessage message, Content original, DeathCause cause)

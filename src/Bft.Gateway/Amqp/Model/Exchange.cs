@@ -68,7 +68,7 @@ internal sealed class Exchange(long number, string name, ExchangeSettings settin
         }
     }
 
-    /// <summary>Adds the bindings that a message matches. One may be added for each of its routing keys.</summary>
+    /// <summary>Adds the bindings that a message matches. Those of a direct exchange may be added twice.</summary>
     public void Match(Content content, List<Binding> found)
     {
         if (settings.Type is ExchangeType.Fanout or ExchangeType.Headers)
@@ -78,11 +78,10 @@ internal sealed class Exchange(long number, string name, ExchangeSettings settin
             return;
         }
 
-        for (int copy = -1; copy < content.Copies.Count; copy++)
+        _tree?.Match(content.RoutingKey, content.Copies, found);
+        for (int copy = -1; _byKey is not null && copy < content.Copies.Count; copy++)
         {
-            string key = copy < 0 ? content.RoutingKey : content.Copies[copy];
-            _tree?.Match(key, found);
-            if (_byKey?.GetValueOrDefault(key) is { } same)
+            if (_byKey.GetValueOrDefault(copy < 0 ? content.RoutingKey : content.Copies[copy]) is { } same)
             {
                 found.AddRange(same);
             }

@@ -5,7 +5,12 @@ namespace Bft.Gateway.Amqp;
 /// <summary>A queue's rules: who gets which message, and which messages expire or make room.</summary>
 internal sealed class MessageQueue : Declaration
 {
+    private const int WindowBytesMin = 64 * 1024;
+    private const int FastDrainMs = 2000;
+
     private readonly VirtualHost _host;
+    private long _windowBytes;
+    private long _fetchedAt;
     private long _usedAt;
     private long _untilReadAhead;
 
@@ -90,8 +95,9 @@ internal sealed class MessageQueue : Declaration
             return !IsDeleted;
         }
 
+        // The head may have expired a moment ago, and then its timer fires at once.
         QueuedMessage? head = Store.Peek();
-        if (head?.ExpiresAt > _host.Now)
+        if (head is { ExpiresAt: > 0 } && DeadLetters.HasRoom)
         {
             _host.SetTimer(this, head.ExpiresAt);
         }
@@ -134,7 +140,11 @@ internal sealed class MessageQueue : Declaration
             return;
         }
 
-        message.Returns += settlement == Settlement.Requeue && Settings.IsQuorum && message.Returns < ushort.MaxValue ? 1 : 0;
+        if (settlement == Settlement.Requeue && Settings.IsQuorum && !_host.IsStopping && message.Returns < ushort.MaxValue)
+        {
+            message.Returns++;
+        }
+
         if (settlement == Settlement.Ack)
         {
             Store.SetState(message, MessageState.Gone);
@@ -154,6 +164,9 @@ internal sealed class MessageQueue : Declaration
     /// <summary>Returns the next messages whose contents are only at the witnesses, up to about so many bytes.</summary>
     public List<QueuedMessage> FindMissing(long bytes)
     {
+        // Only a queue that is drained quickly reads far ahead, so that slow consumers leave the memory to the others.
+        _windowBytes = Math.Max(WindowBytesMin, _host.Now - _fetchedAt < FastDrainMs ? 4 * _windowBytes : _windowBytes / 2);
+        (bytes, _fetchedAt) = (_windowBytes = Math.Min(bytes, _windowBytes), _host.Now);
         (List<QueuedMessage> missing, long ahead) = ([], 0);
         foreach (QueuedMessage message in DeadLetters.Waiting.Concat(Store.Waiting))
         {
@@ -200,7 +213,7 @@ internal sealed class MessageQueue : Declaration
         Consumers.Remove(consumer);
         OnUsed();
         _host.Schedule(this);
-        if (Settings.IsAutoDelete && Consumers.All.Count == 0 && !IsDeleted)
+        if (Settings.IsAutoDelete && Consumers.All.Count == 0 && !IsDeleted && !(IsSaved && _host.IsStopping))
         {
             _host.Topology.Delete(this);
         }
@@ -244,7 +257,7 @@ internal sealed class MessageQueue : Declaration
         IsDeleted = true;
         _host.CancelTimer(this);
         Consumers.All.Reverse().ToList().ForEach(consumer => consumer.Channel.OnQueueDeleted(consumer));
-        DeadLetters.Flush();
+        DeadLetters.HandOver();
         Store.Clear(includesTaken: true);
     }
 

@@ -19,6 +19,9 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     /// <summary>Exchanges, queues and bindings.</summary>
     public long DeclaredBytes { get; set; }
 
+    /// <summary>The part of those that is saved.</summary>
+    public long SavedDeclaredBytes { get; set; }
+
     public int ChannelsAndConsumers { get; set; }
 
     public int Unacked { get; set; }
@@ -32,7 +35,7 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     public long CacheShare => limits.CachedBytes - CachedBytes;
 
     /// <summary>How many bytes one queue may fetch ahead of its consumers.</summary>
-    public long ReadAheadBytes => Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, 1, ReadAheadBytesMax);
+    public long ReadAheadBytes => Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, Limits.GuaranteedBytes, ReadAheadBytesMax);
 
     /// <summary>Whether the gateway's own publishers must wait for consumers.</summary>
     public bool IsNearlyFull => Fill > 0.8;
@@ -51,7 +54,8 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
                 "the gateway has no room for more exchanges, queues and bindings. Raise --limit declared-bytes");
         }
 
-        if (isSaved && saved.Bytes > SavedBytesMax)
+        // Declarations alone must not block the publishers, because no consumer could make room.
+        if (isSaved && SavedDeclaredBytes + bytes > 0.7 * SavedBytesMax)
         {
             throw AmqpException.Precondition("the gateway's own topic has no room for more state. Raise its retention");
         }

@@ -20,6 +20,9 @@ internal sealed class KnownStream(long number, StreamId id)
     /// <summary>Retention is proven to have deleted the batches below this one.</summary>
     public ulong Floor { get; set; }
 
+    /// <summary>A run that crashed may have passed on the messages of the batches below this one.</summary>
+    public ulong RepeatsBelow { get; set; }
+
     public bool IsPurged { get; set; }
 }
 
@@ -48,6 +51,17 @@ internal sealed class StreamTable(SavedValues saved, Topic topic) : ISaved
         return stream;
     }
 
+    /// <summary>Notes that a run which crashed may have passed on all messages before a place.</summary>
+    public void MarkRepeats(Cursor end)
+    {
+        foreach ((StreamId id, CursorPosition position) in end.Positions)
+        {
+            Position.Set(id, Position.PositionOf(id));
+            KnownStream stream = OnMoved(id);
+            stream.RepeatsBelow = Math.Max(stream.RepeatsBelow, position.Next.Value + (position.MessagesTaken > 0 ? 1UL : 0));
+        }
+    }
+
     /// <summary>Forgets the streams that a purge has deleted. Returns whether there were any.</summary>
     public bool Purge(Func<KnownStream, bool> isPurged)
     {
@@ -74,6 +88,7 @@ internal sealed class StreamTable(SavedValues saved, Topic topic) : ISaved
             {
                 Write(writer, stream.Id.Digest);
                 writer.Write(stream.Counter);
+                writer.Write(stream.RepeatsBelow);
                 writer.Write(position.Next.Value);
                 Write(writer, position.Last);
                 writer.Write(position.MessagesTaken);
@@ -86,7 +101,7 @@ internal sealed class StreamTable(SavedValues saved, Topic topic) : ISaved
     public KnownStream Restore(long number, BinaryReader reader)
     {
         KnownStream stream = Add(new(number, new StreamId(new Digest(reader.ReadExactly(Digest.Length)))));
-        stream.Counter = reader.ReadUInt64();
+        (stream.Counter, stream.RepeatsBelow) = (reader.ReadUInt64(), reader.ReadUInt64());
         Position.Set(
             stream.Id, new(new Sequence(reader.ReadUInt64()), new Digest(reader.ReadExactly(Digest.Length)), reader.ReadInt32()));
         return stream;

@@ -27,7 +27,25 @@ internal sealed class TopicTree
 
     public void Remove(Binding binding) => Remove(_root, WordsOf(binding.Key), binding);
 
-    public void Match(string key, List<Binding> found)
+    /// <summary>Adds each binding that one of the keys matches, once.</summary>
+    public void Match(string key, IReadOnlyList<string> copies, List<Binding> found)
+    {
+        long began = _step;
+        for (int copy = -1; copy < copies.Count; copy++)
+        {
+            Follow(copy < 0 ? key : copies[copy]);
+            foreach (Node node in _reached)
+            {
+                if (node.FoundIn <= began)
+                {
+                    node.FoundIn = _step;
+                    found.AddRange(node.Bindings);
+                }
+            }
+        }
+    }
+
+    private void Follow(string key)
     {
         BeginStep();
         Reach(_root);
@@ -41,8 +59,6 @@ internal sealed class TopicTree
                 Reach(node.Children.GetValueOrDefault("*"));
             }
         }
-
-        _reached.ForEach(node => found.AddRange(node.Bindings));
     }
 
     private static string[] WordsOf(string key) => key.Length == 0 ? [] : key.Split('.');
@@ -80,5 +96,7 @@ internal sealed class TopicTree
         public HashSet<Binding> Bindings { get; } = []; // bound: the limit on declarations
 
         public long ReachedIn { get; set; }
+
+        public long FoundIn { get; set; }
     }
 }

@@ -168,11 +168,13 @@ internal sealed class Topology
         }
 
         _host.Budget.DeclaredBytes += bytes;
+        _host.Budget.SavedDeclaredBytes += isSaved ? bytes : 0;
     }
 
     private void Forget(SavedKind kind, long number, int bytes, bool isSaved)
     {
         _host.Budget.DeclaredBytes -= bytes;
+        _host.Budget.SavedDeclaredBytes -= isSaved ? bytes : 0;
         if (isSaved)
         {
             _host.Saved.Declare(kind, number, null);

@@ -50,7 +50,6 @@ internal sealed class VirtualHost
     private readonly SortedSet<MessageQueue> _timers = // bound: the queues
         new(Comparer<MessageQueue>.Create((left, right) => (left.DueAt, left.Number).CompareTo((right.DueAt, right.Number))));
     private readonly List<MessageQueue> _targets = [];
-    private Cursor? _recoveredAt;
 
     /// <exception cref="FormatException">The saved state is damaged.</exception>
     public VirtualHost(string name, Topic topic, StateChanges changes, QueueBudget budget, IHostEvents events)
@@ -83,6 +82,12 @@ internal sealed class VirtualHost
 
     /// <summary>Whether the last run may have delivered messages without saving that.</summary>
     public bool HasCrashed { get; }
+
+    /// <summary>Whether the gateway is closing its clients. That is no failed delivery, and deletes no durable queue.</summary>
+    public bool IsStopping { get; set; }
+
+    /// <summary>The dead letters of all queues that are not forwarded yet.</summary>
+    public int WaitingLetters { get; set; }
 
     public long Now => Events.Now;
 
@@ -124,14 +129,18 @@ internal sealed class VirtualHost
     }
 
     /// <summary>Tells whether a run that crashed had the message, and may have passed it on.</summary>
-    public bool MayRepeat(QueuedMessage message) =>
-        HasCrashed && (IsRecovering || message.Sequence < _recoveredAt!.PositionOf(message.Stream.Id).Next.Value);
+    public bool MayRepeat(QueuedMessage message) => (HasCrashed && IsRecovering) || message.Sequence < message.Stream.RepeatsBelow;
 
     /// <summary>Lets clients in. That may have to happen before the end is reached, because only they can make room.</summary>
     /// <param name="end">The topic's end at this start.</param>
     public void FinishRecovery(Cursor end)
     {
-        (IsRecovering, _recoveredAt) = (false, end);
+        IsRecovering = false;
+        if (HasCrashed)
+        {
+            Streams.MarkRepeats(end);
+        }
+
         if (Streams.Position.Covers(end))
         {
             Topology.DeleteTransient();
@@ -141,8 +150,7 @@ internal sealed class VirtualHost
     }
 
     /// <summary>Marks the state as that of a clean stop. Call it when no client is left.</summary>
-    public void OnStopped() =>
-        Saved.Mark(Saved.HasPosition, isClean: !HasCrashed || (!IsRecovering && Streams.Position.Covers(_recoveredAt!)));
+    public void OnStopped() => Saved.Mark(Saved.HasPosition, isClean: !(HasCrashed && IsRecovering));
 
     public void Schedule(MessageQueue queue)
     {
