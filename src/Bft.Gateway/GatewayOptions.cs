@@ -87,7 +87,8 @@ internal sealed record GatewayOptions
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."
         : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."
         : Mqtt is not null && AllTopics.Any(topic => !NameMap.IsName(topic.Name)) ? "MQTT cannot name a topic that contains + or #."
-        : (Users is null || Certificates is null) && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
+        : (Users is null || Certificates is null)
+            && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
             ? $"{open} is not a loopback address, and every client would act with the gateway's key. Add --tls-cert, --tls-key and --users."
         : null;
 }

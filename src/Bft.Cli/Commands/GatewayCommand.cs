@@ -16,13 +16,16 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft gateway`: serves AMQP, MQTT and HTTP clients with this identity's key.</summary>
 internal static class GatewayCommand
 {
-    private static readonly Option<string?> Mqtt = Text("--mqtt", "IP:PORT", "Listen here for MQTT 3.1.1 and 5. Default, without other addresses: 127.0.0.1:1883.");
-    private static readonly Option<string?> Http = Text("--http", "IP:PORT", "Listen here for HTTP, and for MQTT over WebSocket. Default, without other addresses: 127.0.0.1:8080.");
+    private static readonly Option<string?> Mqtt =
+        Text("--mqtt", "IP:PORT", "Listen here for MQTT 3.1.1 and 5. Default, without other addresses: 127.0.0.1:1883.");
+    private static readonly Option<string?> Http = Text(
+        "--http", "IP:PORT", "Listen here for HTTP, and for MQTT over WebSocket. Default, without other addresses: 127.0.0.1:8080.");
     private static readonly Option<string?> Amqp =
         Text("--amqp", "IP:PORT", "Listen here for AMQP 0-9-1, which RabbitMQ's clients speak. Default, with --vhost: 127.0.0.1:5672.");
     private static readonly Option<string?> Root = Text("--root", "TOPIC", "The topic that takes all other MQTT names as subjects. Without it, they are refused.");
     private static readonly Option<string?> Users = Text("--users", "FILE", "Require a name and password from this file, which also lists each user's topics.");
-    private static readonly Option<string?> Certificate = Text("--tls-cert", "FILE", "Use TLS on all addresses, with this PEM certificate and its chain.");
+    private static readonly Option<string?> Certificate =
+        Text("--tls-cert", "FILE", "Use TLS on all addresses, with this PEM certificate and its chain.");
     private static readonly Option<string?> Key = Text("--tls-key", "FILE", "The certificate's private key, in PEM.");
 
     private static readonly Option<string[]> Topics = new("--topic")
@@ -95,10 +98,12 @@ internal static class GatewayCommand
         });
         await using Connection connection = Connection.Open(session, exportsTelemetry: false);
         bool isDefault = !session.Has(Mqtt) && !session.Has(Http) && !session.Has(Amqp);
-        Topic[] topics = [.. session.Get(Topics).Select(name => name.EndsWith('*') ? PatternOf(connection, name) : Usable(connection, name))];
+        Topic[] topics =
+            [.. session.Get(Topics).Select(name => name.EndsWith('*') ? PatternOf(connection, name) : Usable(connection, name))];
         Topic? root = session.Get(Root) is { } rest ? Usable(connection, rest) : null;
         VirtualHostOptions[] hosts = VirtualHostOption.Parse(session, name => Usable(connection, name));
-        if (hosts.Length == 0 && session.Has(Amqp) && (root ?? (topics is [var only] && !NameMap.IsPattern(only) ? only : null)) is { } usual)
+        if (hosts.Length == 0 && session.Has(Amqp)
+            && (root ?? (topics is [var only] && !NameMap.IsPattern(only) ? only : null)) is { } usual)
         {
             hosts = [new("/", usual)];
         }

@@ -31,7 +31,8 @@ internal static class VirtualHostOption
             : Encoding.UTF8.GetByteCount(name) > byte.MaxValue ? "A name must be at most 255 bytes of UTF-8."
             : topic.Contains(',', StringComparison.Ordinal) ? "Only ,shared may follow the topic."
             : topic.EndsWith('*') ? "A virtual host is one topic, and not a pattern."
-            : BuiltInTopics.Split(topic) is (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, _) ? "That topic is for a gateway's state."
+            : BuiltInTopics.Split(topic) is (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, _)
+                ? "That topic is for a gateway's state."
             : Topic.WhyIllegal(topic);
         CommandException.ThrowIfAny(problem is null ? null : $"--vhost: '{text}' is not valid. {problem}");
         return new(parts[0], topicOf(parts[1]), isShared);

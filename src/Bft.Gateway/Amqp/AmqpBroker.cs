@@ -18,8 +18,11 @@ internal sealed class AmqpBroker
     /// <exception cref="PolicyException">The key may not use the gateway's own topic.</exception>
     public AmqpBroker(Hub hub)
     {
-        State = WhyNoState(hub.Client) is { } problem ? throw new PolicyException(problem) : new(hub, TopicOf(hub.Client, BuiltInTopics.Gateway));
-        (Hub, Mapping, Budget) = (hub, new MessageMapping(hub), new QueueBudget(hub.Limits, State.Changes) { SavedBytesMax = State.BytesMax });
+        State = WhyNoState(hub.Client) is { } problem
+            ? throw new PolicyException(problem)
+            : new(hub, TopicOf(hub.Client, BuiltInTopics.Gateway));
+        (Hub, Mapping, Budget) =
+            (hub, new MessageMapping(hub), new QueueBudget(hub.Limits, State.Changes) { SavedBytesMax = State.BytesMax });
         hub.Readiness.WhyStarting = () => _restored.Task.IsCompleted ? null : "restoring its queues";
         hub.Access.Changed += () => ForAllClients(client => client.CheckRights());
         hub.OnTopicsChanged += () => ForAllClients(client => client.CheckRights());
@@ -28,7 +31,8 @@ internal sealed class AmqpBroker
         Gauge("bft_gateway_amqp_ready_messages", queue => queue.Store.Ready, "Messages that wait in AMQP queues.");
         Gauge("bft_gateway_amqp_unacked_messages", queue => queue.Store.Taken, "Messages that AMQP consumers have not settled.");
         hub.Monitoring.Meter.CreateObservableGauge(
-            "bft_gateway_amqp_index_used_ratio", () => Budget.Fill, description: "How full the queues are. Publishers wait from 0.8 on.");
+            "bft_gateway_amqp_index_used_ratio", () => Budget.Fill,
+            description: "How full the queues are. Publishers wait from 0.8 on.");
 
         void Gauge(string name, Func<MessageQueue, long> read, string text) => hub.Monitoring.Meter.CreateObservableGauge(
             name, () => hub.State.Locked(() => _feeds.Sum(feed => feed.Host.Topology.AllQueues.Sum(read))), description: text);
@@ -170,7 +174,8 @@ internal sealed class AmqpBroker
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // A rejected message whose content is still being fetched would be saved in its old queue.
-        await Task.WhenAll(_feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)))
+        await Task.WhenAll(
+            _feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)))
             .WaitAsync(StopWait, over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using (Hub.State.Enter())
         {
@@ -189,7 +194,8 @@ internal sealed class AmqpBroker
     private async Task WhenRestoredAsync()
     {
         await Hub.State.WaitUntilAsync(State.Committed, () => State.Changes.Committed > 0, Hub.Stopping);
-        await Task.WhenAll(_feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => !feed.Host.IsRecovering, Hub.Stopping)));
+        await Task.WhenAll(
+            _feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => !feed.Host.IsRecovering, Hub.Stopping)));
         _restored.SetResult();
     }
 

@@ -34,7 +34,8 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     private static IEnumerable<QueuedMessage> WithinFewBatches(List<QueuedMessage> messages)
     {
         HashSet<(KnownStream, ulong)> batches = [];
-        return messages.TakeWhile(message => !batches.Add((message.Stream, message.Sequence)) || batches.Count <= BatchesPerQueue);
+        return messages.TakeWhile(
+            message => !batches.Add((message.Stream, message.Sequence)) || batches.Count <= BatchesPerQueue);
     }
 
     private async Task RepeatAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
@@ -67,7 +68,8 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
                 .SelectMany(queue => WithinFewBatches(queue.FindMissing(Host.Budget.ReadAheadBytes / queues.Count))
                     .Select(message => (queue, message)))
                 .ToLookup(one => one.message.Position));
-            await FetchAsync(wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]), cancellationToken);
+            await FetchAsync(wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]),
+                cancellationToken);
         }
         finally
         {
@@ -111,21 +113,24 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         {
             IReadOnlyList<StreamInfo> listed = await hub.Client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);
             List<MessagePosition> doubted = hub.State.Locked(() => listed
-                .Select(stream => (stream.Stream, Floor: Math.Min(stream.Start.Value, Host.Streams.Position.PositionOf(stream.Stream).Next.Value)))
+                .Select(stream => (stream.Stream,
+                    Floor: Math.Min(stream.Start.Value, Host.Streams.Position.PositionOf(stream.Stream).Next.Value)))
                 .Where(stream => stream.Floor > Host.Streams.Find(stream.Stream)?.Floor)
                 .Select(stream => new MessagePosition(stream.Stream, new Sequence(stream.Floor - 1), 0)).ToList());
             await FetchAsync(doubted, _ => { }, cancellationToken);
         }
     }
 
-    private async Task FetchAsync(IEnumerable<MessagePosition> positions, Action<Delivery> onFound, CancellationToken cancellationToken)
+    private async Task FetchAsync(
+        IEnumerable<MessagePosition> positions, Action<Delivery> onFound, CancellationToken cancellationToken)
     {
         IReadOnlyList<MessagePosition> deleted = [];
         if (positions.Any())
         {
             Cursor read = hub.State.Locked(Host.Streams.Position.Copy);
             await hub.CatchUps.RunAsync(
-                async token => deleted = await hub.Client.FetchAsync(read, positions, onFound, token), () => false, cancellationToken);
+                async token => deleted = await hub.Client.FetchAsync(read, positions, onFound, token), () =>
+                    false, cancellationToken);
         }
 
         using (hub.State.Enter())

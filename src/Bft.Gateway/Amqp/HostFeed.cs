@@ -4,7 +4,9 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway.Amqp;
 
-/// <summary>Runs a virtual host: it routes the topic's messages, and fires the timers. Callers must hold the state's lock.</summary>
+/// <summary>
+/// Runs a virtual host: it routes the topic's messages, and fires the timers. Callers must hold the state's lock.
+/// </summary>
 internal sealed class HostFeed : IHostEvents
 {
     private const int EntriesPerLock = 256;
@@ -60,7 +62,9 @@ internal sealed class HostFeed : IHostEvents
         || (_feed is null ? !MayRead : _feed.IsBarred || batch.Header.Incarnation.Counter <= _feed.PurgedUpTo);
 
     public Routing TakeOutcome(CertifiedBatch batch, int index) =>
-        _outcomes.Count > 0 && _outcomes.Remove(new(batch.Header.Id, batch.Sequence, index), out Routing outcome) ? outcome : Routing.Queued;
+        _outcomes.Count > 0 && _outcomes.Remove(new(batch.Header.Id, batch.Sequence, index), out Routing outcome)
+            ? outcome
+            : Routing.Queued;
 
     /// <summary>The caller must not hold the lock.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -90,7 +94,8 @@ internal sealed class HostFeed : IHostEvents
 
     public void OnDelivered() => _hub.Monitoring.OnDelivered();
 
-    public void OnExpired(MessageQueue queue) => _hub.Monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
+    public void OnExpired(MessageQueue queue) =>
+        _hub.Monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
 
     public void OnDropped(MessageQueue queue, long count, string why)
     {
@@ -116,7 +121,9 @@ internal sealed class HostFeed : IHostEvents
         {
             try
             {
-                Cursor end = _hub.State.Locked(() => MayRead) ? await _hub.Client.GetHeadAsync(Topic, cancellationToken) : new(Topic);
+                Cursor end = _hub.State.Locked(() => MayRead)
+                    ? await _hub.Client.GetHeadAsync(Topic, cancellationToken)
+                    : new(Topic);
                 using (_hub.State.Enter())
                 {
                     _end = end;
@@ -248,7 +255,9 @@ internal sealed class HostFeed : IHostEvents
         };
 
         // Only the sender's clock can tell the age of a message that came while the gateway was down.
-        long arrivedAt = Host.IsRecovering && entry.Envelope.Time is { } sent ? Math.Min(Now, sent.ToUnixTimeMilliseconds()) : Now;
+        long arrivedAt = Host.IsRecovering && entry.Envelope.Time is { } sent
+            ? Math.Min(Now, sent.ToUnixTimeMilliseconds())
+            : Now;
         Routing routing = Host.Route(origin, content, arrivedAt);
         if (routing != Routing.Queued && InFlight > 0
             && _mapping.MarksOf(entry).HasFlag(routing == Routing.Rejected ? PublishMarks.Confirmed : PublishMarks.Mandatory))

@@ -52,8 +52,10 @@ internal sealed class MessageMapping(Hub hub)
         byte[] key = WireText.ToBytes(sent.RoutingKey);
         List<MessageHeader> headers =
         [
-            new(TimeHeader, Encoding.ASCII.GetBytes(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture))),
-            new(ExchangeHeader, WireText.ToBytes(sent.Exchange)), new(KeyHeader, key), new(PropertiesHeader, sent.Properties.Bytes),
+            new(TimeHeader, Encoding.ASCII.GetBytes(
+                DateTimeOffset.UtcNow.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture))),
+            new(ExchangeHeader, WireText.ToBytes(sent.Exchange)), new(KeyHeader, key),
+                new(PropertiesHeader, sent.Properties.Bytes),
         ];
         if (marks != PublishMarks.None)
         {
@@ -74,10 +76,13 @@ internal sealed class MessageMapping(Hub hub)
     }
 
     public PublishMarks MarksOf(Entry entry) =>
-        entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && hub.IsOwn(entry.Publisher) ? (PublishMarks)(marks - MarksBase) : PublishMarks.None;
+        entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && hub.IsOwn(entry.Publisher)
+            ? (PublishMarks)(marks - MarksBase)
+            : PublishMarks.None;
 
     /// <summary>Returns what the gateway's consumers will get of a message that one of its clients sends.</summary>
-    public Content AsDelivered(Content sent) => Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, hub.Client.Identity);
+    public Content AsDelivered(Content sent) =>
+        Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, hub.Client.Identity);
 
     /// <summary>Other publishers choose these bytes, so only what makes valid frames is passed on.</summary>
     /// <returns>Null if the exchange or the routing key is too long for AMQP.</returns>
@@ -102,7 +107,8 @@ internal sealed class MessageMapping(Hub hub)
     private static string TextOf(ReadOnlySpan<byte> bytes) => Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes) : "";
 
     private static bool IsReserved(string name) => name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase)
-        || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("amqp-", StringComparison.OrdinalIgnoreCase);
+        || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase)
+            || name.StartsWith("amqp-", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Readers of other protocols cannot decode the properties, so short texts are repeated for them.</summary>
     private static IEnumerable<MessageHeader> TextHeadersOf(FieldTable headers) => headers.Entries
@@ -146,19 +152,24 @@ internal sealed class MessageMapping(Hub hub)
             string name = WireText.FromUnicode(header.Name);
             if (name.Length > WireText.ShortLengthMax || headers.Written.Length + header.Value.Length > PropertyBytesMax - 1024)
             {
-                hub.Monitoring.OnLeftOut("AMQP", entry.Topic, entry.Position, $"header '{header.Name[..Math.Min(header.Name.Length, 64)]}'");
+                hub.Monitoring.OnLeftOut(
+                    "AMQP", entry.Topic, entry.Position, $"header '{header.Name[..Math.Min(header.Name.Length, 64)]}'");
                 continue;
             }
 
             headers.ShortText(name).Value(new(Utf8.IsValid(header.Value.Span) ? 'S' : 'x', header.Value));
         }
 
-        BasicProperties properties = BasicProperties.None.With(Property.DeliveryMode, new byte[] { 2 }).With(new FieldTable(headers.Written));
+        BasicProperties properties =
+            BasicProperties.None.With(Property.DeliveryMode, new byte[] { 2 }).With(new FieldTable(headers.Written));
         properties = entry.Envelope.Id is { } id ? properties.With(Property.MessageId, Encoding.UTF8.GetBytes(id)) : properties;
-        return entry.Message.ContentType is { Length: > 0 } type ? properties.With(Property.ContentType, Encoding.UTF8.GetBytes(type)) : properties;
+        return entry.Message.ContentType is { Length: > 0 } type
+            ? properties.With(Property.ContentType, Encoding.UTF8.GetBytes(type))
+            : properties;
     }
 
-    private Content Complete(string exchange, string key, BasicProperties properties, ReadOnlyMemory<byte> body, PublicKey publisher)
+    private Content Complete(
+        string exchange, string key, BasicProperties properties, ReadOnlyMemory<byte> body, PublicKey publisher)
     {
         FieldTable headers = properties.Headers;
         FieldTable shown = headers.Without(Content.BlindCopyHeader).With(PublisherHeader, ValueOf(publisher));

@@ -33,11 +33,14 @@ internal sealed class StatusWriter(AmqpBroker broker)
         while (!stopping.IsCancellationRequested)
         {
             int bytes = await ReportAsync(isRunning: true, cancellationToken);
-            await Task.Delay(Math.Max(IntervalMs, bytes / BytesPerMs), stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Math.Max(IntervalMs, bytes / BytesPerMs), stopping)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         // After a takeover, the newer process reports.
-        await (broker.State.Superseded.IsCompleted || _reported is null ? Task.CompletedTask : ReportAsync(isRunning: false, cancellationToken));
+        await (broker.State.Superseded.IsCompleted || _reported is null
+            ? Task.CompletedTask
+            : ReportAsync(isRunning: false, cancellationToken));
     }
 
     private QueueFigures[] Collect() =>
@@ -45,7 +48,8 @@ internal sealed class StatusWriter(AmqpBroker broker)
         .. broker.Feeds.SelectMany(feed => feed.Host.Topology.AllQueues
             .Where(queue => !queue.Name.StartsWith(Topology.ReplyQueue, StringComparison.Ordinal))
             .Select(queue => new QueueFigures(
-                feed.Options.Name, WireText.ToUnicode(queue.Name), queue.IsSaved, queue.Store.Ready, queue.Store.Taken, queue.Consumers.All.Count))),
+                feed.Options.Name, WireText.ToUnicode(queue.Name), queue.IsSaved, queue.Store.Ready, queue.Store.Taken,
+                    queue.Consumers.All.Count))),
     ];
 
     private async Task<int> ReportAsync(bool isRunning, CancellationToken cancellationToken)
@@ -61,7 +65,8 @@ internal sealed class StatusWriter(AmqpBroker broker)
         byte[] json = Encode(queues, isRunning);
         try
         {
-            PublishTicket ticket = await _hub.Publishers.EnqueueAsync(_topic, new Message(json) { ContentType = "application/json" }, cancellationToken);
+            PublishTicket ticket = await _hub.Publishers.EnqueueAsync(
+                _topic, new Message(json) { ContentType = "application/json" }, cancellationToken);
             await ticket.Certified.WaitAsync(cancellationToken);
             (_reported, _reportedAt) = (queues, Environment.TickCount64);
         }

@@ -5,7 +5,9 @@ namespace Bft.Gateway;
 /// <summary>The two directions of a connection, and what else its transport can do.</summary>
 internal sealed record Transport(PipeReader Input, PipeWriter Output, string Address)
 {
-    /// <summary>After a restart, a whole fleet connects at once, and waits for handshakes and the slow hashes of passwords.</summary>
+    /// <summary>
+    /// After a restart, a whole fleet connects at once, and waits for handshakes and the slow hashes of passwords.
+    /// </summary>
     public static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a large packet, or the messages of a client that has gone, may make no progress.</summary>

@@ -140,7 +140,8 @@ internal static partial class GatewayLog
         "The last process did not stop cleanly, so the messages of virtual host {Host} are marked as redelivered.")]
     public static partial void HostRecovered(this ILogger log, string host);
 
-    [LoggerMessage(744, LogLevel.Error, "Queue {Queue} has lost {Count} messages, because retention or a purge deleted them in topic {Topic}.")]
+    [LoggerMessage(744, LogLevel.Error,
+        "Queue {Queue} has lost {Count} messages, because retention or a purge deleted them in topic {Topic}.")]
     public static partial void QueueLost(this ILogger log, string queue, long count, string topic);
 
     [LoggerMessage(745, LogLevel.Error,

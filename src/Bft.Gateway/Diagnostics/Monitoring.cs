@@ -31,12 +31,15 @@ internal sealed class Monitoring : IDisposable
         Meter.CreateObservableCounter("bft_gateway_published_total", () => _published, description: "Messages of clients that were certified.");
         Meter.CreateObservableCounter("bft_gateway_delivered_total", () => _delivered, description: "Messages sent to clients.");
         Meter.CreateObservableCounter("bft_gateway_refused_total", () => _refused, description: "Connections, packets and requests that were refused.");
-        Meter.CreateObservableCounter("bft_gateway_dropped_total", () => _dropped, description: "Messages that expired, did not fit a queue, or could not be carried or retained.");
+        Meter.CreateObservableCounter(
+            "bft_gateway_dropped_total", () => _dropped,
+            description: "Messages that expired, did not fit a queue, or could not be carried or retained.");
         Meter.CreateObservableCounter(
             "bft_gateway_skipped_total", () => _skipped, description: "Batches that were deleted before it read them.");
         Meter.CreateObservableCounter(
             "bft_gateway_lost_total", () => _lost, description: "Messages that were deleted while an AMQP queue held them.");
-        Meter.CreateObservableGauge("bft_gateway_connections", () => _connections, description: "Open MQTT and AMQP connections, and event streams.");
+        Meter.CreateObservableGauge(
+            "bft_gateway_connections", () => _connections, description: "Open MQTT and AMQP connections, and event streams.");
     }
 
     public ILogger Log { get; }

@@ -16,15 +16,20 @@ public sealed class ManualTests : IDisposable
     public async Task The_producer_in_Python_feeds_the_workers_in_JavaScript_and_CSharp()
     {
         await using ChildProcess dev = new(Programs.Bft, _folder,
-            ["dev", "--cluster", "dev", "--no-context", "--amqp-port", $"{_ports[0]}", "--mqtt-port", $"{_ports[1]}", "--http-port", $"{_ports[2]}"]);
+        [
+            "dev", "--cluster", "dev", "--no-context",
+            "--amqp-port", $"{_ports[0]}", "--mqtt-port", $"{_ports[1]}", "--http-port", $"{_ports[2]}",
+        ]);
         string[] worker = await CSharpCompiler.CompileAsync(Path.Combine(_folder, "worker"), Example("csharp"));
         await Task.WhenAll(ClientPrograms.WhenNodePackagesInstalled, dev.SaysAsync("Press Ctrl-C"));
 
         await ClientPrograms.RunAsync("python", ClientPrograms.Python, "-c", Example("python"));
 
         Assert.Equal(
-            ["""{"image": "a.png"} from gateway"""], await ClientPrograms.RunAsync("node", "node", "--input-type=module", "-e", Example("js")));
-        Assert.Equal(["""{"image": "b.png"} from gateway"""], await ClientPrograms.RunAsync("python", CSharpCompiler.Dotnet, worker));
+            ["""{"image": "a.png"} from gateway"""],
+            await ClientPrograms.RunAsync("node", "node", "--input-type=module", "-e", Example("js")));
+        Assert.Equal(["""{"image": "b.png"} from gateway"""],
+            await ClientPrograms.RunAsync("python", CSharpCompiler.Dotnet, worker));
     }
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);

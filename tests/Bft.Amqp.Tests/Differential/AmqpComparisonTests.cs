@@ -11,7 +11,8 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
     private const int ScriptsAtOnce = 100;
 
     [RabbitFact]
-    public Task Clients_receive_the_same_as_from_RabbitMQ() => CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..10", "1..2000"));
+    public Task Clients_receive_the_same_as_from_RabbitMQ() =>
+        CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..10", "1..2000"));
 
     /// <summary>A difference here is a race in the scripts, and no fault of the gateway.</summary>
     [RabbitFact]
@@ -32,7 +33,8 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
         int seeds = range[^1] - range[0] + 1;
         RabbitServer rabbit = await Brokers.RabbitAsync();
         SortedDictionary<string, int> counts = new(StringComparer.Ordinal);
-        foreach (Comparison[] batch in Enumerable.Range(range[0], seeds).Select(seed => new Comparison(seed)).Chunk(ScriptsAtOnce))
+        foreach (Comparison[] batch in Enumerable.Range(range[0], seeds).Select(seed => new Comparison(seed))
+            .Chunk(ScriptsAtOnce))
         {
             Stopwatch watch = Stopwatch.StartNew();
             await PlayAsync(batch, rabbit, (comparison, broker, restarts) => comparison.RecordAsync(broker, restarts));

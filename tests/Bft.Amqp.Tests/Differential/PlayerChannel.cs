@@ -128,7 +128,8 @@ internal sealed class PlayerChannel
         _cancels.Clear();
     }
 
-    private IEnumerable<(string Queue, Command Command)> Sorted() => _deliveries.OrderBy(one => one.Queue, StringComparer.Ordinal);
+    private IEnumerable<(string Queue, Command Command)> Sorted() =>
+        _deliveries.OrderBy(one => one.Queue, StringComparer.Ordinal);
 
     private void Deliver(string queue, Command command)
     {
@@ -143,7 +144,8 @@ internal sealed class PlayerChannel
     {
         long last = command.Arguments.Number("delivery-tag");
         Check(_unconfirmed.ContainsKey(last), $"confirm {last}");
-        foreach (long tag in _unconfirmed.Keys.Where(tag => tag == last || (tag < last && command.Arguments.Is("multiple"))).ToList())
+        foreach (long tag in _unconfirmed.Keys.Where(tag => tag == last || (tag < last && command.Arguments.Is("multiple")))
+            .ToList())
         {
             _unconfirmed.Remove(tag);
             _confirms.Add(new Command(command.Name, ("delivery-tag", tag)));

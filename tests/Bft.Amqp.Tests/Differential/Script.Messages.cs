@@ -20,7 +20,8 @@ internal sealed partial class Script
 
     private Command[] Messages() => [.. Enumerable.Range(0, Pick(1, 1, 1, 2, 3, 5)).Select(_ => Message())];
 
-    private Step Committed(params Command[] messages) => Do(_channel.IsTransactional ? [.. messages, CommitOrRollback()] : messages);
+    private Step Committed(params Command[] messages) =>
+        Do(_channel.IsTransactional ? [.. messages, CommitOrRollback()] : messages);
 
     /// <summary>Publishes and sends the next command at once, which must not overtake the messages.</summary>
     private Step? PublishAndGoOn()
@@ -30,7 +31,9 @@ internal sealed partial class Script
         return next is null || mayFail ? null : next with { Commands = [.. Messages(), .. next.Commands] };
     }
 
-    /// <summary>A close may or may not come before confirms, and the connection's consumers may or may not get the message.</summary>
+    /// <summary>
+    /// A close may or may not come before confirms, and the connection's consumers may or may not get the message.
+    /// </summary>
     private Step? CloseIdle() => _channel.IsConfirming || !_channel.IsIdle ? null
         : _world.Channels.TrueForAll(channel => channel.IsIdle || channel.Id.Connection != _channel.Id.Connection) && Chance(0.3)
             ? Do(new Command("connection.close", ("reply-code", 200L))) with { Ends = Ending.Connection }

@@ -14,7 +14,8 @@ internal sealed partial class Script
 
     private Step? Mistake() => Chance(0.1)
         ? ConnectionMistake() is { } fatal ? fatal with { Ends = Ending.Connection } : null
-        : Pick<Func<Step?>>(ExchangeMistake, QueueMistake, QueueMistake, BindingMistake, PublishMistake, ChannelMistake)() is { } step
+        : Pick<Func<Step?>>(
+            ExchangeMistake, QueueMistake, QueueMistake, BindingMistake, PublishMistake, ChannelMistake)() is { } step
             ? step with { Ends = Ending.Channel }
             : null;
 
@@ -46,7 +47,9 @@ internal sealed partial class Script
             _ => [],
         };
         return declaration is null ? null
-            : Do(declaration.Count == 0 ? new Command("exchange.delete", ("exchange", reserved)) : new("exchange.declare", declaration));
+            : Do(declaration.Count == 0
+                ? new Command("exchange.delete", ("exchange", reserved))
+                : new("exchange.declare", declaration));
     }
 
     private Step? QueueMistake()
@@ -63,9 +66,12 @@ internal sealed partial class Script
             4 => existing is null ? null : Declare(name, existing.Declaration.With(flag, !existing.Declaration.Is(flag))),
             5 => existing is null || existing.Arguments.Text("x-queue-type") == "quorum" ? null
                 : Declare(name, existing.Declaration.With("arguments", Changed(existing.Arguments))),
-            6 => Subscribe(On(name, "basic.consume", ("exclusive", Chance(0.5)), ("arguments", Some((0.3, "x-priority", "1")))), $"$c{++_counter}"),
+            6 => Subscribe(On(name, "basic.consume", ("exclusive", Chance(0.5)),
+                ("arguments", Some((0.3, "x-priority", "1")))), $"$c{++_counter}"),
             7 => On(name, Pick("basic.get", "queue.purge")),
-            _ => _channel.LastQueue is null ? Do(new Command(Pick("basic.get", "queue.purge", "queue.delete", "basic.consume"))) : null,
+            _ => _channel.LastQueue is null
+                ? Do(new Command(Pick("basic.get", "queue.purge", "queue.delete", "basic.consume")))
+                : null,
         };
     }
 
@@ -84,7 +90,8 @@ internal sealed partial class Script
         (string, object?) arguments = ("arguments", Some((0.4, "x-match", Pick<object>("some", 1))));
         return Chance(0.5)
             ? On(AnyQueueName(), Pick("queue.bind", "queue.bind", "queue.unbind"), ("exchange", Exchange()), arguments)
-            : Do(new Command(Pick("exchange.bind", "exchange.unbind"), ("source", Exchange()), ("destination", Exchange()), arguments));
+            : Do(new Command(
+                Pick("exchange.bind", "exchange.unbind"), ("source", Exchange()), ("destination", Exchange()), arguments));
     }
 
     private Step? PublishMistake()
@@ -94,7 +101,9 @@ internal sealed partial class Script
         Command? wrong = _random.Next(6) switch
         {
             0 => message.With("exchange", "$missing"),
-            1 => _world.Exchanges.FirstOrDefault(one => one.Value.Is("internal")).Key is { } name ? message.With("exchange", name) : null,
+            1 => _world.Exchanges.FirstOrDefault(one => one.Value.Is("internal")).Key is { } name
+                ? message.With("exchange", name)
+                : null,
             2 => With("user-id", Pick("other", "")),
             3 => With("expiration", Pick("", "-1", "soon", "1.5", "10 ", "99999999999999999999")),
             4 => With("headers", new Table { (Pick("CC", "BCC"), "a") }),
@@ -114,7 +123,8 @@ internal sealed partial class Script
             1 => _channel.IsConfirming ? Do(new Command("tx.select")) : null,
             2 => On(World.ReplyQueue, "basic.consume", ("no-ack", _channel.ReplyConsumer is not null)),
             3 => isUnknown ? Do(new Command("basic.reject", ("delivery-tag", tag))) : null,
-            _ => isUnknown ? Do(new Command(Pick("basic.ack", "basic.nack"), ("delivery-tag", tag), ("multiple", tag > 0 && Chance(0.5)))) : null,
+            _ => isUnknown ? Do(new Command(
+                Pick("basic.ack", "basic.nack"), ("delivery-tag", tag), ("multiple", tag > 0 && Chance(0.5)))) : null,
         };
     }
 }

@@ -50,7 +50,8 @@ internal sealed record Probe((string Name, int? Owner)[] Queues, string[] Exchan
 internal sealed record Outcome(List<(ChannelId Channel, Command Command)> Received, List<(string Name, Command Reply)> Found)
 {
     public string Text { get; } = string.Concat(
-        Received.Select(one => $"\n    {one.Channel} {one.Command}").Concat(Found.Select(one => $"\n    {one.Name}: {one.Reply}")));
+        Received.Select(one => $"\n    {one.Channel} {one.Command}")
+            .Concat(Found.Select(one => $"\n    {one.Name}: {one.Reply}")));
 }
 
 /// <summary>A step as it went at RabbitMQ.</summary>

@@ -16,7 +16,8 @@ public sealed class FailureTests(ITestOutputHelper output)
         Load load = new();
         for (int round = 0; round < TestRun.Size(1, 12); round++)
         {
-            using IConnection consuming = await Load.ConnectAsync(gateway.Port), publishing = await Load.ConnectAsync(gateway.Port);
+            using IConnection consuming = await Load.ConnectAsync(gateway.Port),
+                publishing = await Load.ConnectAsync(gateway.Port);
             await load.ConsumeAsync(consuming, acksMax: round % 2 == 0 ? 1000 : int.MaxValue);
             (Task published, int enough) = (load.PublishAsync(publishing), load.Confirmed.Count + 3000 + (round * 700));
             await Load.UntilAsync(() => load.Confirmed.Count > enough);
@@ -51,7 +52,8 @@ public sealed class FailureTests(ITestOutputHelper output)
             port = FreePorts.Take(1)[0];
             ChildProcess standby = gateway.Cluster.Start(Programs.Bft,
             [
-                "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity), "--data", $"{gateway.DataDirectory}-{port}",
+                "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity), "--data",
+                    $"{gateway.DataDirectory}-{port}",
                 "--stop-with-input", "--amqp", $"127.0.0.1:{port}", "--vhost", "/=jobs",
             ]);
             await standby.Ready;

@@ -19,7 +19,8 @@ public sealed class LongQueueTests(ITestOutputHelper output)
         await using IConnection connection = await Load.ConnectAsync(gateway.Port);
         IChannel channel = await connection.CreateChannelAsync();
         await channel.QueueDeclareAsync(Load.Queue, durable: true, exclusive: false, autoDelete: false);
-        (byte[] body, BasicProperties properties, Stopwatch time) = (new byte[100], new() { Persistent = true }, Stopwatch.StartNew());
+        (byte[] body, BasicProperties properties, Stopwatch time) =
+            (new byte[100], new() { Persistent = true }, Stopwatch.StartNew());
         for (int number = 0; number < Count; number++)
         {
             BinaryPrimitives.WriteInt32BigEndian(body, number);
@@ -46,7 +47,8 @@ public sealed class LongQueueTests(ITestOutputHelper output)
         Assert.InRange(PeakMebibytes(), 1, 399);
 
         long PeakMebibytes() => long.Parse(
-            File.ReadLines($"/proc/{gateway.Process.Id}/status").Single(line => line.StartsWith("VmHWM", StringComparison.Ordinal))[6..^2],
+            File.ReadLines($"/proc/{gateway.Process.Id}/status")
+                .Single(line => line.StartsWith("VmHWM", StringComparison.Ordinal))[6..^2],
             CultureInfo.InvariantCulture) / 1024;
     }
 }

@@ -14,8 +14,10 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
     [Fact]
     public async Task Users_log_in_over_TLS_have_only_their_rights_and_are_closed_when_they_are_removed()
     {
-        string path = Path.Combine(_folder, "users.yaml"), hash = PasswordHash.Of("pässword"u8.ToArray(), PasswordHash.IterationsMin).ToString();
-        string[] users = ["users:", Line("writer", "publish"), Line("reader", "read"), $"  - {{name: nobody, password: '{hash}'}}"];
+        string path = Path.Combine(_folder, "users.yaml"),
+            hash = PasswordHash.Of("pässword"u8.ToArray(), PasswordHash.IterationsMin).ToString();
+        string[] users =
+            ["users:", Line("writer", "publish"), Line("reader", "read"), $"  - {{name: nobody, password: '{hash}'}}"];
         await File.WriteAllLinesAsync(path, users);
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = new CertificateRequest("CN=localhost", key, HashAlgorithmName.SHA256)
@@ -25,7 +27,8 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
             options.WithAmqp() with { Users = UserFile.Load(path), UsersPath = path, Reload = reload, Certificates = [certificate] });
 
         await using IConnection writer = await ConnectAsync("writer"), reader = await ConnectAsync("reader");
-        IChannel writing = await writer.CreateChannelAsync(new(true, true)), reading = await reader.CreateChannelAsync(new(true, true));
+        IChannel writing = await writer.CreateChannelAsync(new(true, true)),
+            reading = await reader.CreateChannelAsync(new(true, true));
         await writing.QueueDeclareAsync("q", durable: true, exclusive: false, autoDelete: false);
         await writing.BasicPublishAsync("", "q", false, new BasicProperties { UserId = "writer" }, "job"u8.ToArray());
         BasicGetResult job = (await reading.BasicGetAsync("q", autoAck: true))!;
@@ -34,8 +37,10 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
         Assert.Equal(403, await CodeOfAsync(async () => await (await writer.CreateChannelAsync()).QueuePurgeAsync("q")));
         Assert.Equal(403, await CodeOfAsync(() => reading.BasicPublishAsync("", "q", "job"u8.ToArray()).AsTask()));
         Assert.Equal(403, await CodeOfAsync(async () => await (await ConnectAsync("nobody")).CreateChannelAsync()));
-        Assert.Equal(530, await CodeOfAsync(async () => await (await ConnectAsync("reader", host: "other")).CreateChannelAsync()));
-        Assert.IsType<AuthenticationFailureException>((await Record.ExceptionAsync(() => ConnectAsync("reader", "wrong")))?.InnerException);
+        Assert.Equal(
+            530, await CodeOfAsync(async () => await (await ConnectAsync("reader", host: "other")).CreateChannelAsync()));
+        Assert.IsType<AuthenticationFailureException>(
+            (await Record.ExceptionAsync(() => ConnectAsync("reader", "wrong")))?.InnerException);
 
         await File.WriteAllLinesAsync(path, users[..2]);
         reload.Set();
@@ -52,13 +57,17 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
             Password = password,
             VirtualHost = host,
             AutomaticRecoveryEnabled = false,
-            Ssl = new("localhost", enabled: true) { CertificateValidationCallback = (_, shown, _, _) => certificate.Equals(shown) },
+            Ssl = new("localhost", enabled: true)
+            {
+                CertificateValidationCallback = (_, shown, _, _) => certificate.Equals(shown),
+            },
         }.CreateConnectionAsync();
     }
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     private static async Task<int?> CodeOfAsync(Func<Task> call) => await Record.ExceptionAsync(call) is var error
-        ? (error as OperationInterruptedException ?? error?.InnerException as OperationInterruptedException)?.ShutdownReason?.ReplyCode
+        ? (error as OperationInterruptedException
+            ?? error?.InnerException as OperationInterruptedException)?.ShutdownReason?.ReplyCode
         : null;
 }

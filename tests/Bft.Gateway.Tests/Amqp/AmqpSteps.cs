@@ -26,12 +26,15 @@ internal static class AmqpSteps
 
     /// <summary>Returns the number of messages in the queue.</summary>
     public static async Task<long> DeclareAsync(this RawAmqp client, string queue, params (string, object?)[] arguments) =>
-        (await client.CallAsync(1, new Command("queue.declare", ("queue", queue), ("durable", true), ("arguments", new Table(arguments)))))
+        (await client.CallAsync(
+            1, new Command("queue.declare", ("queue", queue), ("durable", true), ("arguments", new Table(arguments)))))
         .Arguments.Number("message-count");
 
-    public static Task BindAsync(this RawAmqp client, string queue, string exchange, string key, params (string, object?)[] arguments) =>
+    public static Task BindAsync(
+        this RawAmqp client, string queue, string exchange, string key, params (string, object?)[] arguments) =>
         client.CallAsync(
-            1, new Command("queue.bind", ("queue", queue), ("exchange", exchange), ("routing-key", key), ("arguments", new Table(arguments))));
+            1, new Command("queue.bind", ("queue", queue), ("exchange", exchange), ("routing-key", key),
+                ("arguments", new Table(arguments))));
 
     public static Command Publish(string exchange, string key, string body) =>
         new("basic.publish", ("exchange", exchange), ("routing-key", key)) { Body = Encoding.UTF8.GetBytes(body) };

@@ -64,7 +64,8 @@ public sealed class BadInputTests(GatewayCluster cluster)
         int completed = 0, rounds = TestRun.Size(200, 20_000);
         foreach (byte[][] some in Enumerable.Range(0, rounds).Select(_ => Mutated(valid, random)).Chunk(10))
         {
-            completed += (await Task.WhenAll(some.Select(bytes => TalkAsync(gateway, bytes)))).Count(answer => answer.AsSpan().EndsWith(closeOk));
+            completed += (await Task.WhenAll(some.Select(bytes => TalkAsync(gateway, bytes))))
+                .Count(answer => answer.AsSpan().EndsWith(closeOk));
         }
 
         Assert.InRange(completed, rounds / 50, rounds * 9 / 10);
@@ -117,13 +118,18 @@ public sealed class BadInputTests(GatewayCluster cluster)
         [
             new("channel.open"), new("exchange.declare", ("exchange", "x"), ("type", "headers")),
             new("queue.declare", ("exclusive", true), ("arguments", limits)),
-            new("queue.bind", ("exchange", "x"), ("arguments", EveryType)), new("queue.bind", ("exchange", "amq.topic"), ("routing-key", "#.k")),
-            new("tx.select"), Publish("amq.topic", "k", "body").With("mandatory", true) with { Properties = [("headers", EveryType)] },
+            new("queue.bind", ("exchange", "x"), ("arguments", EveryType)),
+                new("queue.bind", ("exchange", "amq.topic"), ("routing-key", "#.k")),
+            new("tx.select"),
+                Publish("amq.topic", "k", "body").With("mandatory", true) with { Properties = [("headers", EveryType)] },
             new("tx.commit"), new("basic.get"), new("basic.nack", ("multiple", true)), new("tx.commit"),
-            new("basic.qos", ("prefetch-count", 1)), new("basic.consume"), new("basic.recover", ("requeue", true)), new("queue.purge"),
+            new("basic.qos", ("prefetch-count", 1)), new("basic.consume"), new("basic.recover", ("requeue", true)),
+                new("queue.purge"),
         ];
-        return opening.Select(command => (0, command)).Concat(work.Select(command => (1, command))).Append((0, new("connection.close")))
-            .Aggregate(new RawWriter().Bytes(Frame.ProtocolHeader), (writer, next) => writer.Command(next.Item1, next.Item2, 4096)).ToArray();
+        return opening.Select(command => (0, command)).Concat(work.Select(command => (1, command)))
+            .Append((0, new("connection.close")))
+            .Aggregate(new RawWriter().Bytes(Frame.ProtocolHeader),
+                (writer, next) => writer.Command(next.Item1, next.Item2, 4096)).ToArray();
     }
 
     private static async Task<byte[]> TalkAsync(LocalGateway gateway, byte[] input)

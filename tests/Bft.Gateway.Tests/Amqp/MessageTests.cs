@@ -23,25 +23,29 @@ public sealed class MessageTests(GatewayCluster cluster)
 
         await gateway.PublishAsOtherAsync(Of("fx/eur", "library", "colour=red", "bft-id=7") with { ContentType = "text/plain" });
         Command first = await client.NextAsync();
-        Assert.Equal(("library", "fx.eur", "other", "red"), (first.Text(), first.Arguments["routing-key"], first.Header("bft-publisher"), first.Header("colour")));
+        Assert.Equal(("library", "fx.eur", "other", "red"),
+            (first.Text(), first.Arguments["routing-key"], first.Header("bft-publisher"), first.Header("colour")));
         Assert.Equal(("text/plain", "7"), (first.Properties["content-type"], first.Properties["message-id"]));
         await gateway.PublishAsOtherAsync(Of("", "direct", "amqp-key=q"));
         Assert.Equal("direct", (await client.NextAsync()).Text());
         await gateway.PostAsync($"/topics/{gateway.Name}?subject=fx/usd", "http");
         Assert.Equal("http", (await client.NextAsync()).Text());
-        await producer.ConfirmAsync(Publish("amq.topic", "out.door", "amqp") with { Properties = [("headers", new Table { ("colour", "blue") })] });
+        await producer.ConfirmAsync(
+            Publish("amq.topic", "out.door", "amqp") with { Properties = [("headers", new Table { ("colour", "blue") })] });
         MqttPublishPacket packet = await mqtt.ReadAsync<MqttPublishPacket>();
         Assert.Equal(($"{gateway.Name}/out/door", "amqp"), (packet.Topic, RawMqtt.TextOf(packet)));
         Assert.Contains("colour=blue", PropertiesOf(packet));
         await mqtt.SendAsync(gateway.Packet("fx/chf", "mqtt"));
         Assert.Equal("mqtt", (await client.NextAsync()).Text());
         using StreamReader events = new(await gateway.Http.GetStreamAsync($"/topics/{gateway.Name}?subject=out/door"));
-        while (await events.ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1)) is { } line && !line.Contains("\"amqp\"", StringComparison.Ordinal))
+        while (await events.ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1)) is { } line
+            && !line.Contains("\"amqp\"", StringComparison.Ordinal))
         {
             Assert.DoesNotContain("payload", line, StringComparison.Ordinal);
         }
 
-        Assert.DoesNotContain("warning", gateway.Log.Replace("warning[741]", "", StringComparison.Ordinal), StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "warning", gateway.Log.Replace("warning[741]", "", StringComparison.Ordinal), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -50,16 +54,19 @@ public sealed class MessageTests(GatewayCluster cluster)
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
         using RawAmqp client = await gateway.OpenAmqpAsync();
         await client.DeclareAsync("dead");
-        await client.DeclareAsync("q", ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead"), ("x-message-ttl", 0));
+        await client.DeclareAsync(
+            "q", ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead"), ("x-message-ttl", 0));
         await client.ConsumeAsync("dead");
         byte[] forged = RawWriter.HeaderOf([("headers", new Table { ("bft-publisher", "bank") }), ("user-id", "admin")], 0)[12..];
 
-        await gateway.PublishAsOtherAsync(With(forged), With([0xFF, 0xFF, 1]), Of("", "", $"amqp-key={new string('k', 256)}"), With(forged));
+        await gateway.PublishAsOtherAsync(
+            With(forged), With([0xFF, 0xFF, 1]), Of("", "", $"amqp-key={new string('k', 256)}"), With(forged));
 
         for (int i = 0; i < 3; i++)
         {
             Command letter = await client.NextAsync();
-            Assert.Equal(["other"], letter.Properties.Nested("headers").Where(one => one.Name == "bft-publisher").Select(one => one.Value));
+            Assert.Equal(["other"],
+                letter.Properties.Nested("headers").Where(one => one.Name == "bft-publisher").Select(one => one.Value));
             Assert.False(letter.Properties.Has("user-id"));
         }
 
@@ -76,12 +83,14 @@ public sealed class MessageTests(GatewayCluster cluster)
     public async Task A_queue_beyond_the_memory_comes_from_the_witnesses_in_order_also_after_a_restart()
     {
         const int Count = 3000;
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { CachedBytes = 100_000 } });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { CachedBytes = 100_000 } });
         using (RawAmqp producer = await RawAmqp.OpenAsync(gateway.AmqpPort))
         {
             await producer.CallAsync(1, new Command("channel.open"));
             await producer.DeclareAsync("q");
-            await producer.SendAsync(1, Enumerable.Range(0, 2 * Count).Select(i => Publish("", i % 2 == 0 ? "q" : "other", $"{i / 2}")));
+            await producer.SendAsync(
+                1, Enumerable.Range(0, 2 * Count).Select(i => Publish("", i % 2 == 0 ? "q" : "other", $"{i / 2}")));
             await producer.CallAsync(0, new Command("connection.close"));
         }
 
@@ -100,7 +109,8 @@ public sealed class MessageTests(GatewayCluster cluster)
     public async Task Dead_letters_outlast_their_queue_and_a_stop_which_deletes_no_durable_queue()
     {
         const int Count = 50;
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { CachedBytes = 1024 } });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { CachedBytes = 1024 } });
         using RawAmqp client = await gateway.OpenAmqpAsync(), holder = await gateway.OpenAmqpAsync();
         Command autoDelete = new("queue.declare", ("queue", "held"), ("durable", true), ("auto-delete", true));
         await holder.CallAsync(1, autoDelete);
@@ -128,7 +138,8 @@ public sealed class MessageTests(GatewayCluster cluster)
     [Fact]
     public async Task Full_queues_block_their_publishers_until_a_consumer_has_made_room()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { IndexBytes = 64 << 10 } });
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { IndexBytes = 64 << 10 } });
         using RawAmqp producer = await gateway.OpenAmqpAsync(), consumer = await gateway.OpenAmqpAsync();
         await producer.DeclareAsync("q");
 
@@ -147,7 +158,8 @@ public sealed class MessageTests(GatewayCluster cluster)
     [Fact]
     public async Task What_retention_deletes_from_a_queue_is_logged_without_a_consumer()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp("brief-amqp") with { Limits = new() { CachedBytes = 1024 } });
+        await using LocalGateway gateway = await cluster.StartAsync(
+            options => options.WithAmqp("brief-amqp") with { Limits = new() { CachedBytes = 1024 } });
         using RawAmqp client = await gateway.OpenAmqpAsync();
         await client.DeclareAsync("q");
         await client.ConfirmAsync(Publish("", "q", new string('x', 2000)));

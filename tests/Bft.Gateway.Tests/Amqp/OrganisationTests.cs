@@ -36,10 +36,12 @@ public sealed class OrganisationTests : IAsyncLifetime
         await buyer.BindAsync("from acme", "orders", "", ("bft-publisher", "gate@acme"));
         await buyer.ConsumeAsync("from acme");
 
-        await seller.ConfirmAsync(Publish("orders", "", "order 1").With("mandatory", true) with { Properties = [("user-id", "guest")] });
+        await seller.ConfirmAsync(
+            Publish("orders", "", "order 1").With("mandatory", true) with { Properties = [("user-id", "guest")] });
 
         Command order = await buyer.NextAsync();
-        Assert.Equal(("order 1", "gate@acme", false), (order.Text(), order.Header("bft-publisher"), order.Properties.Has("user-id")));
+        Assert.Equal(
+            ("order 1", "gate@acme", false), (order.Text(), order.Header("bft-publisher"), order.Properties.Has("user-id")));
         await buyer.SendAsync(1, Publish("orders", "", "forged"));
         Assert.Equal(403, await buyer.CloseCodeAsync(1));
         Assert.DoesNotContain("holds the gateway's state", acme.Log, StringComparison.Ordinal);
@@ -52,7 +54,8 @@ public sealed class OrganisationTests : IAsyncLifetime
         await using LocalGateway gateway = await StartAsync("acme");
         (ClusterFile cluster, Topic state) = (gateway.Client.Cluster, new("gateway/gate@acme"));
         Assert.Equal([gateway.Client.Identity], cluster.PolicyFor(state)!.Readers.Union(cluster.PolicyFor(state)!.Publishers));
-        Assert.Equal(["admin@acme", "gate@acme"], cluster.PolicyFor(new("gateway-status/gate@acme"))!.Readers.Select(cluster.NameOf).Order());
+        Assert.Equal(["admin@acme", "gate@acme"],
+            cluster.PolicyFor(new("gateway-status/gate@acme"))!.Readers.Select(cluster.NameOf).Order());
         Assert.Equal(HttpStatusCode.Forbidden, await gateway.PostAsync($"/topics/{state}", "through the gateway's own key"));
         using (RawAmqp client = await gateway.OpenAmqpAsync())
         {
@@ -76,7 +79,8 @@ public sealed class OrganisationTests : IAsyncLifetime
         Assert.Equal("kept", (await again.NextAsync()).Text());
     }
 
-    private string KeyOf(string organisation) => Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
+    private string KeyOf(string organisation) =>
+        Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
 
     private DirectoryClient NewKey(string organisation)
     {
@@ -95,7 +99,8 @@ public sealed class OrganisationTests : IAsyncLifetime
     private async Task<LocalGateway> StartAsync(string organisation)
     {
         await ChangeAsync(organisation, edit => edit.AddClient(NewKey(organisation)));
-        LocalGateway gateway = new(_cluster, "gate", options => options.WithAmqp(Orders, isShared: true) with { Topics = [new(Orders), new("gateway/*")] })
+        LocalGateway gateway = new(_cluster, "gate",
+            options => options.WithAmqp(Orders, isShared: true) with { Topics = [new(Orders), new("gateway/*")] })
         {
             KeyFile = KeyOf(organisation),
         };

@@ -22,7 +22,9 @@ public sealed class QueueCrashTests
         Assert.True(repeats > 100, "The runs repeat too little to show anything.");
     }
 
-    /// <summary>The queues a and b get messages through a transient exchange. All that they give up goes to the queue dead.</summary>
+    /// <summary>
+    /// The queues a and b get messages through a transient exchange. All that they give up goes to the queue dead.
+    /// </summary>
     private sealed class Run(int seed)
     {
         private readonly Random _random = new(seed);
@@ -40,8 +42,10 @@ public sealed class QueueCrashTests
 
         public void Play()
         {
-            _simulated = new SimulatedHost(_random, new Limits { CachedBytes = _random.Next(3) switch { 0 => 1024, 1 => 40_000, _ => 1 << 25 } });
-            (string, FieldValue)[] toDead = [("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead"))];
+            _simulated = new SimulatedHost(
+                _random, new Limits { CachedBytes = _random.Next(3) switch { 0 => 1024, 1 => 40_000, _ => 1 << 25 } });
+            (string, FieldValue)[] toDead =
+                [("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead"))];
             Declare("dead");
             Declare("a", [.. toDead, ("x-max-priority", FieldValue.Of(2)), ("x-message-ttl", FieldValue.Of(5000))]);
             Declare("b", [.. toDead, ("x-max-length-bytes", FieldValue.Of(2500))]);
@@ -91,7 +95,8 @@ public sealed class QueueCrashTests
         }
 
         private void Declare(string name, params (string, FieldValue)[] arguments) =>
-            Host.Topology.Add(new MessageQueue(Host, Host.Saved.NextNumber(), name, new(true, false, FieldTable.Of(arguments)), null));
+            Host.Topology.Add(
+                new MessageQueue(Host, Host.Saved.NextNumber(), name, new(true, false, FieldTable.Of(arguments)), null));
 
         private void Connect()
         {
@@ -99,7 +104,8 @@ public sealed class QueueCrashTests
             {
                 Exchange exchange = new(Host.Saved.NextNumber(), "in", new(ExchangeType.Topic, false, false, false, null));
                 Host.Topology.Add(exchange);
-                Host.Topology.Add(new Binding(Host.Saved.NextNumber(), exchange, Host.Topology.FindQueue("a")!, "#.a.#", default));
+                Host.Topology.Add(
+                    new Binding(Host.Saved.NextNumber(), exchange, Host.Topology.FindQueue("a")!, "#.a.#", default));
                 Host.Topology.Add(new Binding(Host.Saved.NextNumber(), exchange, Host.Topology.FindQueue("b")!, "#.b", default));
             }
 
@@ -197,7 +203,8 @@ public sealed class QueueCrashTests
             Assert.True(_owed.Count == 0, $"Seed {seed} has lost {string.Join(", ", _owed.Take(5))}.");
             _channel.Close();
             Host.Topology.AllQueues.ToList().ForEach(queue => Assert.Equal((0, 0), (queue.Store.Ready, queue.Store.Taken)));
-            Assert.Equal((0, 0, 0, 0), (Host.Budget.IndexBytes, Host.Budget.CachedBytes, Host.Budget.Unacked, Host.Budget.ChannelsAndConsumers));
+            Assert.Equal((0, 0, 0, 0),
+                (Host.Budget.IndexBytes, Host.Budget.CachedBytes, Host.Budget.Unacked, Host.Budget.ChannelsAndConsumers));
         }
     }
 }

@@ -100,7 +100,8 @@ internal sealed class SimulatedHost : IHostEvents
     {
     }
 
-    public void OnExpired(MessageQueue queue) => Assert.Fail($"A message has expired in {queue.Name} without becoming a dead letter.");
+    public void OnExpired(MessageQueue queue) =>
+        Assert.Fail($"A message has expired in {queue.Name} without becoming a dead letter.");
 
     public void OnDropped(MessageQueue queue, long count, string why) => Assert.True(count == 0, why);
 
@@ -108,7 +109,8 @@ internal sealed class SimulatedHost : IHostEvents
 
     private static StreamId IdOf(int stream) => new(Sha256.Hash([(byte)stream]));
 
-    private static CursorPosition PositionAt(int count) => new(new Sequence((ulong)(count / BatchLength)), MessagesTaken: count % BatchLength);
+    private static CursorPosition PositionAt(int count) =>
+        new(new Sequence((ulong)(count / BatchLength)), MessagesTaken: count % BatchLength);
 
     private static Content Copy(Content content) => new(content.Exchange, content.RoutingKey, content.Properties, content.Body);
 

@@ -65,5 +65,6 @@ internal readonly record struct FieldValue(char Type, ReadOnlyMemory<byte> Bytes
         : Flag is { } flag ? flag == other.Flag
         : (Type == other.Type || (Type is 'S' or 'x' && other.Type is 'S' or 'x')) && Bytes.Span.SequenceEqual(other.Bytes.Span);
 
-    public override string ToString() => Text ?? Integer?.ToString() ?? (Flag is { } flag ? flag ? "true" : "false" : $"({Type})");
+    public override string ToString() =>
+        Text ?? Integer?.ToString() ?? (Flag is { } flag ? flag ? "true" : "false" : $"({Type})");
 }

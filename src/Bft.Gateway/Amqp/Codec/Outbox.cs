@@ -165,7 +165,9 @@ internal sealed class Outbox(Outbox.Budget budget)
         budget.Count(bytes);
     }
 
-    /// <summary>A connection's share shrinks with the free memory, so that clients which do not read leave some to others.</summary>
+    /// <summary>
+    /// A connection's share shrinks with the free memory, so that clients which do not read leave some to others.
+    /// </summary>
     internal sealed class Budget
     {
         private const int BytesMax = 64 * 1024 * 1024;

@@ -29,7 +29,8 @@ internal sealed class AmqpChannel
     public string? LastQueue { get; set; }
 
     /// <summary>RabbitMQ drops line breaks from names, and clients rely on finding a queue under either spelling.</summary>
-    public static string Strip(string name) => name.Replace("\r", "", StringComparison.Ordinal).Replace("\n", "", StringComparison.Ordinal);
+    public static string Strip(string name) =>
+        name.Replace("\r", "", StringComparison.Ordinal).Replace("\n", "", StringComparison.Ordinal);
 
     /// <exception cref="AmqpException">The name is empty, and the channel has declared no queue.</exception>
     public string QueueNamed(string name) =>
@@ -138,7 +139,9 @@ internal sealed class AmqpChannel
                 _client.Change(() => _consuming.OnMethod(method, arguments));
                 break;
             case Method.ConfirmSelect:
-                _publisher.Confirms = Transaction is null ? true : throw AmqpException.Precondition("cannot switch from tx to confirm mode");
+                _publisher.Confirms = Transaction is null
+                    ? true
+                    : throw AmqpException.Precondition("cannot switch from tx to confirm mode");
                 if (!arguments.Bits()[0])
                 {
                     Send(Method.ConfirmSelectOk);
@@ -146,7 +149,9 @@ internal sealed class AmqpChannel
 
                 break;
             case Method.TxSelect:
-                Transaction ??= _publisher.Confirms ? throw AmqpException.Precondition("cannot switch from confirm to tx mode") : new(_client, State);
+                Transaction ??= _publisher.Confirms
+                    ? throw AmqpException.Precondition("cannot switch from confirm to tx mode")
+                    : new(_client, State);
                 Send(Method.TxSelectOk);
                 break;
             case Method.TxCommit:

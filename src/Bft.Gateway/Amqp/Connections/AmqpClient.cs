@@ -7,11 +7,16 @@ internal sealed class AmqpClient
     private readonly Dictionary<ushort, AmqpChannel> _channels = []; // changes under the lock; bound: channel_max
     private readonly ushort _channelsMax;
 
-    public AmqpClient(AmqpBroker broker, HostFeed feed, Handshake handshake, FrameInput input, Outbox outbox, CancellationToken ended)
+    public AmqpClient(
+        AmqpBroker broker, HostFeed feed, Handshake handshake, FrameInput input, Outbox outbox, CancellationToken ended)
     {
         (Broker, Feed, Input, Ended) = (broker, feed, input, ended);
         (User, Login, _channelsMax) = (handshake.User, handshake.Login, handshake.Channels);
-        State = new(feed.Host, outbox) { TakesCancel = handshake.Has("consumer_cancel_notify"), UpdatesPrefetch = handshake.UpdatesPrefetch };
+        State = new(feed.Host, outbox)
+        {
+            TakesCancel = handshake.Has("consumer_cancel_notify"),
+            UpdatesPrefetch = handshake.UpdatesPrefetch,
+        };
         Tracker = new PublishTracker(this, takesBlocked: handshake.Has("connection.blocked"));
     }
 
@@ -74,7 +79,8 @@ internal sealed class AmqpClient
         {
             throw frame.Type == FrameType.Heartbeat
                 ? new AmqpException(ReplyCode.UnexpectedFrame, "a heartbeat must be on channel 0")
-                : new AmqpException(ReplyCode.NotAllowed, $"channel {frame.Channel} is above the agreed channel_max of {_channelsMax}");
+                : new AmqpException(
+                    ReplyCode.NotAllowed, $"channel {frame.Channel} is above the agreed channel_max of {_channelsMax}");
         }
 
         if (!_channels.TryGetValue(frame.Channel, out AmqpChannel? channel))
@@ -118,7 +124,8 @@ internal sealed class AmqpClient
     {
         if (!User.MayRead(Feed.Topic) || (needsMessages && !Feed.MayRead))
         {
-            throw new AmqpException(ReplyCode.AccessRefused, $"the user or the gateway's key may not read the topic of vhost '{Host.Name}'");
+            throw new AmqpException(
+                ReplyCode.AccessRefused, $"the user or the gateway's key may not read the topic of vhost '{Host.Name}'");
         }
     }
 

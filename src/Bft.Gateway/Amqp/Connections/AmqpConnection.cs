@@ -34,7 +34,9 @@ internal sealed class AmqpConnection : IDisposable
         _hub.Monitoring.CountConnection(1);
     }
 
-    private string Name => _handshake.Login.Length == 0 ? _transport.Address : $"'{WireText.ToUnicode(_handshake.Login)}' at {_transport.Address}";
+    private string Name => _handshake.Login.Length == 0
+        ? _transport.Address
+        : $"'{WireText.ToUnicode(_handshake.Login)}' at {_transport.Address}";
 
     public static async Task ServeAsync(AmqpBroker broker, Transport transport)
     {
@@ -51,7 +53,8 @@ internal sealed class AmqpConnection : IDisposable
         _writing.Dispose();
     }
 
-    private static bool IsDisconnection(Exception error) => error is IOException or OperationCanceledException or ObjectDisposedException;
+    private static bool IsDisconnection(Exception error) =>
+        error is IOException or OperationCanceledException or ObjectDisposedException;
 
     private void End(AmqpException reason)
     {
@@ -136,7 +139,8 @@ internal sealed class AmqpConnection : IDisposable
 
         HostFeed feed = await _handshake.OpenAsync(_reading.Token);
         _reading.CancelAfter(Timeout.InfiniteTimeSpan);
-        AmqpClient client = _client = new AmqpClient(_broker, feed, _handshake, _input, _outbox, _reading.Token) { Name = Name, End = End };
+        AmqpClient client = _client =
+            new AmqpClient(_broker, feed, _handshake, _input, _outbox, _reading.Token) { Name = Name, End = End };
         client.Open();
         while (await client.OnFrameAsync(await _input.ReadAsync()))
         {
@@ -173,7 +177,9 @@ internal sealed class AmqpConnection : IDisposable
         _hasSent = false;
     }
 
-    /// <summary>A write that fails does not end the connection at once, because what the client has sent can still be read.</summary>
+    /// <summary>
+    /// A write that fails does not end the connection at once, because what the client has sent can still be read.
+    /// </summary>
     private async Task WriteAsync()
     {
         try

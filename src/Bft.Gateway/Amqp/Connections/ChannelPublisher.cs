@@ -67,7 +67,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         (ushort methodClass, _, ulong size) = (fields.U16(), fields.U16(), fields.U64());
         if (methodClass != Frame.BasicClass)
         {
-            throw new AmqpException(ReplyCode.UnexpectedFrame, $"expected a content header for class 60, and got one for {methodClass}");
+            throw new AmqpException(
+                ReplyCode.UnexpectedFrame, $"expected a content header for class 60, and got one for {methodClass}");
         }
 
         int sizeMax = client.Broker.Mapping.BodyBytesMax;
@@ -94,7 +95,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     private void Hold(int bytes)
     {
         _heldBytes += bytes;
-        if ((client.Input.PartialBytes += bytes) > (long)PartialMessagesMax * Math.Max(client.Broker.Mapping.BodyBytesMax, Frame.BytesMax))
+        if ((client.Input.PartialBytes += bytes) > (long)PartialMessagesMax * Math.Max(
+            client.Broker.Mapping.BodyBytesMax, Frame.BytesMax))
         {
             throw new AmqpException(ReplyCode.ResourceError, "too many large messages are unfinished on this connection");
         }
@@ -117,7 +119,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         Content sent = new(exchange, key, properties, body);
         PublishMarks marks = Check(sent) | (isMandatory ? PublishMarks.Mandatory : PublishMarks.None)
             | (Confirms || channel.Transaction is not null ? PublishMarks.Confirmed : PublishMarks.None);
-        OutgoingMessage message = new(channel, client.Broker.Mapping.ToPublication(client.Feed.Topic, sent, marks), isMandatory ? sent : null);
+        OutgoingMessage message =
+            new(channel, client.Broker.Mapping.ToPublication(client.Feed.Topic, sent, marks), isMandatory ? sent : null);
         channel.Transaction?.Add(message);
         return channel.Transaction is null ? SubmitAsync(message) : ValueTask.CompletedTask;
     }
@@ -127,13 +130,15 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         if (!client.User.MayPublish(client.Feed.Topic) || !client.Hub.Writer.MayPublish(client.Feed.Topic))
         {
             throw new AmqpException(
-                ReplyCode.AccessRefused, $"the user or the gateway's key may not publish in the topic of vhost '{client.Host.Name}'");
+                ReplyCode.AccessRefused,
+                    $"the user or the gateway's key may not publish in the topic of vhost '{client.Host.Name}'");
         }
 
         Topology topology = client.Host.Topology;
         if ((topology.FindExchange(exchange) ?? throw topology.NotFound("exchange", exchange)).Settings.IsInternal)
         {
-            throw new AmqpException(ReplyCode.AccessRefused, $"cannot publish to internal {topology.Describe("exchange", exchange)}");
+            throw new AmqpException(
+                ReplyCode.AccessRefused, $"cannot publish to internal {topology.Describe("exchange", exchange)}");
         }
     }
 
@@ -147,10 +152,13 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         (string? user, FieldTable headers) = (sent.Properties.Text(Property.UserId), sent.Properties.Headers);
         string? problem = user is not null && user != client.Login
             ? $"user_id property set to '{user}' but authenticated user was '{client.Login}'"
-            : sent.TimeToLiveMs is null && sent.Properties.Text(Property.Expiration) is { } expiration ? $"invalid expiration '{expiration}'"
+            : sent.TimeToLiveMs is null && sent.Properties.Text(Property.Expiration) is { } expiration
+                ? $"invalid expiration '{expiration}'"
             : headers[Content.CopyHeader] is { Type: not 'A' } || headers[Content.BlindCopyHeader] is { Type: not 'A' }
             ? "invalid message: the headers CC and BCC must be arrays"
             : null;
-        return problem is not null ? throw AmqpException.Precondition(problem) : user is null ? PublishMarks.None : PublishMarks.UserChecked;
+        return problem is not null ? throw AmqpException.Precondition(problem) : user is null
+            ? PublishMarks.None
+            : PublishMarks.UserChecked;
     }
 }

@@ -67,7 +67,8 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
         {
             case Method.BasicQos:
                 (uint bytes, ushort count, bool isForChannel) = (arguments.U32(), arguments.U16(), arguments.Bits()[0]);
-                State.SetPrefetch(bytes == 0 ? count : throw new AmqpException(ReplyCode.NotImplemented, "prefetch_size!=0"), isForChannel);
+                State.SetPrefetch(
+                    bytes == 0 ? count : throw new AmqpException(ReplyCode.NotImplemented, "prefetch_size!=0"), isForChannel);
                 channel.Send(Method.BasicQosOk);
                 break;
             case Method.BasicConsume:
@@ -84,7 +85,9 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
                 break;
             case Method.BasicRecover or Method.BasicRecoverAsync:
                 State.Settle(
-                    arguments.Bits()[0] ? State.Unacked.TakeAll() : throw new AmqpException(ReplyCode.NotImplemented, "requeue=false"),
+                    arguments.Bits()[0]
+                        ? State.Unacked.TakeAll()
+                        : throw new AmqpException(ReplyCode.NotImplemented, "requeue=false"),
                     Settlement.Requeue);
                 if (method == Method.BasicRecover)
                 {
@@ -102,7 +105,8 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
     private void Consume(FieldReader arguments)
     {
         (_, string name, string tag, Bits bits, FieldTable table) =
-            (arguments.U16(), channel.QueueNamed(arguments.ShortText()), arguments.ShortText(), arguments.Bits(), arguments.Table());
+            (arguments.U16(), channel.QueueNamed(arguments.ShortText()), arguments.ShortText(), arguments.Bits(),
+                arguments.Table());
         State.RequireFreeTag(tag = tag.Length > 0 ? tag : WireText.Random("amq.ctag-"));
         client.RequireRead(needsMessages: true);
         if (name == Topology.ReplyQueue)

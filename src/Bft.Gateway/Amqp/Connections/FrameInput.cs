@@ -4,7 +4,9 @@ using System.IO.Pipelines;
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Reads a connection's frames, and ends it when the client is silent for too long.</summary>
-/// <remarks>Only the time in which it waits for input counts, because a client is not silent while the gateway makes it wait.</remarks>
+/// <remarks>
+/// Only the time in which it waits for input counts, because a client is not silent while the gateway makes it wait.
+/// </remarks>
 internal sealed class FrameInput(PipeReader input, UploadBudget uploads, CancellationToken cancellationToken) : IDisposable
 {
     /// <summary>A client that has not logged in can make the gateway hold only this much.</summary>
@@ -48,10 +50,12 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
     /// </remarks>
     public async Task LingerAsync(CancellationToken limit)
     {
-        byte[] closeOk = new FieldWriter().U8((int)FrameType.Method).U16(0).U32(4).U32((uint)Method.ConnectionCloseOk).U8(Frame.End)
+        byte[] closeOk =
+            new FieldWriter().U8((int)FrameType.Method).U16(0).U32(4).U32((uint)Method.ConnectionCloseOk).U8(Frame.End)
             .Written.ToArray();
         while (!_isCompleted
-            && !(_buffer.Length >= closeOk.Length && closeOk.AsSpan().SequenceEqual(_buffer.Slice(_buffer.Length - closeOk.Length).ToArray())))
+            && !(_buffer.Length >= closeOk.Length
+                && closeOk.AsSpan().SequenceEqual(_buffer.Slice(_buffer.Length - closeOk.Length).ToArray())))
         {
             _buffer = _buffer.Slice(_buffer.End);
             await ReadMoreAsync(limit);
@@ -99,7 +103,8 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new AmqpException(
-                ReplyCode.ConnectionForced, isUpload ? "the client stopped in the middle of a message" : "missed heartbeats from the client");
+                ReplyCode.ConnectionForced,
+                    isUpload ? "the client stopped in the middle of a message" : "missed heartbeats from the client");
         }
     }
 

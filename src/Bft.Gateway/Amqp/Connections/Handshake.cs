@@ -48,7 +48,8 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
         (_client, string mechanism) = (new FieldTable(start.Table().Bytes), start.ShortText());
         (string? name, byte[]? password) = CredentialsOf(mechanism, start.LongBytes());
         Login = name ?? "";
-        User = await broker.Hub.Access.AuthenticateAsync(name is null ? null : WireText.ToUnicode(name), password, cancellationToken)
+        User = await broker.Hub.Access.AuthenticateAsync(
+            name is null ? null : WireText.ToUnicode(name), password, cancellationToken)
             ?? throw new AmqpException(ReplyCode.AccessRefused, "Login was refused, because the name or the password is wrong");
     }
 
@@ -60,7 +61,8 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
         if (channels > ChannelsMax || frameBytes is > Frame.BytesMax or (> 0 and < Frame.BytesMin))
         {
             throw new AmqpException(
-                ReplyCode.NotAllowed, $"channel_max must be at most {ChannelsMax}, and frame_max from {Frame.BytesMin} to {Frame.BytesMax}");
+                ReplyCode.NotAllowed,
+                    $"channel_max must be at most {ChannelsMax}, and frame_max from {Frame.BytesMin} to {Frame.BytesMax}");
         }
 
         (Channels, Heartbeat) = (channels == 0 ? ChannelsMax : channels, TimeSpan.FromSeconds(heartbeat));
@@ -72,7 +74,8 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
         Hub hub = broker.Hub;
         string name = (await ExpectAsync(Method.ConnectionOpen)).ShortText();
         Topic topic = hub.Options.VirtualHosts.FirstOrDefault(host => WireText.FromUnicode(host.Name) == name)?.Topic
-            ?? throw new AmqpException(ReplyCode.NotAllowed, $"vhost {name} not found. The gateway serves those that --vhost names");
+            ?? throw new AmqpException(
+                ReplyCode.NotAllowed, $"vhost {name} not found. The gateway serves those that --vhost names");
         await broker.Restored.WaitAsync(RestoreWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!broker.Restored.IsCompleted)
         {
@@ -82,16 +85,20 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
         await hub.Directory.TryLearnAsync(() => !(User.MayPublish(topic) || User.MayRead(topic)) || MayUse(), cancellationToken);
         return MayUse()
             ? broker.Feeds.First(feed => feed.Topic == topic)
-            : throw new AmqpException(ReplyCode.AccessRefused, $"the user or the gateway's key may not use the topic of vhost '{name}'");
+            : throw new AmqpException(
+                ReplyCode.AccessRefused, $"the user or the gateway's key may not use the topic of vhost '{name}'");
 
-        bool MayUse() => (User.MayPublish(topic) && hub.Writer.MayPublish(topic)) || (User.MayRead(topic) && hub.Topics.MayRead(topic));
+        bool MayUse() =>
+            (User.MayPublish(topic) && hub.Writer.MayPublish(topic)) || (User.MayRead(topic) && hub.Topics.MayRead(topic));
     }
 
     private static (string? Name, byte[]? Password) CredentialsOf(string mechanism, ReadOnlyMemory<byte> response)
     {
         if (mechanism == "PLAIN")
         {
-            return WireText.Of(response.Span).Split('\0') is [_, var name, var password] ? (name, WireText.ToBytes(password)) : default;
+            return WireText.Of(response.Span).Split('\0') is [_, var name, var password]
+                ? (name, WireText.ToBytes(password))
+                : default;
         }
 
         FieldTable fields = mechanism == "AMQPLAIN"
@@ -117,6 +124,8 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
             throw new EndOfStreamException();
         }
 
-        return Current == expected ? reader : throw new AmqpException(ReplyCode.CommandInvalid, $"the gateway expected {expected}");
+        return Current == expected
+            ? reader
+            : throw new AmqpException(ReplyCode.CommandInvalid, $"the gateway expected {expected}");
     }
 }

@@ -31,8 +31,11 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
         FieldTable headers = sent.Properties.Headers;
         outbox.Send(
             channel.Number,
-            Outbox.Begin(Method.BasicReturn).U16((int)ReplyCode.NoRoute).ShortText("NO_ROUTE").ShortText(sent.Exchange).ShortText(sent.RoutingKey),
-            headers[Content.BlindCopyHeader] is null ? sent.Properties : sent.Properties.With(headers.Without(Content.BlindCopyHeader)),
+            Outbox.Begin(Method.BasicReturn).U16((int)ReplyCode.NoRoute).ShortText("NO_ROUTE").ShortText(sent.Exchange)
+                .ShortText(sent.RoutingKey),
+            headers[Content.BlindCopyHeader] is null
+                ? sent.Properties
+                : sent.Properties.With(headers.Without(Content.BlindCopyHeader)),
             sent.Body);
     }
 }

@@ -144,7 +144,9 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     }
 
     private ValueTask WhenSettledAsync(CancellationToken cancellationToken) =>
-        Volatile.Read(ref _unsettled) == 0 ? ValueTask.CompletedTask : WaitAsync(() => Volatile.Read(ref _unsettled) == 0, cancellationToken);
+        Volatile.Read(ref _unsettled) == 0
+            ? ValueTask.CompletedTask
+            : WaitAsync(() => Volatile.Read(ref _unsettled) == 0, cancellationToken);
 
     private async ValueTask WaitAsync(Func<bool> isMet, CancellationToken cancellationToken)
     {
@@ -170,7 +172,8 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private void OnFailed(Exception error)
     {
         _hasFailed = true;
-        client.End(new(error is PublishRefusedException ? ReplyCode.AccessRefused : ReplyCode.InternalError, WireText.FromUnicode(error.Message)));
+        client.End(new(error is PublishRefusedException ? ReplyCode.AccessRefused : ReplyCode.InternalError,
+            WireText.FromUnicode(error.Message)));
     }
 
     private bool TryRoute(OutgoingMessage message)
@@ -200,7 +203,8 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     {
         if (last is { Number: > 0, Channel.IsClosed: false })
         {
-            last.Channel.Send(Outbox.Begin(last.IsRejected ? Method.BasicNack : Method.BasicAck).U64(last.Number).Flag(isMultiple));
+            last.Channel.Send(
+                Outbox.Begin(last.IsRejected ? Method.BasicNack : Method.BasicAck).U64(last.Number).Flag(isMultiple));
         }
     }
 

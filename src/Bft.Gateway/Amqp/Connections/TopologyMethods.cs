@@ -31,7 +31,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     private static FieldWriter Reply(Method method) => new FieldWriter().U32((uint)method);
 
-    private static bool IsDurable(Declaration? declared) => declared is Exchange exchange ? exchange.Settings.IsDurable : declared?.IsSaved != false;
+    private static bool IsDurable(Declaration? declared) =>
+        declared is Exchange exchange ? exchange.Settings.IsDurable : declared?.IsSaved != false;
 
     private static string NotDefault(string exchange) => exchange.Length > 0
         ? exchange
@@ -72,7 +73,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     private Outcome DeleteExchange(FieldReader arguments)
     {
-        (string name, Bits bits) = (NotReserved("exchange", NotDefault(AmqpChannel.Strip(arguments.ShortText()))), arguments.Bits());
+        (string name, Bits bits) =
+            (NotReserved("exchange", NotDefault(AmqpChannel.Strip(arguments.ShortText()))), arguments.Bits());
         client.RequireRead();
         Exchange? exchange = Topology.FindExchange(name);
         if (exchange is not null)
@@ -88,7 +90,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     private Outcome Bind(Method method, FieldReader arguments)
     {
         bool isForQueue = method is Method.QueueBind or Method.QueueUnbind;
-        (string to, string from, string key) = (arguments.ShortText(), AmqpChannel.Strip(arguments.ShortText()), arguments.ShortText());
+        (string to, string from, string key) =
+            (arguments.ShortText(), AmqpChannel.Strip(arguments.ShortText()), arguments.ShortText());
         (bool isSilent, FieldTable table) = (method != Method.QueueUnbind && arguments.Bits()[0], arguments.Table());
         key = isForQueue && to.Length == 0 && key.Length == 0 ? channel.QueueNamed(to) : key;
         to = isForQueue ? AmqpChannel.Strip(channel.QueueNamed(to)) : NotDefault(AmqpChannel.Strip(to));
@@ -97,7 +100,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         if (method is Method.QueueBind or Method.ExchangeBind)
         {
             Binding binding = new(
-                client.Host.Saved.NextNumber(), RequireExchange(from), isForQueue ? channel.RequireQueue(to) : RequireExchange(to), key, table);
+                client.Host.Saved.NextNumber(), RequireExchange(from),
+                    isForQueue ? channel.RequireQueue(to) : RequireExchange(to), key, table);
             binding.Validate();
             if (binding.Source.Find(binding) is null)
             {
@@ -115,12 +119,14 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             }
         }
 
-        return new(Reply(method == Method.ExchangeUnbind ? Method.ExchangeUnbindOk : method + 1), isSilent, IsDurable(source) && IsDurable(destination));
+        return new(Reply(method == Method.ExchangeUnbind ? Method.ExchangeUnbindOk : method + 1), isSilent,
+            IsDurable(source) && IsDurable(destination));
     }
 
     private Outcome DeclareQueue(FieldReader arguments)
     {
-        (string name, Bits bits, FieldTable table) = (AmqpChannel.Strip(arguments.ShortText()), arguments.Bits(), arguments.Table());
+        (string name, Bits bits, FieldTable table) =
+            (AmqpChannel.Strip(arguments.ShortText()), arguments.Bits(), arguments.Table());
         if (name.StartsWith(Topology.ReplyQueue, StringComparison.Ordinal))
         {
             // Spring finds out in this way that direct reply-to exists, and a server whether its caller is still there.
@@ -138,7 +144,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         client.Host.FireTimers();
         client.Host.Pump();
         return new(
-            Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count), bits[4], queue.IsSaved);
+            Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
+                bits[4], queue.IsSaved);
     }
 
     private MessageQueue FindOrAdd(string name, QueueSettings settings, bool isExclusive)
@@ -149,7 +156,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         ConnectionState? owner = isExclusive ? client.State : null;
         if (Topology.FindQueue(name) is { } existing)
         {
-            (existing.Owner == owner ? existing : throw Topology.Locked(existing)).Settings.RequireSame(settings, Topology.Describe("queue", name));
+            (existing.Owner == owner ? existing : throw Topology.Locked(existing))
+                .Settings.RequireSame(settings, Topology.Describe("queue", name));
             return existing;
         }
 
@@ -179,7 +187,9 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         (string name, Bits bits) = (AmqpChannel.Strip(channel.QueueNamed(arguments.ShortText())), arguments.Bits());
         client.RequireRead();
         MessageQueue? queue = Topology.FindQueue(name) is null ? null : channel.RequireQueue(name);
-        string? obstacle = bits[1] && queue?.Store.Ready > 0 ? "not empty" : bits[0] && queue?.Consumers.All.Count > 0 ? "in use" : null;
+        string? obstacle = bits[1] && queue?.Store.Ready > 0 ? "not empty" : bits[0] && queue?.Consumers.All.Count > 0
+            ? "in use"
+            : null;
         FieldWriter reply = obstacle is null
             ? Reply(Method.QueueDeleteOk).Count(queue?.Store.Ready ?? 0)
             : throw AmqpException.Precondition($"{Topology.Describe("queue", name)} {obstacle}");

@@ -58,7 +58,8 @@ internal sealed class ChannelState
         if (Connection.ConsumerCount >= _host.Budget.Limits.SessionSubscriptions
             || _host.Budget.ChannelsAndConsumers >= _host.Budget.Limits.Subscriptions)
         {
-            throw AmqpException.Precondition("there are too many consumers. Raise --limit subscriptions or session-subscriptions");
+            throw AmqpException.Precondition(
+                "there are too many consumers. Raise --limit subscriptions or session-subscriptions");
         }
     }
 
@@ -66,7 +67,8 @@ internal sealed class ChannelState
     {
         if (!consumer.Queue.Consumers.Admits(consumer.IsExclusive))
         {
-            throw new AmqpException(ReplyCode.AccessRefused, $"{_host.Topology.Describe("queue", consumer.Queue.Name)} in exclusive use");
+            throw new AmqpException(
+                ReplyCode.AccessRefused, $"{_host.Topology.Describe("queue", consumer.Queue.Name)} in exclusive use");
         }
 
         consumer.Prefetch = _consumerPrefetch;
@@ -85,7 +87,8 @@ internal sealed class ChannelState
         }
 
         MessageQueue queue = new(
-            _host, _host.Saved.NextNumber(), WireText.Random($"{Topology.ReplyQueue}."), new(false, IsAutoDelete: true, default), Connection);
+            _host, _host.Saved.NextNumber(), WireText.Random($"{Topology.ReplyQueue}."),
+                new(false, IsAutoDelete: true, default), Connection);
         _host.Topology.Add(queue);
         Consume(ReplyConsumer = new(this, queue, tag) { IsExclusive = true });
     }

@@ -39,5 +39,7 @@ internal sealed class Content(string exchange, string routingKey, BasicPropertie
         headers[name]?.Items.Select(item => item.Text).OfType<string>() ?? [];
 
     public static string[] CopiesIn(FieldTable headers) =>
-        headers.Bytes.IsEmpty ? [] : [.. KeysIn(headers, CopyHeader).Union(KeysIn(headers, BlindCopyHeader), StringComparer.Ordinal)];
+        headers.Bytes.IsEmpty
+            ? []
+            : [.. KeysIn(headers, CopyHeader).Union(KeysIn(headers, BlindCopyHeader), StringComparer.Ordinal)];
 }

@@ -34,7 +34,8 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         }
         else if (cause != DeathCause.Rejected)
         {
-            host.Events.OnDropped(queue, 1, cause == DeathCause.TooLong ? "the queue is full" : "it has reached x-delivery-limit");
+            host.Events.OnDropped(
+                queue, 1, cause == DeathCause.TooLong ? "the queue is full" : "it has reached x-delivery-limit");
         }
     }
 
@@ -86,7 +87,11 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             }
 
             heir ??= new(host, host.Saved.NextNumber(), queue.Name, queue.Settings with { IsDurable = false }, owner: null);
-            QueuedMessage copy = new(message.Stream, message.Sequence, message.Index) { Magnitude = message.Magnitude, Deaths = message.Deaths };
+            QueuedMessage copy = new(message.Stream, message.Sequence, message.Index)
+            {
+                Magnitude = message.Magnitude,
+                Deaths = message.Deaths,
+            };
             heir.Store.Add(copy, priority: 0);
             if (message.Content is { } content)
             {

@@ -107,7 +107,8 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
         FieldValue[] own = [.. Deaths.Select(death => FieldValue.Of(EntryOf(death, original, earlier).Sorted()))];
         headers = (RoutingKey is null ? headers : headers.Without(Content.CopyHeader))
             .With(Header, FieldValue.Of([.. own, .. earlier]));
-        return new(Exchange, RoutingKey ?? original.RoutingKey, original.Properties.Without(Property.Expiration).With(headers), original.Body)
+        return new(Exchange, RoutingKey ?? original.RoutingKey,
+            original.Properties.Without(Property.Expiration).With(headers), original.Body)
         {
             Copies = RoutingKey is null ? original.Copies : [],
             Original = original,

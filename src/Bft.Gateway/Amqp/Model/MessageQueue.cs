@@ -18,7 +18,8 @@ internal sealed class MessageQueue : Declaration
         : base(number, name)
     {
         (_host, Settings, Owner) = (host, settings, owner);
-        (Store, Consumers, DeadLetters) = (new(host, number, settings.IsDurable), new(settings.HasSingleConsumer), new(host, this));
+        (Store, Consumers, DeadLetters) =
+            (new(host, number, settings.IsDurable), new(settings.HasSingleConsumer), new(host, this));
     }
 
     public QueueSettings Settings { get; }
@@ -111,7 +112,9 @@ internal sealed class MessageQueue : Declaration
         return true;
     }
 
-    /// <summary>Finds the message for a basic.get. Returns false if the caller must wait for the virtual host's progress.</summary>
+    /// <summary>
+    /// Finds the message for a basic.get. Returns false if the caller must wait for the virtual host's progress.
+    /// </summary>
     public bool TryPeek(out QueuedMessage? head)
     {
         OnUsed();
@@ -187,7 +190,9 @@ internal sealed class MessageQueue : Declaration
         return missing;
     }
 
-    /// <summary>Takes what a fetch has found. Null means that the message can no longer be read, as when its key is gone.</summary>
+    /// <summary>
+    /// Takes what a fetch has found. Null means that the message can no longer be read, as when its key is gone.
+    /// </summary>
     public void OnFetched(QueuedMessage message, Content? content)
     {
         if (message is not { Content: null, State: not MessageState.Gone })

@@ -120,5 +120,6 @@ internal static class PageCodec
 
     private static long ZigZag(long number) => (number << 1) ^ (number >> 63);
 
-    private static long ReadSigned(BinaryReader reader) => reader.Read7BitEncodedInt64() is var coded ? (coded >>> 1) ^ -(coded & 1) : 0;
+    private static long ReadSigned(BinaryReader reader) =>
+        reader.Read7BitEncodedInt64() is var coded ? (coded >>> 1) ^ -(coded & 1) : 0;
 }

@@ -35,7 +35,8 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     public long CacheShare => limits.CachedBytes - CachedBytes;
 
     /// <summary>How many bytes one queue may fetch ahead of its consumers.</summary>
-    public long ReadAheadBytes => Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, Limits.GuaranteedBytes, ReadAheadBytesMax);
+    public long ReadAheadBytes =>
+        Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, Limits.GuaranteedBytes, ReadAheadBytesMax);
 
     /// <summary>Whether the gateway's own publishers must wait for consumers.</summary>
     public bool IsNearlyFull => Fill > 0.8;

@@ -32,26 +32,31 @@ internal static class SavedTopology
     public static void Restore(VirtualHost host)
     {
         ILookup<SavedKind, (long[] Numbers, byte[] Value)> saved = host.Saved.Load();
-        Dictionary<long, Declaration> declared = host.Topology.Exchanges.ToDictionary(one => one.Number, Declaration (one) => one);
+        Dictionary<long,
+            Declaration> declared = host.Topology.Exchanges.ToDictionary(one => one.Number, Declaration (one) => one);
         Each(SavedKind.Stream, (number, reader) => host.Streams.Restore(number, reader));
         Each(SavedKind.Exchange, (number, reader) =>
         {
             Exchange exchange = new(number, reader.ReadString(), new(
-                (ExchangeType)reader.ReadByte(), reader.ReadBoolean(), reader.ReadBoolean(), reader.ReadBoolean(), reader.ReadOptional()));
+                (ExchangeType)reader.ReadByte(), reader.ReadBoolean(), reader.ReadBoolean(), reader.ReadBoolean(),
+                    reader.ReadOptional()));
             host.Topology.Add((Exchange)(declared[number] = exchange), isRestored: true);
         });
         Each(SavedKind.Queue, (number, reader) =>
         {
-            MessageQueue queue = new(host, number, reader.ReadString(), new(true, reader.ReadBoolean(), new(reader.ReadRest())), null);
+            MessageQueue queue =
+                new(host, number, reader.ReadString(), new(true, reader.ReadBoolean(), new(reader.ReadRest())), null);
             host.Topology.Add((MessageQueue)(declared[number] = queue), isRestored: true);
         });
         Each(SavedKind.Binding, (number, reader) => host.Topology.Add(
             new Binding(
-                number, (Exchange)declared[reader.ReadInt64()], declared[reader.ReadInt64()], reader.ReadString(), new(reader.ReadRest())),
+                number, (Exchange)declared[reader.ReadInt64()], declared[reader.ReadInt64()], reader.ReadString(),
+                    new(reader.ReadRest())),
             isRestored: true));
         foreach ((long[] numbers, byte[] page) in saved[SavedKind.Page].OrderBy(page => page.Numbers[^1]))
         {
-            if (numbers is not [long number, long priority, long pageNumber] || declared.GetValueOrDefault(number) is not MessageQueue queue)
+            if (numbers is not [long number, long priority, long pageNumber]
+                || declared.GetValueOrDefault(number) is not MessageQueue queue)
             {
                 throw new FormatException("A saved page belongs to no queue.");
             }

@@ -66,7 +66,8 @@ internal sealed class SavedValues(StateChanges changes, Topic topic) : ISaved
     {
         ILookup<SavedKind, (long[] Numbers, byte[] Value)> values = changes.Values
             .Where(pair => pair.Key.StartsWith(_prefix, StringComparison.Ordinal) && pair.Key.Length > _prefix.Length)
-            .ToLookup(pair => (SavedKind)pair.Key[_prefix.Length], pair => (NumbersIn(pair.Key[(_prefix.Length + 1)..]), pair.Value));
+            .ToLookup(pair => (SavedKind)pair.Key[_prefix.Length],
+                pair => (NumbersIn(pair.Key[(_prefix.Length + 1)..]), pair.Value));
         foreach ((_, byte[] value) in values[SavedKind.Host])
         {
             (_lastNumber, HasPosition, IsClean) =

@@ -25,7 +25,8 @@ internal sealed class Topology
         foreach ((int index, (string name, ExchangeType type)) in builtIn.Index())
         {
             // Saved bindings name these exchanges by their negative numbers, so the order must stay.
-            _exchanges[name] = new Exchange(-1 - index, name, new(type, IsDurable: true, IsAutoDelete: false, IsInternal: false, null));
+            _exchanges[name] =
+                new Exchange(-1 - index, name, new(type, IsDurable: true, IsAutoDelete: false, IsInternal: false, null));
         }
     }
 

@@ -129,7 +129,8 @@ internal sealed class VirtualHost
     }
 
     /// <summary>Tells whether a run that crashed had the message, and may have passed it on.</summary>
-    public bool MayRepeat(QueuedMessage message) => (HasCrashed && IsRecovering) || message.Sequence < message.Stream.RepeatsBelow;
+    public bool MayRepeat(QueuedMessage message) =>
+        (HasCrashed && IsRecovering) || message.Sequence < message.Stream.RepeatsBelow;
 
     /// <summary>Lets clients in. That may have to happen before the end is reached, because only they can make room.</summary>
     /// <param name="end">The topic's end at this start.</param>
@@ -161,7 +162,9 @@ internal sealed class VirtualHost
         }
     }
 
-    /// <summary>Lets the scheduled queues work. They take turns by the message, so that none starves another's consumers.</summary>
+    /// <summary>
+    /// Lets the scheduled queues work. They take turns by the message, so that none starves another's consumers.
+    /// </summary>
     public void Pump()
     {
         for (int steps = 0; steps < StepsPerPump && _scheduled.TryDequeue(out MessageQueue? queue); steps++)
@@ -231,7 +234,8 @@ internal sealed class VirtualHost
     /// <summary>When memory is short, frees that of the queues without consumers, so that the others can use it.</summary>
     public void EvictIdle()
     {
-        foreach (MessageQueue queue in Topology.AllQueues.Where(queue => queue.Consumers.All.Count == 0 && queue.Store.CachedBytes > 0))
+        foreach (MessageQueue queue in Topology.AllQueues.Where(
+            queue => queue.Consumers.All.Count == 0 && queue.Store.CachedBytes > 0))
         {
             if (Budget.CachedBytes > Budget.Limits.CachedBytes * 3 / 4)
             {

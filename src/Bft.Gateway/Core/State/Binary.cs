@@ -28,7 +28,9 @@ internal static class Binary
     public static bool IsAtEnd(this BinaryReader reader) => reader.BaseStream.Position == reader.BaseStream.Length;
 
     public static byte[] ReadExactly(this BinaryReader reader, int count) =>
-        count <= reader.BaseStream.Length - reader.BaseStream.Position ? reader.ReadBytes(count) : throw new EndOfStreamException();
+        count <= reader.BaseStream.Length - reader.BaseStream.Position
+            ? reader.ReadBytes(count)
+            : throw new EndOfStreamException();
 
     public static byte[] ReadRest(this BinaryReader reader) =>
         reader.ReadBytes((int)(reader.BaseStream.Length - reader.BaseStream.Position));

@@ -4,7 +4,9 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Follows the gateway's own topic, to learn whether this process is still the newest with its key. Thread-safe.</summary>
+/// <summary>
+/// Follows the gateway's own topic, to learn whether this process is still the newest with its key. Thread-safe.
+/// </summary>
 /// <remarks>
 /// A run relies on a record only if it has read that back within <see cref="LeaseMs"/> of a search that found no newer
 /// claim. A newer run waits longer than that after its claim, and so loads every record that a client was told of.
@@ -62,14 +64,17 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Waits until a certified record of this run has come back, so that enough witnesses will show it to a reader.</summary>
+    /// <summary>
+    /// Waits until a certified record of this run has come back, so that enough witnesses will show it to a reader.
+    /// </summary>
     /// <exception cref="TimeoutException">It has not, perhaps because it was purged.</exception>
     public async Task WhenReadBackAsync(long number, CancellationToken cancellationToken)
     {
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         try
         {
-            await _changed.WaitUntilAsync(_lock, () => _readBack >= number, over.Token).WaitAsync(ReadBackTimeout, cancellationToken);
+            await _changed.WaitUntilAsync(_lock, () => _readBack >= number, over.Token)
+                .WaitAsync(ReadBackTimeout, cancellationToken);
         }
         finally
         {

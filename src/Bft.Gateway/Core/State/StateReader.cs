@@ -67,7 +67,8 @@ internal sealed class StateReader(Hub hub, Topic topic)
                 },
                 cancellationToken);
             StreamId[] unread = [.. depths.Keys.Where(stream => start.PositionOf(stream).Next.Value > 0
-                && !foreign.Contains(stream) && !(firsts.TryGetValue(stream, out StateRecord? first) && history.BeginsAfter(first)))];
+                && !foreign.Contains(stream)
+                    && !(firsts.TryGetValue(stream, out StateRecord? first) && history.BeginsAfter(first)))];
             if (unread.Length == 0)
             {
                 return history.IsComplete || (history.Writer is null && !hasGap)

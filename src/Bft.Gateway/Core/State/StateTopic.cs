@@ -15,7 +15,9 @@ internal sealed class StateTopic
     private const int PartBytesMax = 512 * 1024;
     private const int ChangeBytesMin = 256 * 1024;
 
-    /// <summary>A start reads all records since the last snapshot, and each costs about this many bytes beside its content.</summary>
+    /// <summary>
+    /// A start reads all records since the last snapshot, and each costs about this many bytes beside its content.
+    /// </summary>
     private const int RecordOverhead = 512;
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -95,7 +97,8 @@ internal sealed class StateTopic
             _needsSnapshot = false;
         }
 
-        if (!isLast && _hub.State.Locked(() => Changes.Requested > Changes.Committed) && await _lease.HoldsAsync(cancellationToken))
+        if (!isLast && _hub.State.Locked(() => Changes.Requested > Changes.Committed)
+            && await _lease.HoldsAsync(cancellationToken))
         {
             _hub.State.Locked(() => Changes.Committed = number);
             Committed.Set();
