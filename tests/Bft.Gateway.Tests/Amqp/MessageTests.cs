@@ -106,7 +106,7 @@ public sealed class MessageTests(GatewayCluster cluster)
     }
 
     [Fact]
-    public async Task Dead_letters_outlast_their_queue_and_a_stop_which_deletes_no_durable_queue()
+    public async Task Dead_letters_outlast_their_queue_and_a_stop_which_logs_what_an_auto_delete_queue_held()
     {
         const int Count = 50;
         await using LocalGateway gateway =
@@ -132,7 +132,7 @@ public sealed class MessageTests(GatewayCluster cluster)
 
         using RawAmqp after = await gateway.OpenAmqpAsync();
         Assert.Equal(Count, await after.DeclareAsync("dead"));
-        Assert.Equal(1, (await after.CallAsync(1, autoDelete)).Arguments.Number("message-count"));
+        Assert.Matches("Queue held of topic .* dropped 1 messages", gateway.Log);
     }
 
     [Fact]

@@ -218,8 +218,11 @@ internal sealed class MessageQueue : Declaration
         Consumers.Remove(consumer);
         OnUsed();
         _host.Schedule(this);
-        if (Settings.IsAutoDelete && Consumers.All.Count == 0 && !IsDeleted && !(IsSaved && _host.IsStopping))
+        if (Settings.IsAutoDelete && Consumers.All.Count == 0 && !IsDeleted)
         {
+            // RabbitMQ deletes it at a clean stop too, but then no client has asked for the loss.
+            long dropped = IsSaved && _host.IsStopping ? Store.Ready + Store.Taken : 0;
+            _host.Events.OnDropped(this, dropped, "the queue is auto-delete, and the gateway's stop has ended its last consumer");
             _host.Topology.Delete(this);
         }
     }

@@ -83,7 +83,7 @@ internal sealed class VirtualHost
     /// <summary>Whether the last run may have delivered messages without saving that.</summary>
     public bool HasCrashed { get; }
 
-    /// <summary>Whether the gateway is closing its clients. That is no failed delivery, and deletes no durable queue.</summary>
+    /// <summary>Whether the gateway is closing its clients. That counts as no failed delivery.</summary>
     public bool IsStopping { get; set; }
 
     /// <summary>The dead letters of all queues that are not forwarded yet.</summary>
