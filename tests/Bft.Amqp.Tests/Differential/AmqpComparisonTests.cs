@@ -5,7 +5,9 @@ using Xunit.Abstractions;
 namespace Bft.Amqp.Tests.Differential;
 
 /// <summary>Random scripts give each client the same from the gateway as from RabbitMQ.</summary>
-/// <remarks>BFT_AMQP_SEEDS=FIRST..LAST chooses other seeds.</remarks>
+/// <remarks>
+/// BFT_AMQP_SEEDS chooses other seeds, as in 1..100,250. BFT_AMQP_REPORTS names a folder for the script of each failure.
+/// </remarks>
 public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper output) : BrokerTests(brokers)
 {
     private const int ScriptsAtOnce = 100;
@@ -25,25 +27,36 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
         return Task.WhenAll(batch.Select(comparison => Task.Run(() => play(comparison, broker, restarts))));
     }
 
+    private static IEnumerable<int> Range(string text)
+    {
+        int[] ends = [.. text.Split("..").Select(seed => int.Parse(seed, CultureInfo.InvariantCulture))];
+        return Enumerable.Range(ends[0], ends[^1] - ends[0] + 1);
+    }
+
     private async Task CompareAsync<T>(Task<T> second, string defaultSeeds)
         where T : IBroker
     {
-        int[] range = [.. (Environment.GetEnvironmentVariable("BFT_AMQP_SEEDS") ?? defaultSeeds)
-            .Split("..").Select(seed => int.Parse(seed, CultureInfo.InvariantCulture))];
-        int seeds = range[^1] - range[0] + 1;
+        int[] chosen = [.. (Environment.GetEnvironmentVariable("BFT_AMQP_SEEDS") ?? defaultSeeds).Split(',').SelectMany(Range)];
+        (int seeds, List<(int Seed, string Report)> failures) = (chosen.Length, []);
         RabbitServer rabbit = await Brokers.RabbitAsync();
         SortedDictionary<string, int> counts = new(StringComparer.Ordinal);
-        foreach (Comparison[] batch in Enumerable.Range(range[0], seeds).Select(seed => new Comparison(seed))
-            .Chunk(ScriptsAtOnce))
+        foreach (Comparison[] batch in chosen.Select(seed => new Comparison(seed)).Chunk(ScriptsAtOnce))
         {
             Stopwatch watch = Stopwatch.StartNew();
             await PlayAsync(batch, rabbit, (comparison, broker, restarts) => comparison.RecordAsync(broker, restarts));
             TimeSpan recorded = watch.Elapsed;
             await PlayAsync(batch, await second, (comparison, broker, restarts) => comparison.ReplayAsync(broker, restarts));
-            output.WriteLine($"From seed {batch[0].Seed}: {recorded.TotalSeconds:F1} s and {(watch.Elapsed - recorded).TotalSeconds:F1} s");
-            Comparison[] failed = [.. batch.Where(comparison => comparison.Failure is not null)];
-            Assert.True(failed.Length == 0, $"These seeds fail: {string.Join(' ', failed.Select(one => one.Seed))}\n"
-                + failed.MinBy(comparison => comparison.Failure!.Length)?.Failure);
+            output.WriteLine(
+                $"From seed {batch[0].Seed}: {recorded.TotalSeconds:F1} s and {(watch.Elapsed - recorded).TotalSeconds:F1} s");
+            foreach (Comparison failed in batch.Where(comparison => comparison.Failure is not null))
+            {
+                failures.Add((failed.Seed, failed.Failure!));
+                if (Environment.GetEnvironmentVariable("BFT_AMQP_REPORTS") is { } folder)
+                {
+                    await File.WriteAllTextAsync(Path.Combine(folder, $"{failed.Seed}.txt"), failed.Failure);
+                }
+            }
+
             foreach ((string what, int count) in batch.SelectMany(Events).CountBy(what => what))
             {
                 counts[what] = counts.GetValueOrDefault(what) + count;
@@ -51,6 +64,8 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
         }
 
         output.WriteLine(string.Join('\n', counts.Select(count => $"{count.Value,8} {count.Key}")));
+        Assert.True(failures.Count == 0, $"These seeds fail: {string.Join(',', failures.Select(failure => failure.Seed))}\n"
+            + failures.Select(failure => failure.Report).MinBy(report => report.Length));
         Assert.True(seeds < 20 || counts["basic.deliver"] > 30 * seeds, "The scripts deliver too little to show anything.");
         Assert.True(seeds < 20 || counts["dead letter"] > seeds, "The scripts have too few dead letters to show anything.");
         Assert.True(counts.GetValueOrDefault("script cut short") <= 1 + (seeds / 10), "Too many scripts end early.");

@@ -52,6 +52,16 @@ internal static class Differences
     public static bool Excludes(World world, Step step, bool isBeforeRestart) =>
         step.Commands.Any(command => IsIntended(world, step, command, isBeforeRestart) || IsRabbitBug(world, step, command));
 
+    /// <summary>
+    /// Requeued messages can take a queue with reject-publish beyond its limit. RabbitMQ then drops the oldest at its next
+    /// start, although it has confirmed them.
+    /// </summary>
+    public static bool LosesAtRestart(World world, string name) =>
+        world.Queues[name] is var queue && queue.Declaration.Is("durable")
+        && queue.Arguments.Text("x-overflow").StartsWith("reject", StringComparison.Ordinal)
+        && ((queue.Arguments.Has("x-max-length-bytes") && queue.HasHadUnacked) || (queue.Arguments.Has("x-max-length")
+            && queue.Ready + world.UnackedOf(name) > queue.Arguments.Number("x-max-length")));
+
     private static bool IsIntended(World world, Step step, Command command, bool isBeforeRestart)
     {
         KnownChannel channel = world[step.Channel];
@@ -62,8 +72,8 @@ internal static class Differences
 
             // The gateway routes a transaction's messages at the commit, and RabbitMQ when they arrive. So nothing may
             // come in between.
-            "basic.publish" => channel.IsTransactional && step.Ends == Ending.Nothing
-                && step.Commands[^1].Name is not ("tx.commit" or "tx.rollback"),
+            "basic.publish" => channel.IsTransactional && (step.Ends == Ending.Nothing || step.Commands.Length > 1)
+                && step.Commands[^1].Name is not ("tx.commit" or "tx.rollback" or "channel.close" or "connection.close"),
             _ => false,
         };
     }
@@ -83,10 +93,12 @@ internal static class Differences
                 && world.Reach(command).Any(queue => world.Queues[queue].Arguments.Has("x-max-priority")),
 
             // RabbitMQ would apply the acks for a deleted queue to a new queue of the same name.
-            "queue.declare" => !world.Queues.ContainsKey(step.Queue) && world.HasUnacked(step.Queue),
+            "queue.declare" => !world.Queues.ContainsKey(step.Queue) && world.UnackedOf(step.Queue) > 0,
 
-            // RabbitMQ counts unacked gets when a channel's limit begins, and never subtracts them.
-            "basic.qos" when arguments.Is("global") && channel.Held.Any(delivery => delivery.Consumer is null) => true,
+            // When a channel's limit begins, RabbitMQ counts unacked gets and never subtracts them. It also subtracts
+            // uncommitted acks twice.
+            "basic.qos" when arguments.Is("global")
+                && (channel.Uncommitted.Count > 0 || channel.Held.Any(delivery => delivery.Consumer is null)) => true,
 
             // A channel's limit also stops RabbitMQ's consumers without acks, for which the protocol says to ignore it.
             "basic.qos" => arguments.Is("global") && channel.Consumers.Exists(consumer => consumer.IsNoAck),

@@ -101,13 +101,19 @@ internal sealed partial class Script
     private IEnumerable<Step> PrepareRestart()
     {
         Step restart = new(default(ChannelId)) { Ends = Ending.Broker };
-        while (new Impact(_world, restart, Ending.Broker).IsRace)
+        while (Deletions().Any() || new Impact(_world, restart, Ending.Broker).IsRace)
         {
-            Step[] closes = [.. _world.Channels.Where(channel => !channel.IsIdle).Select(CloseOf)];
-            yield return Array.Find(closes, IsAllowed) ?? Choose();
+            yield return Deletions().Concat(_world.Channels.Where(channel => !channel.IsIdle).Select(CloseOf))
+                .FirstOrDefault(IsAllowed) ?? Choose();
         }
 
         yield return restart;
+
+        IEnumerable<Step> Deletions() => _world.Queues.Where(queue => Differences.LosesAtRestart(_world, queue.Key))
+            .Select(queue => new Step(new(queue.Value.Owner ?? 0, 1), new Command("queue.delete", ("queue", queue.Key)))
+            {
+                Queue = queue.Key,
+            });
     }
 
     /// <summary>Gets the messages that are left, so that they are compared too.</summary>

@@ -32,8 +32,7 @@ internal sealed class World
     public IEnumerable<KnownChannel> ConsumersOf(string queue) =>
         Channels.SelectMany(channel => channel.Consumers.Where(one => one.Queue == queue).Select(_ => channel));
 
-    public bool HasUnacked(string queue) =>
-        Channels.Exists(channel => channel.Held.Any(delivery => delivery.Queue == queue));
+    public int UnackedOf(string queue) => Channels.Sum(channel => channel.Held.Count(delivery => delivery.Queue == queue));
 
     /// <summary>Returns at least the queues that a message reaches. Null stands for any routing keys.</summary>
     public IEnumerable<string> Reach(string exchange, string[]? keys)
@@ -92,7 +91,8 @@ internal sealed class World
             else if (Queues.TryGetValue(name, out KnownQueue? queue))
             {
                 queue.Ready = reply.Arguments.Number("message-count");
-                queue.MayHoldExpired &= queue.Ready > 0 || HasUnacked(name);
+                queue.MayHoldExpired &= queue.Ready > 0 || UnackedOf(name) > 0;
+                queue.HasHadUnacked = UnackedOf(name) > 0 || (queue.HasHadUnacked && queue.Ready > 0);
             }
         }
     }
@@ -152,6 +152,9 @@ internal sealed record KnownQueue(Table Declaration, int? Owner)
 
     /// <summary>A message with the expiration 0 waits behind others, and expires when it is the first.</summary>
     public bool MayHoldExpired { get; set; }
+
+    /// <summary>Tells whether a client has held one of its messages since it was last empty.</summary>
+    public bool HasHadUnacked { get; set; }
 
     /// <summary>Tells whether the arrival of a message can drop that message or another.</summary>
     public bool MayDrop => MayHoldExpired || Arguments.Has("x-max-length") || Arguments.Has("x-max-length-bytes")

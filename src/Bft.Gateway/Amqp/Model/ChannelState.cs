@@ -3,10 +3,13 @@ namespace Bft.Gateway.Amqp;
 /// <summary>A channel's consumers and unsettled deliveries. Methods that refuse something throw <see cref="AmqpException"/>.</summary>
 internal sealed class ChannelState
 {
+    private static readonly Comparison<QueueConsumer> ByPause = (left, right) => left.PausedAt.CompareTo(right.PausedAt);
+
     private readonly VirtualHost _host;
     private readonly Dictionary<string, QueueConsumer> _consumers = new(StringComparer.Ordinal); // bound: session-subscriptions
     private readonly List<QueueConsumer> _paused = []; // those that wait for the channel or its outbox; bound: the consumers
     private ulong _lastTag;
+    private long _lastPause;
     private int _unacked;
     private int _unackedOfConsumers;
     private int _consumerPrefetch;
@@ -35,13 +38,16 @@ internal sealed class ChannelState
     /// <summary>Whether one more message may stay unacknowledged.</summary>
     public bool MayHoldMore => _unacked < QueueBudget.GuaranteedUnacked || _host.Budget.Unacked < _host.Budget.Limits.Unacked;
 
+    private bool HasRoomForUnacked => MayHoldMore && (_channelPrefetch == 0 || _unackedOfConsumers < _channelPrefetch);
+
     public void SetPrefetch(int count, bool isForChannel)
     {
         (_consumerPrefetch, _channelPrefetch) = isForChannel ? (_consumerPrefetch, count) : (count, 0);
         foreach (QueueConsumer consumer in _consumers.Values.Where(_ => !isForChannel && Connection.UpdatesPrefetch))
         {
+            bool hadCredit = consumer.HasCredit;
             consumer.Prefetch = count;
-            Resume(consumer);
+            OnCreditChanged(consumer, hadCredit);
         }
 
         ResumeConsumers();
@@ -117,21 +123,15 @@ internal sealed class ChannelState
     /// <summary>If the answer is no, the channel resumes the consumer when that has changed.</summary>
     public bool CanDeliverTo(QueueConsumer consumer)
     {
-        if (!consumer.HasCredit)
-        {
-            return false;
-        }
-
-        bool hasRoom = Connection.Outbox.HasRoom;
-        if (hasRoom && (!consumer.NeedsAck || (MayHoldMore && (_channelPrefetch == 0 || _unackedOfConsumers < _channelPrefetch))))
+        if (consumer.HasCredit && HasRoomInOutbox() && (!consumer.NeedsAck || HasRoomForUnacked))
         {
             return true;
         }
 
-        _paused.Add(consumer);
-        if (!hasRoom && !Connection.Congested.Contains(this))
+        consumer.PausedAt = ++_lastPause;
+        if (consumer.HasCredit)
         {
-            Connection.Congested.Add(this);
+            _paused.Add(consumer);
         }
 
         return false;
@@ -146,23 +146,51 @@ internal sealed class ChannelState
     /// <summary>Ends deliveries that were taken from <see cref="Unacked"/>.</summary>
     public void Settle(List<UnackedDelivery> deliveries, Settlement settlement)
     {
+        if (settlement == Settlement.Reject && deliveries.Count > 1)
+        {
+            // As in RabbitMQ, those of a higher priority become dead letters first.
+            deliveries = [.. deliveries.OrderByDescending(delivery => delivery.Message.Page.Lane.Priority)];
+        }
+
         foreach (UnackedDelivery delivery in deliveries)
         {
+            bool hadCredit = delivery.Consumer?.HasCredit != false;
             CountUnacked(delivery.Consumer, -1);
             delivery.Queue.Settle(delivery.Message, settlement);
-            if (delivery.Consumer is { } consumer && consumer.Unacked == consumer.Prefetch - 1)
+            if (delivery.Consumer is { } consumer)
             {
-                Resume(consumer);
+                OnCreditChanged(consumer, hadCredit);
             }
         }
 
         ResumeConsumers();
     }
 
+    /// <summary>Gives the paused consumers that can take a message their turns again, in the order of their pauses.</summary>
     public void ResumeConsumers()
     {
-        _paused.ForEach(Resume);
-        _paused.Clear();
+        if (_paused.Count == 0 || !HasRoomInOutbox())
+        {
+            return;
+        }
+
+        _paused.Sort(ByPause);
+        int kept = 0;
+        for (int next = 0; next < _paused.Count; next++)
+        {
+            QueueConsumer consumer = _paused[next];
+            if (consumer.NeedsAck && !HasRoomForUnacked)
+            {
+                _paused[kept++] = consumer;
+                continue;
+            }
+
+            consumer.PausedAt = 0;
+            consumer.Queue.Consumers.Resume(consumer);
+            _host.Schedule(consumer.Queue);
+        }
+
+        _paused.RemoveRange(kept, _paused.Count - kept);
     }
 
     public void Close()
@@ -173,10 +201,31 @@ internal sealed class ChannelState
         _host.Budget.ChannelsAndConsumers--;
     }
 
-    private void Resume(QueueConsumer consumer)
+    /// <summary>If the answer is no, the connection resumes the channel's consumers when it has sent enough.</summary>
+    private bool HasRoomInOutbox()
     {
-        consumer.Queue.Consumers.Resume(consumer);
-        _host.Schedule(consumer.Queue);
+        bool hasRoom = Connection.Outbox.HasRoom;
+        if (!hasRoom && !Connection.Congested.Contains(this))
+        {
+            Connection.Congested.Add(this);
+        }
+
+        return hasRoom;
+    }
+
+    private void OnCreditChanged(QueueConsumer consumer, bool hadCredit)
+    {
+        if (consumer is { PausedAt: > 0, IsCancelled: false } && consumer.HasCredit != hadCredit)
+        {
+            if (hadCredit)
+            {
+                _paused.Remove(consumer);
+            }
+            else
+            {
+                _paused.Add(consumer);
+            }
+        }
     }
 
     private void Send(FieldWriter method, MessageQueue queue, QueuedMessage message, QueueConsumer? consumer, bool needsAck)

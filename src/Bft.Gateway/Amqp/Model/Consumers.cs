@@ -26,6 +26,9 @@ internal sealed class QueueConsumer
 
     public int Unacked { get; set; }
 
+    /// <summary>Orders the consumers of a channel that have lost their turn. It is 0 for the others.</summary>
+    public long PausedAt { get; set; }
+
     public bool IsCancelled { get; set; }
 
     public bool HasCredit => !NeedsAck || Prefetch == 0 || Unacked < Prefetch;

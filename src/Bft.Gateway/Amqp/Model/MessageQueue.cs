@@ -91,7 +91,7 @@ internal sealed class MessageQueue : Declaration
     /// <summary>Does one piece of work, and returns whether there may be more.</summary>
     public bool Step()
     {
-        if (IsDeleted || DeadLetters.Step() || DropOverflow() || DropDeadHead())
+        if (IsDeleted || DropOverflow() || DropDeadHead())
         {
             return !IsDeleted;
         }
@@ -103,7 +103,13 @@ internal sealed class MessageQueue : Declaration
             _host.SetTimer(this, head.ExpiresAt);
         }
 
-        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer || !HasContent(head))
+        // Deliveries come first, or a dead letter that returns to this queue could push out a message with a consumer.
+        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer)
+        {
+            return DeadLetters.Step();
+        }
+
+        if (!HasContent(head))
         {
             return false;
         }

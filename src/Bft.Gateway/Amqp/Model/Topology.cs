@@ -109,7 +109,13 @@ internal sealed class Topology
             }
 
             exchange.Match(content, _matched);
-            Reach(_matched.Count == 0 && exchange.Settings.Alternate is { } alternate ? FindExchange(alternate) : null, queues);
+
+            // As in RabbitMQ, the default exchange routes nothing as an alternate one.
+            if (_matched.Count == 0 && exchange.Settings.Alternate is { Length: > 0 } alternate)
+            {
+                Reach(FindExchange(alternate), queues);
+            }
+
             foreach (Binding binding in _matched)
             {
                 Reach(binding.Destination, queues);
