@@ -156,6 +156,54 @@ public sealed class MessageTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_blocked_client_without_heartbeats_that_has_gone_gives_its_messages_back()
+    {
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { IndexBytes = 64 << 10 } });
+        using RawAmqp leaving = await gateway.OpenAmqpAsync(), heir = await gateway.OpenAmqpAsync();
+        await leaving.DeclareAsync("q");
+        await leaving.ConsumeAsync("q", acks: true);
+        for (int sent = 0; !gateway.Log.Contains("because the queues are full", StringComparison.Ordinal); sent++)
+        {
+            await leaving.SendAsync(1, Enumerable.Repeat(Publish("", "q", sent == 0 ? "first" : "more"), sent < 100 ? 50 : 0));
+            await Task.Delay(20);
+        }
+
+        leaving.Dispose();
+        await heir.ConsumeAsync("q");
+
+        while (await heir.NextAsync() is var next && next.Text() != "first")
+        {
+            Assert.Equal("more", next.Text());
+        }
+    }
+
+    [Fact]
+    public async Task A_clean_stop_finishes_the_dead_letters_that_it_must_fetch()
+    {
+        const int Count = 500;
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { CachedBytes = 1024 } });
+        using RawAmqp producer = await gateway.OpenAmqpAsync(), worker = await gateway.OpenAmqpAsync();
+        await producer.DeclareAsync("dead");
+        await producer.DeclareAsync("q", ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead"));
+        await worker.ConsumeAsync("q", acks: true);
+        await producer.SendAsync(1, Enumerable.Repeat(Publish("", "q", new string('x', 500)), Count));
+        for (int i = 0; i < Count; i++)
+        {
+            await worker.NextAsync();
+        }
+
+        await worker.SendAsync(1, new Command("basic.nack", ("multiple", true)));
+        await worker.CallAsync(0, new Command("connection.close"));
+        await gateway.RestartAsync();
+
+        using RawAmqp after = await gateway.OpenAmqpAsync();
+        Assert.Equal(Count, await after.DeclareAsync("dead"));
+    }
+
+    [Fact]
     public async Task What_retention_deletes_from_a_queue_is_logged_without_a_consumer()
     {
         await using LocalGateway gateway = await cluster.StartAsync(

@@ -46,9 +46,9 @@ public sealed class QueueCrashTests
                 _random, new Limits { CachedBytes = _random.Next(3) switch { 0 => 1024, 1 => 40_000, _ => 1 << 25 } });
             (string, FieldValue)[] toDead =
                 [("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead"))];
-            Declare("dead");
-            Declare("a", [.. toDead, ("x-max-priority", FieldValue.Of(2)), ("x-message-ttl", FieldValue.Of(5000))]);
-            Declare("b", [.. toDead, ("x-max-length-bytes", FieldValue.Of(2500))]);
+            _simulated.Declare("dead");
+            _simulated.Declare("a", [.. toDead, ("x-max-priority", FieldValue.Of(2)), ("x-message-ttl", FieldValue.Of(5000))]);
+            _simulated.Declare("b", [.. toDead, ("x-max-length-bytes", FieldValue.Of(2500))]);
             _simulated.Commit();
             Connect();
             for (int step = 0; step < 150; step++)
@@ -93,10 +93,6 @@ public sealed class QueueCrashTests
             _owed.UnionWith(_simulated.MayConfirm ? _routed : []);
             _routed.RemoveWhere(_owed.Contains);
         }
-
-        private void Declare(string name, params (string, FieldValue)[] arguments) =>
-            Host.Topology.Add(
-                new MessageQueue(Host, Host.Saved.NextNumber(), name, new(true, false, FieldTable.Of(arguments)), null));
 
         private void Connect()
         {

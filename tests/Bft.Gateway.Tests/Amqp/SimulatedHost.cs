@@ -27,10 +27,20 @@ internal sealed class SimulatedHost : IHostEvents
 
     public VirtualHost Host { get; private set; } = null!;
 
-    public long Now { get; set; } = 1_000_000;
+    public long Now { get => field += MsPerReading; set; } = 1_000_000;
+
+    /// <summary>Lets the clock move while the host works.</summary>
+    public int MsPerReading { get; set; }
 
     /// <summary>Whether a confirm may leave for the messages that are routed.</summary>
     public bool MayConfirm => _changes.Committed >= _changes.Requested;
+
+    public MessageQueue Declare(string name, params (string, FieldValue)[] arguments)
+    {
+        MessageQueue queue = new(Host, Host.Saved.NextNumber(), name, new(true, false, FieldTable.Of(arguments)), null);
+        Host.Topology.Add(queue);
+        return queue;
+    }
 
     public void Publish(Content content) => _streams[_random.Next(_streams.Length)].Add(content);
 

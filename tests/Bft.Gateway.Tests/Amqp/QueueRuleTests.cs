@@ -1,0 +1,91 @@
+using Bft.Gateway.Amqp;
+
+namespace Bft.Gateway.Tests.Amqp;
+
+/// <summary>The rules of queues that depend on the clock or on the gateway's memory.</summary>
+public sealed class QueueRuleTests
+{
+    private static readonly (string, FieldValue)[] ToDead =
+        [("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead"))];
+
+    [Fact]
+    public void Messages_expire_at_whichever_reading_of_the_clock_their_time_ends()
+    {
+        for (int timeToLive = 1; timeToLive <= 30; timeToLive++)
+        {
+            SimulatedHost simulated = new(new(1), new Limits());
+            MessageQueue dead = simulated.Declare("dead");
+            simulated.Declare("q", [.. ToDead, ("x-message-ttl", FieldValue.Of(timeToLive))]);
+            simulated.MsPerReading = 1;
+            Fill(simulated, "q", count: 3);
+
+            simulated.Now += 1000;
+            simulated.Settle();
+
+            Assert.Equal(3, dead.Store.Ready);
+        }
+    }
+
+    [Fact]
+    public void A_dead_letter_with_many_routing_keys_still_fits_a_frame()
+    {
+        FieldValue keys = FieldValue.Of(Enumerable.Range(0, 500).Select(number => FieldValue.Of($"{number,200}")));
+        Content original = new("x", "key", BasicProperties.None.With(FieldTable.Of(("CC", keys))), default);
+
+        Content letter = new DeathHistory([new("q", DeathCause.Expired, 1, null, null, 1)], "dead", null).ApplyTo(original);
+
+        Assert.InRange(letter.Properties.Bytes.Length, original.Properties.Bytes.Length, Frame.BytesMax - 20);
+    }
+
+    [Fact]
+    public void Declarations_are_refused_before_they_block_the_publishers()
+    {
+        SimulatedHost simulated = new(new(1), new Limits());
+        (VirtualHost host, MessageQueue queue) = (simulated.Host, simulated.Declare("q"));
+        host.Budget.SavedBytesMax = 250_000;
+        FieldTable arguments = FieldTable.Of(("a", FieldValue.Of(new string('x', 20_000))));
+
+        Assert.Throws<AmqpException>(() =>
+        {
+            for (int number = 0; number < 1000; number++)
+            {
+                Exchange source = host.Topology.FindExchange("amq.direct")!;
+                host.Topology.Add(new Binding(host.Saved.NextNumber(), source, queue, $"{number}", arguments));
+                simulated.Commit();
+            }
+        });
+
+        Assert.InRange(host.Budget.Fill, 0.1, 0.8);
+    }
+
+    [Fact]
+    public void Consumers_that_take_one_message_leave_the_memory_to_the_others()
+    {
+        SimulatedHost simulated = new(new(1), new Limits { CachedBytes = 2_000_000 });
+        string[] names = [.. Enumerable.Range(0, 20).Select(number => simulated.Declare($"q{number}").Name)];
+        Array.ForEach(names, name => Fill(simulated, name, count: 300));
+        simulated.Commit();
+        simulated.Start();
+        ChannelState channel = new(new ConnectionState(simulated.Host, new Outbox(new())), 1);
+        channel.SetPrefetch(1, isForChannel: false);
+
+        foreach (MessageQueue queue in simulated.Host.Topology.AllQueues)
+        {
+            channel.Consume(new QueueConsumer(channel, queue, queue.Name) { NeedsAck = true });
+            simulated.Settle();
+        }
+
+        Assert.Equal(names.Length, simulated.Host.Budget.Unacked);
+        Assert.InRange(simulated.Host.Budget.ReadAheadBytes, 500_000, 1_000_000);
+    }
+
+    private static void Fill(SimulatedHost simulated, string queue, int count)
+    {
+        for (int i = 0; i < count; i++)
+        {
+            simulated.Publish(new Content("", queue, BasicProperties.None, new byte[4000]));
+        }
+
+        simulated.RouteAll();
+    }
+}
