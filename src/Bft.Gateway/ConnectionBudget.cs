@@ -20,9 +20,14 @@ internal static class ConnectionBudget
         int http = options.Http is null ? 0 : Fit(lasting == 0 ? free : Math.Max(free / 4, free - (lasting * wanted)));
         int mqtt = options.Mqtt is null ? 0 : Fit((free - http) / lasting);
         int amqp = options.Amqp is null ? 0 : Fit((free - http) / lasting);
-        if (mqtt + http + amqp < wanted * (lasting + (options.Http is null ? 0 : 1)))
+        if ((mqtt > 0 && mqtt < wanted) || (http > 0 && http < wanted))
         {
-            hub.Monitoring.Log.ConnectionsLowered(system.Descriptors, amqp, mqtt, http);
+            hub.Monitoring.Log.ConnectionsLowered(system.Descriptors, mqtt, http);
+        }
+
+        if (amqp > 0 && amqp < wanted)
+        {
+            hub.Monitoring.Log.AmqpConnectionsLowered(system.Descriptors, amqp);
         }
 
         return (mqtt, http, amqp);

@@ -31,7 +31,13 @@ internal sealed class HostFeed : IHostEvents
         (_hub, _mapping, Options) = (broker.Hub, broker.Mapping, options);
         Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, broker.State.Changes, broker.Budget, this);
         Fetcher = new ContentFetcher(_hub, this, _mapping);
-        _hub.OnPurged += (_, _) => DropPurged();
+        _hub.OnPurged += (kept, _) =>
+        {
+            if (kept.Topic == Topic)
+            {
+                DropPurged();
+            }
+        };
     }
 
     public VirtualHostOptions Options { get; }

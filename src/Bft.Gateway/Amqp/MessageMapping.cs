@@ -35,6 +35,7 @@ internal sealed class MessageMapping(Hub hub)
 
     /// <summary>With this bit the marks are no UTF-8, which all headers of the gateway's MQTT and HTTP clients are.</summary>
     private const byte MarksBase = 0x80;
+    private const int OwnHeadersMax = 5;
     private const int CopiedHeadersMax = 32;
     private const int CopiedBytesMax = 256;
 
@@ -50,13 +51,13 @@ internal sealed class MessageMapping(Hub hub)
     public Publication ToPublication(Topic topic, Content sent, PublishMarks marks)
     {
         byte[] key = WireText.ToBytes(sent.RoutingKey);
-        List<MessageHeader> headers =
-        [
-            new(TimeHeader, Encoding.ASCII.GetBytes(
-                DateTimeOffset.UtcNow.ToUnixTimeMilliseconds().ToString(CultureInfo.InvariantCulture))),
-            new(ExchangeHeader, WireText.ToBytes(sent.Exchange)), new(KeyHeader, key),
-                new(PropertiesHeader, sent.Properties.Bytes),
-        ];
+        List<MessageHeader> headers = new(OwnHeadersMax)
+        {
+            new(TimeHeader, Now()),
+            new(ExchangeHeader, WireText.ToBytes(sent.Exchange)),
+            new(KeyHeader, key),
+            new(PropertiesHeader, sent.Properties.Bytes),
+        };
         if (marks != PublishMarks.None)
         {
             headers.Add(new(MarksHeader, new[] { (byte)(MarksBase | (byte)marks) }));
@@ -88,7 +89,8 @@ internal sealed class MessageMapping(Hub hub)
     /// <returns>Null if the exchange or the routing key is too long for AMQP.</returns>
     public Content? ToContent(Entry entry)
     {
-        (ReadOnlyMemory<byte>? exchange, ReadOnlyMemory<byte>? key) = (Find(entry, ExchangeHeader), Find(entry, KeyHeader));
+        (ReadOnlyMemory<byte>? exchange, ReadOnlyMemory<byte>? key) =
+            (entry.FindHeader(ExchangeHeader), entry.FindHeader(KeyHeader));
         if (exchange?.Length > WireText.ShortLengthMax || key?.Length > WireText.ShortLengthMax)
         {
             return null;
@@ -104,11 +106,17 @@ internal sealed class MessageMapping(Hub hub)
             entry.Publisher);
     }
 
+    private static ReadOnlyMemory<byte> Now()
+    {
+        byte[] digits = new byte[20];
+        _ = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds().TryFormat(digits, out int length, provider: CultureInfo.InvariantCulture);
+        return digits.AsMemory(0, length);
+    }
+
     private static string TextOf(ReadOnlySpan<byte> bytes) => Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes) : "";
 
-    private static bool IsReserved(string name) => name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase)
-        || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase)
-            || name.StartsWith("amqp-", StringComparison.OrdinalIgnoreCase);
+    private static bool IsReserved(string name) =>
+        Entry.IsReserved(name) || name.StartsWith("amqp-", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Readers of other protocols cannot decode the properties, so short texts are repeated for them.</summary>
     private static IEnumerable<MessageHeader> TextHeadersOf(FieldTable headers) => headers.Entries
@@ -116,24 +124,11 @@ internal sealed class MessageMapping(Hub hub)
         .Select(entry => new MessageHeader(WireText.ToUnicode(entry.Name), entry.Value.Bytes))
         .Where(header => header.Name.Length > 0 && !IsReserved(header.Name)).Take(CopiedHeadersMax);
 
-    private static ReadOnlyMemory<byte>? Find(Entry entry, string name)
-    {
-        for (int i = 0; i < entry.Message.Headers?.Count; i++)
-        {
-            if (entry.Message.Headers[i].Name == name)
-            {
-                return entry.Message.Headers[i].Value;
-            }
-        }
-
-        return null;
-    }
-
     private BasicProperties? CarriedBy(Entry entry)
     {
         try
         {
-            return Find(entry, PropertiesHeader) is not { } bytes ? null
+            return entry.FindHeader(PropertiesHeader) is not { } bytes ? null
                 : bytes.Length <= PropertyBytesMax ? BasicProperties.Parse(bytes)
                 : throw AmqpException.Malformed("they are too large");
         }

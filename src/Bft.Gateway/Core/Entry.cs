@@ -59,18 +59,26 @@ internal sealed class Entry : IRetainedMessage
 
     public int Bytes => field > 0 ? field : field = BytesOf(Message);
 
-    public static int BytesOf(in Message message) => Limits.MessageOverhead + message.Payload.Length + message.Key.Length
-        + (2 * (message.Subject.Length + message.ContentType.Length))
-        + (message.Headers?.Sum(header => 64 + (2 * header.Name.Length) + header.Value.Length) ?? 0);
+    /// <summary>Tells whether a header belongs to Bft or to the gateway's MQTT side, so that no client may set it.</summary>
+    public static bool IsReserved(string name) =>
+        name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase);
+
+    public static int BytesOf(in Message message)
+    {
+        int bytes = Limits.MessageOverhead + message.Payload.Length + message.Key.Length
+            + (2 * (message.Subject.Length + message.ContentType.Length));
+        for (int i = 0; i < message.Headers?.Count; i++)
+        {
+            bytes += 64 + (2 * message.Headers[i].Name.Length) + message.Headers[i].Value.Length;
+        }
+
+        return bytes;
+    }
 
     public static Entry Of(in Delivery delivery, MessageBus bus, NameMap names, long number = 0)
     {
-        ReceivedMessage? received = bus.Decode(delivery);
-        string? error = delivery.Error != DecodeError.None ? delivery.Error.ToString()
-            : received is { IsLarge: true } ? "TooLarge"
-            : received?.Error?.Kind.ToString();
-        bool isReadable = received is not null && error is null;
-        Message message = isReadable ? PlainOf(received!, delivery.Message) : new Message { Subject = delivery.Message.Subject };
+        (Message message, Envelope? envelope, string? error) = Decode(delivery, bus);
+        bool isReadable = envelope is not null && error is null;
         return new Entry
         {
             Number = number,
@@ -78,12 +86,12 @@ internal sealed class Entry : IRetainedMessage
             Topic = delivery.Topic,
             Publisher = delivery.Publisher,
             Message = message,
-            Envelope = received?.Envelope ?? Envelope.None,
+            Envelope = envelope ?? Envelope.None,
             Name = isReadable ? names.NameOf(delivery.Topic, message.Subject) : null,
             Position = delivery.MessagePosition,
             After = delivery.CommitPoint.Position,
             IsPossibleRepeat = delivery.IsPossibleRepeat,
-            IsHidden = received is null,
+            IsHidden = envelope is null,
             Error = error,
         };
     }
@@ -103,7 +111,10 @@ internal sealed class Entry : IRetainedMessage
     }
 
     /// <summary>Returns the first header's value with this name, which is empty if there is none.</summary>
-    public ReadOnlyMemory<byte> Header(string name)
+    public ReadOnlyMemory<byte> Header(string name) => FindHeader(name).GetValueOrDefault();
+
+    /// <summary>Returns the first header's value with this name, or null if there is none.</summary>
+    public ReadOnlyMemory<byte>? FindHeader(string name)
     {
         for (int i = 0; i < Message.Headers?.Count; i++)
         {
@@ -113,7 +124,67 @@ internal sealed class Entry : IRetainedMessage
             }
         }
 
-        return default;
+        return null;
+    }
+
+    /// <summary>The envelope is null for what the bus keeps to itself.</summary>
+    private static (Message Message, Envelope? Envelope, string? Error) Decode(in Delivery delivery, MessageBus bus)
+    {
+        // Most messages need nothing of the bus, which would copy them once more.
+        if (delivery.Error == DecodeError.None && HasPlainEnvelope(delivery.Message)
+            && Envelope.Read(delivery.Message, out Envelope envelope) is null)
+        {
+            return (CopyOf(delivery.Message), envelope, null);
+        }
+
+        ReceivedMessage? received = bus.Decode(delivery);
+        string? error = delivery.Error != DecodeError.None ? delivery.Error.ToString()
+            : received is { IsLarge: true } ? "TooLarge"
+            : received?.Error?.Kind.ToString();
+        Message message = received is not null && error is null
+            ? PlainOf(received, delivery.Message)
+            : new Message { Subject = delivery.Message.Subject };
+        return (message, received?.Envelope, error);
+    }
+
+    private static bool HasPlainEnvelope(in Message message)
+    {
+        for (int i = 0; i < message.Headers?.Count; i++)
+        {
+            if (message.Headers[i].Name is not ("bft-time" or "bft-id") and var name && Envelope.IsReserved(name))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Copies all bytes of a message into one array.</summary>
+    private static Message CopyOf(in Message signed)
+    {
+        MessageHeader[]? headers = signed.Headers is null ? null : [.. signed.Headers];
+        int bytes = signed.Payload.Length + signed.Key.Length;
+        for (int i = 0; i < headers?.Length; i++)
+        {
+            bytes += headers[i].Value.Length;
+        }
+
+        Memory<byte> free = GC.AllocateUninitializedArray<byte>(bytes);
+        for (int i = 0; i < headers?.Length; i++)
+        {
+            headers[i] = headers[i] with { Value = Keep(headers[i].Value) };
+        }
+
+        return signed with { Payload = Keep(signed.Payload), Key = Keep(signed.Key), Headers = headers };
+
+        ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> part)
+        {
+            Memory<byte> kept = free[..part.Length];
+            part.CopyTo(kept);
+            free = free[part.Length..];
+            return kept;
+        }
     }
 
     /// <summary>Clients see the envelope's headers too, and in the sender's order. The others may have been encrypted.</summary>

@@ -31,9 +31,9 @@ internal static partial class GatewayLog
     public static partial void ReloadFailed(this ILogger log, string file, string reason);
 
     [LoggerMessage(707, LogLevel.Information,
-        "The process may open {Descriptors} files, so it takes {Amqp} AMQP, {Mqtt} MQTT and {Http} HTTP connections. "
+        "The process may open {Descriptors} files, so it takes {Mqtt} MQTT and {Http} HTTP connections. "
         + "Raise `ulimit -n` for more.")]
-    public static partial void ConnectionsLowered(this ILogger log, long descriptors, int amqp, int mqtt, int http);
+    public static partial void ConnectionsLowered(this ILogger log, long descriptors, int mqtt, int http);
 
     [LoggerMessage(708, LogLevel.Warning, "Left {Count} further lines about {Subject} out of the log.")]
     public static partial void Omitted(this ILogger log, long count, string subject);
@@ -161,4 +161,8 @@ internal static partial class GatewayLog
     [LoggerMessage(749, LogLevel.Warning,
         "The gateway's key may not publish in topic {Topic}, so `bft queues` and the dashboard do not show its queues.")]
     public static partial void StatusNotPublished(this ILogger log, string topic);
+
+    [LoggerMessage(750, LogLevel.Information,
+        "The process may open {Descriptors} files, so it takes {Amqp} AMQP connections. Raise `ulimit -n` for more.")]
+    public static partial void AmqpConnectionsLowered(this ILogger log, long descriptors, int amqp);
 }

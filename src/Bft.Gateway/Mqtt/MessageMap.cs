@@ -69,7 +69,7 @@ internal sealed class MessageMap(Hub hub)
             id = property.Name == IdHeader ? Encoding.UTF8.GetString(property.ValueBuffer.Span) : id;
             if (property.Name is not (IdHeader or PublisherProperty))
             {
-                (headers ??= []).Add(IsReserved(property.Name)
+                (headers ??= []).Add(Entry.IsReserved(property.Name)
                     ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property name '{property.Name}' is reserved.")
                     : new MessageHeader(property.Name, property.ValueBuffer));
             }
@@ -150,7 +150,7 @@ internal sealed class MessageMap(Hub hub)
         packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - DateTimeOffset.UtcNow).TotalSeconds), 1, uint.MaxValue) : 0;
         bool isCloudEvent = !entry.Header($"{CloudEventPrefix}specversion").IsEmpty;
         packet.UserProperties = [.. (entry.Message.Headers ?? [])
-            .Where(header => (header.Name == IdHeader || !IsReserved(header.Name)) && IsCarried(header))
+            .Where(header => (header.Name == IdHeader || !Entry.IsReserved(header.Name)) && IsCarried(header))
             .Select(header => isCloudEvent ? FromHttpBinding(header) : header)
             .Select(header => new MqttUserProperty(header.Name, header.Value))];
         if (mayNamePublisher && hub.Options.HasPublisherProperty)
@@ -168,7 +168,7 @@ internal sealed class MessageMap(Hub hub)
     /// <summary>In MQTT, the attributes of a CloudEvent have no prefix, and their values are not percent-encoded.</summary>
     private static MessageHeader FromHttpBinding(MessageHeader header)
     {
-        if (!header.Name.StartsWith(CloudEventPrefix, StringComparison.Ordinal) || IsReserved(header.Name[CloudEventPrefix.Length..]))
+        if (!header.Name.StartsWith(CloudEventPrefix, StringComparison.Ordinal) || Entry.IsReserved(header.Name[CloudEventPrefix.Length..]))
         {
             return header;
         }
@@ -180,13 +180,10 @@ internal sealed class MessageMap(Hub hub)
 
     /// <summary>The binary headers of AMQP mean nothing to an MQTT client.</summary>
     private static bool IsLeftOut(MessageHeader header) =>
-        !IsReserved(header.Name) && !header.Name.StartsWith("amqp-", StringComparison.Ordinal) && !IsCarried(header);
+        !Entry.IsReserved(header.Name) && !header.Name.StartsWith("amqp-", StringComparison.Ordinal) && !IsCarried(header);
 
     private static bool IsCarried(MessageHeader header) => NameMap.IsText(header.Name) && IsText(header.Value.Span);
 
     private static bool IsText(ReadOnlySpan<byte> bytes) => bytes.Length <= ushort.MaxValue
         && (!bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~') || (PropertyScan.IsText(bytes) && NameMap.IsText(Encoding.UTF8.GetString(bytes))));
-
-    private static bool IsReserved(string name) =>
-        name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase);
 }

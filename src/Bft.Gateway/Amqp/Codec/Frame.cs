@@ -27,13 +27,14 @@ internal readonly record struct Frame(FrameType Type, ushort Channel, ReadOnlyMe
     /// <exception cref="AmqpException">The frame is invalid. An oversized one is refused by its first seven bytes.</exception>
     public static Frame? TryRead(ref ReadOnlySequence<byte> input, int bytesMax)
     {
-        if (input.Length < HeadBytes)
+        // Slicing a sequence is slow, and nearly every frame lies within one segment.
+        ReadOnlySpan<byte> first = input.FirstSpan;
+        if (first.Length < HeadBytes && input.Length < HeadBytes)
         {
             return null;
         }
 
-        Span<byte> head = stackalloc byte[HeadBytes];
-        input.Slice(0, HeadBytes).CopyTo(head);
+        ReadOnlySpan<byte> head = first.Length < HeadBytes ? input.Slice(0, HeadBytes).ToArray() : first[..HeadBytes];
         FrameType type = (FrameType)head[0];
         uint size = BinaryPrimitives.ReadUInt32BigEndian(head[3..]);
         if (type is not (FrameType.Method or FrameType.Header or FrameType.Body or FrameType.Heartbeat))
@@ -47,13 +48,14 @@ internal readonly record struct Frame(FrameType Type, ushort Channel, ReadOnlyMe
             throw AmqpException.Malformed($"a frame of {size} bytes is larger than the agreed {bytesMax}");
         }
 
-        if (input.Length < size + OverheadBytes)
+        int end = (int)size + OverheadBytes;
+        if (first.Length < end && input.Length < end)
         {
             return null;
         }
 
-        byte[] rest = input.Slice(HeadBytes, size + 1).ToArray();
-        input = input.Slice(size + OverheadBytes);
+        byte[] rest = first.Length < end ? input.Slice(HeadBytes, size + 1).ToArray() : first[HeadBytes..end].ToArray();
+        input = input.Slice(end);
         return rest[^1] == End
             ? new Frame(type, BinaryPrimitives.ReadUInt16BigEndian(head[1..]), rest.AsMemory(..^1))
             : throw AmqpException.Malformed("a frame lacks its end marker");
