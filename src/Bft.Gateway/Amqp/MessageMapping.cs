@@ -26,8 +26,9 @@ internal enum PublishMarks : byte
 /// <summary>Turns AMQP messages into Bft's and back. docs/wire.md lists the headers. Thread-safe.</summary>
 internal sealed class MessageMapping(Hub hub)
 {
-    private const string ExchangeHeader = "amqp-exchange";
-    private const string KeyHeader = "amqp-key";
+    public const string ExchangeHeader = "amqp-exchange";
+    public const string KeyHeader = "amqp-key";
+
     private const string PropertiesHeader = "amqp-properties";
     private const string MarksHeader = "amqp-marks";
     private const string TimeHeader = "bft-time";

@@ -104,7 +104,7 @@ internal static class Requests
         Subject = request.Text("subject") ?? "",
         Key = Encoding.UTF8.GetBytes(request.Text("key") ?? ""),
         ContentType = request.ContentType ?? "",
-        Headers = [.. request.Headers.Where(header => header.Key.StartsWith("ce-", StringComparison.OrdinalIgnoreCase)).SelectMany(
+        Headers = [.. request.Headers.Where(header => IsKept(header.Key.ToLowerInvariant())).SelectMany(
             header => header.Value.Select(value => new MessageHeader(header.Key.ToLowerInvariant(), Encoding.UTF8.GetBytes(value ?? ""))))],
     };
 
@@ -122,4 +122,7 @@ internal static class Requests
         http.Response.BodyWriter.WriteObject(fields);
         await http.Response.BodyWriter.WriteAsync("\n"u8.ToArray(), http.RequestAborted);
     }
+
+    private static bool IsKept(string header) => header.StartsWith("ce-", StringComparison.Ordinal)
+        || header is Amqp.MessageMapping.ExchangeHeader or Amqp.MessageMapping.KeyHeader;
 }

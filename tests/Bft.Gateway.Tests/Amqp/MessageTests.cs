@@ -30,6 +30,9 @@ public sealed class MessageTests(GatewayCluster cluster)
         Assert.Equal("direct", (await client.NextAsync()).Text());
         await gateway.PostAsync($"/topics/{gateway.Name}?subject=fx/usd", "http");
         Assert.Equal("http", (await client.NextAsync()).Text());
+        using StringContent keyed = new("http with a key") { Headers = { { "AMQP-Key", "q" } } };
+        (await gateway.Http.PostAsync($"/topics/{gateway.Name}", keyed)).EnsureSuccessStatusCode().Dispose();
+        Assert.Equal("http with a key", (await client.NextAsync()).Text());
         await producer.ConfirmAsync(
             Publish("amq.topic", "out.door", "amqp") with { Properties = [("headers", new Table { ("colour", "blue") })] });
         MqttPublishPacket packet = await mqtt.ReadAsync<MqttPublishPacket>();
