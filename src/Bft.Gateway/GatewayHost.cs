@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using Bft.Client;
 using Bft.Gateway.Amqp;
@@ -34,6 +35,11 @@ internal static class GatewayHost
         FileDisk.At(folder);
         using DirectoryLock directory = DirectoryLock.TryTake(folder)
             ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key.");
+        if (options.Amqp is not null)
+        {
+            RequireFreeAddresses(options);
+        }
+
         await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using CancellationTokenSource stopped = new(), saved = new();
@@ -79,6 +85,37 @@ internal static class GatewayHost
         await using WebApplication? metrics =
             await MetricsServer.StartAsync(options.Metrics, telemetry, () => new(true, false, "waiting for its key to be admitted"));
         return await learning;
+    }
+
+    /// <summary>A standby listens only after it has stopped the older process, so it must know that it can.</summary>
+    private static void RequireFreeAddresses(GatewayOptions options)
+    {
+        (string Option, IPEndPoint? Address)[] all =
+            [("--amqp", options.Amqp), ("--mqtt", options.Mqtt), ("--http", options.Http), ("--metrics", options.Metrics)];
+        List<Socket> bound = [];
+        try
+        {
+            foreach ((string option, IPEndPoint? address) in all.Where(one => one.Address is not null))
+            {
+                bound.Add(Listen(option, address!));
+            }
+        }
+        finally
+        {
+            bound.ForEach(socket => socket.Dispose());
+        }
+
+        static Socket Listen(string option, IPEndPoint address)
+        {
+            try
+            {
+                return Sockets.Listen(address);
+            }
+            catch (IOException error)
+            {
+                throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
+            }
+        }
     }
 
     private static (Broker Broker, HttpApi Api) Load(Hub hub)

@@ -39,6 +39,10 @@ public sealed class FailureTests(ITestOutputHelper output)
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();
         (Load load, ChildProcess older, int port) = (new(), gateway.Process, gateway.Port);
+        ChildProcess misplaced = StartStandby(port);
+        Assert.Equal(3, await misplaced.EndedAsync());
+        Assert.Contains("Choose another address with --amqp", misplaced.Log, StringComparison.Ordinal);
+
         foreach (bool isFrozen in (bool[])[false, true])
         {
             using IConnection connection = await Load.ConnectAsync(port);
@@ -50,12 +54,7 @@ public sealed class FailureTests(ITestOutputHelper output)
             await (isFrozen ? older.FreezeAsync() : Task.CompletedTask);
 
             port = FreePorts.Take(1)[0];
-            ChildProcess standby = gateway.Cluster.Start(Programs.Bft,
-            [
-                "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity), "--data",
-                    $"{gateway.DataDirectory}-{port}",
-                "--stop-with-input", "--amqp", $"127.0.0.1:{port}", "--vhost", "/=jobs",
-            ]);
+            ChildProcess standby = StartStandby(port);
             await standby.Ready;
             await late.SendAsync(1, new Command("queue.declare", ("queue", "too late"), ("durable", true)));
             await (isFrozen ? older.ThawAsync() : Task.CompletedTask);
@@ -68,6 +67,12 @@ public sealed class FailureTests(ITestOutputHelper output)
         }
 
         await load.AssertAllArriveAsync(port);
+
+        ChildProcess StartStandby(int at) => gateway.Cluster.Start(Programs.Bft,
+        [
+            "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity),
+            "--data", $"{gateway.DataDirectory}-{at}", "--stop-with-input", "--amqp", $"127.0.0.1:{at}", "--vhost", "/=jobs",
+        ]);
     }
 
     [Fact]
