@@ -129,8 +129,9 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         {
             Cursor read = hub.State.Locked(Host.Streams.Position.Copy);
             await hub.CatchUps.RunAsync(
-                async token => deleted = await hub.Client.FetchAsync(read, positions, onFound, token), () =>
-                    false, cancellationToken);
+                async token => deleted = await hub.Client.FetchAsync(read, positions, onFound, token),
+                () => false,
+                cancellationToken);
         }
 
         using (hub.State.Enter())

@@ -165,6 +165,7 @@ internal sealed class HostFeed : IHostEvents
             Host.Pump();
         }
 
+        _reader?.ReleaseRead();
         if (routed >= EntriesPerLock)
         {
             _work.Set();

@@ -110,7 +110,8 @@ internal sealed class MessageMapping(Hub hub)
     private static ReadOnlyMemory<byte> Now()
     {
         byte[] digits = new byte[20];
-        _ = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds().TryFormat(digits, out int length, provider: CultureInfo.InvariantCulture);
+        long now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        _ = now.TryFormat(digits, out int length, provider: CultureInfo.InvariantCulture);
         return digits.AsMemory(0, length);
     }
 

@@ -79,8 +79,9 @@ internal sealed class ClientListener : IDisposable
             await _serve(new(input, output, address)
             {
                 HasInput = () => HasInput(socket),
-                StopInput = OperatingSystem.IsLinux() ? () =>
-                    Sockets.IfOpen(() => socket.Shutdown(SocketShutdown.Receive)) : null,
+                StopInput = OperatingSystem.IsLinux()
+                    ? () => Sockets.IfOpen(() => socket.Shutdown(SocketShutdown.Receive))
+                    : null,
                 Close = stream.Dispose,
             });
         }

@@ -27,6 +27,16 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
         (_catchUp, _last) = (null, null);
     }
 
+    /// <summary>Frees the messages that it has read, unless other readers may come for them.</summary>
+    /// <remarks>The garbage collector would move each message that is kept, which slows a busy gateway.</remarks>
+    public void ReleaseRead()
+    {
+        if (_last is { IsEvicted: false } && !feed.HasHadSeveralReaders)
+        {
+            feed.Recent.EvictUpTo(_last);
+        }
+    }
+
     /// <summary>Forgets the purged streams, and what was fetched of them. That is no gap.</summary>
     public void OnPurged(Cursor kept)
     {

@@ -66,6 +66,7 @@ internal sealed class PublishPipeline<TAck>
                     await item.Prepared.WaitAsync(cancellationToken);
                     PublishTicket ticket = await _hub.Writer.SendAsync(publication, cancellationToken);
                     (item.Certified, item.Index) = (ticket.Certified, ticket.Position);
+                    item.Publication = publication with { Message = default };
                 }
             }
             catch (Exception error) when (IsFailure(error))
@@ -129,6 +130,9 @@ internal sealed class PublishPipeline<TAck>
     /// <summary>A client's message. One without a publication is refused or a repeat, and only keeps its place in the order.</summary>
     internal sealed record Item(TAck Ack, Publication? Publication)
     {
+        /// <summary>The message is dropped once its publisher has a copy, so that the collector need not move it.</summary>
+        public Publication? Publication { get; set; } = Publication;
+
         /// <summary>What <see cref="TopicWriter.Prepare"/> has returned, and whatever else must come first.</summary>
         public Task Prepared { get; init; } = Task.CompletedTask;
 

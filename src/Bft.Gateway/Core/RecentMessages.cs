@@ -36,6 +36,17 @@ internal sealed class RecentMessages
         _budget.Release(this);
     }
 
+    /// <summary>Evicts the messages up to a node, after which a reader can still go on.</summary>
+    public void EvictUpTo(Node last)
+    {
+        while (last.Entry is not null)
+        {
+            Evict(_first.Next!);
+        }
+
+        _budget.ForgetEvicted();
+    }
+
     /// <summary>Returns the node after which a reader goes on, or null if it needs older messages.</summary>
     public Node? Before(Cursor position, Cursor head) => position.Covers(head) ? _last : position.Covers(_tail) ? _first : null;
 
@@ -84,6 +95,14 @@ internal sealed class RecentMessages
                 {
                     _oldestFirst.Enqueue(next);
                 }
+            }
+        }
+
+        public void ForgetEvicted()
+        {
+            while (_oldestFirst.TryPeek(out (RecentMessages, Node Node, int Bytes) oldest) && oldest.Node.Entry is null)
+            {
+                _bytes -= _oldestFirst.Dequeue().Bytes;
             }
         }
 

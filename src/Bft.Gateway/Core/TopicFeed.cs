@@ -63,6 +63,8 @@ internal sealed class TopicFeed : ISaved
     /// <summary>What the witnesses' list said when the feed was last checked, or null if the topic is not in it.</summary>
     public TopicInfo? Listed { get; set; }
 
+    public bool HasHadSeveralReaders { get; private set; }
+
     public bool IsUnused => Head.Positions.Count == 0 && _readers.Count == 0 && !IsLagging && !Loop.IsRunning;
 
     /// <summary>Where a reader begins that wants what is published from now on.</summary>
@@ -77,7 +79,11 @@ internal sealed class TopicFeed : ISaved
         return now;
     }
 
-    public void Watch(FeedReader reader, Action wake) => _readers[reader] = wake;
+    public void Watch(FeedReader reader, Action wake)
+    {
+        _readers[reader] = wake;
+        HasHadSeveralReaders |= _readers.Count > 1;
+    }
 
     public void Unwatch(FeedReader reader) => _readers.Remove(reader);
 

@@ -93,7 +93,8 @@ internal sealed partial class Script
     {
         Command message = Message();
         string address = _channel.ReplyConsumer!.Tag.Replace("$reply-consumer", "reply", StringComparison.Ordinal);
-        return Committed(message with { Properties = message.Properties.With("reply-to", World.ReplyQueue).With("correlation-id", address) });
+        Table properties = message.Properties.With("reply-to", World.ReplyQueue).With("correlation-id", address);
+        return Committed(message with { Properties = properties });
     }
 
     /// <summary>Sends a direct reply, or asks whether its consumer is still there.</summary>

@@ -63,7 +63,8 @@ internal sealed partial class Script
     }
 
     private Step Declare(string name, Table declaration) =>
-        Do(new Command("queue.declare", declaration.With("nowait", Chance(0.1) && declaration.Text("queue") != ""))) with { Queue = name };
+        Do(new Command("queue.declare", declaration.With("nowait", Chance(0.1) && declaration.Text("queue") != "")))
+            with { Queue = name };
 
     private Table QueueArguments()
     {
@@ -128,7 +129,8 @@ internal sealed partial class Script
         ];
         return binding.IsToQueue
             ? On(binding.Destination, "queue.unbind", [("exchange", binding.Source), .. rest]) with { Ends = Ending.Channel }
-            : Do(new Command("exchange.unbind", [("source", binding.Source), ("destination", binding.Destination), NoWait(), .. rest]));
+            : Do(new Command(
+                "exchange.unbind", [("source", binding.Source), ("destination", binding.Destination), NoWait(), .. rest]));
     }
 
     private Step Delete()

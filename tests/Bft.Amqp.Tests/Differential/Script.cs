@@ -154,7 +154,8 @@ internal sealed partial class Script
 
     /// <summary>Makes a step whose command is about a queue. It may leave the name of the last declared queue empty.</summary>
     private Step On(string queue, string method, params (string, object?)[] arguments) =>
-        Do(new Command(method, [("queue", queue == _channel.LastQueue && Chance(0.3) ? "" : queue), .. arguments])) with { Queue = queue };
+        Do(new Command(method, [("queue", queue == _channel.LastQueue && Chance(0.3) ? "" : queue), .. arguments]))
+            with { Queue = queue };
 
     private (string, object?) NoWait() => ("nowait", Chance(0.1));
 

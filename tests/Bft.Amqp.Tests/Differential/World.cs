@@ -59,7 +59,8 @@ internal sealed class World
     public IEnumerable<string> Reach(Command publish)
     {
         Table headers = publish.Properties.Nested("headers");
-        object?[] keys = [publish.Arguments.Text("routing-key"), .. headers["CC"] as object?[] ?? [], .. headers["BCC"] as object?[] ?? []];
+        object?[] keys =
+            [publish.Arguments.Text("routing-key"), .. headers["CC"] as object?[] ?? [], .. headers["BCC"] as object?[] ?? []];
         return Reach(publish.Arguments.Text("exchange"), [.. keys.OfType<string>()]);
     }
 

@@ -37,6 +37,18 @@ public sealed class QueueRuleTests
         Assert.InRange(letter.Properties.Bytes.Length, original.Properties.Bytes.Length, Frame.BytesMax - 20);
     }
 
+    /// <summary>The comparison with RabbitMQ leaves this field out, because RabbitMQ sometimes forgets it.</summary>
+    [Fact]
+    public void A_dead_letter_has_its_expiration_only_in_the_history()
+    {
+        Content original = new("x", "key", BasicProperties.None.With(Property.Expiration, "500"u8.ToArray()), default);
+
+        Content letter = new DeathHistory([new("q", DeathCause.Expired, 1, null, null, 1)], "dead", null).ApplyTo(original);
+
+        Assert.Null(letter.TimeToLiveMs);
+        Assert.Equal("500", letter.Properties.Headers["x-death"]?.Items.Single().Table?["original-expiration"]?.Text);
+    }
+
     [Fact]
     public void Declarations_are_refused_before_they_block_the_publishers()
     {

@@ -95,8 +95,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     private void Hold(int bytes)
     {
         _heldBytes += bytes;
-        if ((client.Input.PartialBytes += bytes) > (long)PartialMessagesMax * Math.Max(
-            client.Broker.Mapping.BodyBytesMax, Frame.BytesMax))
+        client.Input.PartialBytes += bytes;
+        if (client.Input.PartialBytes > (long)PartialMessagesMax * Math.Max(client.Broker.Mapping.BodyBytesMax, Frame.BytesMax))
         {
             throw new AmqpException(ReplyCode.ResourceError, "too many large messages are unfinished on this connection");
         }
@@ -131,7 +131,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         {
             throw new AmqpException(
                 ReplyCode.AccessRefused,
-                    $"the user or the gateway's key may not publish in the topic of vhost '{client.Host.Name}'");
+                $"the user or the gateway's key may not publish in the topic of vhost '{client.Host.Name}'");
         }
 
         Topology topology = client.Host.Topology;
@@ -150,15 +150,21 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     private PublishMarks Check(Content sent)
     {
         (string? user, FieldTable headers) = (sent.Properties.Text(Property.UserId), sent.Properties.Headers);
-        string? problem = user is not null && user != client.Login
-            ? $"user_id property set to '{user}' but authenticated user was '{client.Login}'"
-            : sent.TimeToLiveMs is null && sent.Properties.Text(Property.Expiration) is { } expiration
-                ? $"invalid expiration '{expiration}'"
-            : headers[Content.CopyHeader] is { Type: not 'A' } || headers[Content.BlindCopyHeader] is { Type: not 'A' }
-            ? "invalid message: the headers CC and BCC must be arrays"
-            : null;
-        return problem is not null ? throw AmqpException.Precondition(problem) : user is null
-            ? PublishMarks.None
-            : PublishMarks.UserChecked;
+        if (user is not null && user != client.Login)
+        {
+            throw AmqpException.Precondition($"user_id property set to '{user}' but authenticated user was '{client.Login}'");
+        }
+
+        if (sent.TimeToLiveMs is null && sent.Properties.Text(Property.Expiration) is { } expiration)
+        {
+            throw AmqpException.Precondition($"invalid expiration '{expiration}'");
+        }
+
+        if (headers[Content.CopyHeader] is { Type: not 'A' } || headers[Content.BlindCopyHeader] is { Type: not 'A' })
+        {
+            throw AmqpException.Precondition("invalid message: the headers CC and BCC must be arrays");
+        }
+
+        return user is null ? PublishMarks.None : PublishMarks.UserChecked;
     }
 }

@@ -104,9 +104,8 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
 
     private void Consume(FieldReader arguments)
     {
-        (_, string name, string tag, Bits bits, FieldTable table) =
-            (arguments.U16(), channel.QueueNamed(arguments.ShortText()), arguments.ShortText(), arguments.Bits(),
-                arguments.Table());
+        (_, string name) = (arguments.U16(), channel.QueueNamed(arguments.ShortText()));
+        (string tag, Bits bits, FieldTable table) = (arguments.ShortText(), arguments.Bits(), arguments.Table());
         State.RequireFreeTag(tag = tag.Length > 0 ? tag : WireText.Random("amq.ctag-"));
         client.RequireRead(needsMessages: true);
         if (name == Topology.ReplyQueue)

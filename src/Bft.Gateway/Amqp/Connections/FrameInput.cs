@@ -104,7 +104,7 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
         {
             throw new AmqpException(
                 ReplyCode.ConnectionForced,
-                    isUpload ? "the client stopped in the middle of a message" : "missed heartbeats from the client");
+                isUpload ? "the client stopped in the middle of a message" : "missed heartbeats from the client");
         }
     }
 

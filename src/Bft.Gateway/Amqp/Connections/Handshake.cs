@@ -62,7 +62,7 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
         {
             throw new AmqpException(
                 ReplyCode.NotAllowed,
-                    $"channel_max must be at most {ChannelsMax}, and frame_max from {Frame.BytesMin} to {Frame.BytesMax}");
+                $"channel_max must be at most {ChannelsMax}, and frame_max from {Frame.BytesMin} to {Frame.BytesMax}");
         }
 
         (Channels, Heartbeat) = (channels == 0 ? ChannelsMax : channels, TimeSpan.FromSeconds(heartbeat));

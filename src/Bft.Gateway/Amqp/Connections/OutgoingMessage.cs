@@ -6,9 +6,9 @@ namespace Bft.Gateway.Amqp;
 /// <param name="returnable">The message as it was sent, if it must be returned when it reaches no queue.</param>
 internal sealed class OutgoingMessage(AmqpChannel channel, Publication publication, Content? returnable)
 {
-    public AmqpChannel Channel => channel;
+    private Publication? _publication = publication;
 
-    public Publication Publication => publication;
+    public AmqpChannel Channel => channel;
 
     public Content? Returnable => returnable;
 
@@ -24,6 +24,9 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
 
     /// <summary>Whether a full queue has rejected it.</summary>
     public bool IsRejected { get; set; }
+
+    /// <summary>Hands the message over, so that it is not kept until the confirm.</summary>
+    public Publication? TakePublication() => Interlocked.Exchange(ref _publication, null);
 
     public void Return(Outbox outbox)
     {

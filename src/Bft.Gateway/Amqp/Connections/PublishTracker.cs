@@ -56,7 +56,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             Count(1);
         }
 
-        _pipeline.Add(message.Item = new(message, isPublished ? message.Publication : null));
+        _pipeline.Add(message.Item = new(message, isPublished ? message.TakePublication() : null));
     }
 
     /// <summary>Sends the confirms that are due, and returns whether certified messages still wait. Hold the lock.</summary>

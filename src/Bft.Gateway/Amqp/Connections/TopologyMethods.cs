@@ -99,9 +99,9 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         Declaration? destination = isForQueue ? Topology.FindQueue(to) : Topology.FindExchange(to);
         if (method is Method.QueueBind or Method.ExchangeBind)
         {
-            Binding binding = new(
-                client.Host.Saved.NextNumber(), RequireExchange(from),
-                    isForQueue ? channel.RequireQueue(to) : RequireExchange(to), key, table);
+            source = RequireExchange(from);
+            destination = isForQueue ? channel.RequireQueue(to) : RequireExchange(to);
+            Binding binding = new(client.Host.Saved.NextNumber(), source, destination, key, table);
             binding.Validate();
             if (binding.Source.Find(binding) is null)
             {
@@ -145,7 +145,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         client.Host.Pump();
         return new(
             Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
-                bits[4], queue.IsSaved);
+            bits[4],
+            queue.IsSaved);
     }
 
     private MessageQueue FindOrAdd(string name, QueueSettings settings, bool isExclusive)
@@ -187,8 +188,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         (string name, Bits bits) = (AmqpChannel.Strip(channel.QueueNamed(arguments.ShortText())), arguments.Bits());
         client.RequireRead();
         MessageQueue? queue = Topology.FindQueue(name) is null ? null : channel.RequireQueue(name);
-        string? obstacle = bits[1] && queue?.Store.Ready > 0 ? "not empty" : bits[0] && queue?.Consumers.All.Count > 0
-            ? "in use"
+        string? obstacle = bits[1] && queue?.Store.Ready > 0 ? "not empty"
+            : bits[0] && queue?.Consumers.All.Count > 0 ? "in use"
             : null;
         FieldWriter reply = obstacle is null
             ? Reply(Method.QueueDeleteOk).Count(queue?.Store.Ready ?? 0)

@@ -1,6 +1,7 @@
 namespace Bft.Gateway.Amqp;
 
-/// <summary>A channel's consumers and unsettled deliveries. Methods that refuse something throw <see cref="AmqpException"/>.</summary>
+/// <summary>A channel's consumers and unsettled deliveries.</summary>
+/// <remarks>Methods that refuse something throw <see cref="AmqpException"/>.</remarks>
 internal sealed class ChannelState
 {
     private static readonly Comparison<QueueConsumer> ByPause = (left, right) => left.PausedAt.CompareTo(right.PausedAt);
@@ -92,9 +93,9 @@ internal sealed class ChannelState
             throw AmqpException.Precondition(needsAck ? "reply consumer cannot acknowledge" : "reply consumer already set");
         }
 
-        MessageQueue queue = new(
-            _host, _host.Saved.NextNumber(), WireText.Random($"{Topology.ReplyQueue}."),
-                new(false, IsAutoDelete: true, default), Connection);
+        QueueSettings settings = new(IsDurable: false, IsAutoDelete: true, default);
+        string name = WireText.Random($"{Topology.ReplyQueue}.");
+        MessageQueue queue = new(_host, _host.Saved.NextNumber(), name, settings, Connection);
         _host.Topology.Add(queue);
         Consume(ReplyConsumer = new(this, queue, tag) { IsExclusive = true });
     }

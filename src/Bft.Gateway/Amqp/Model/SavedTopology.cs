@@ -32,14 +32,14 @@ internal static class SavedTopology
     public static void Restore(VirtualHost host)
     {
         ILookup<SavedKind, (long[] Numbers, byte[] Value)> saved = host.Saved.Load();
-        Dictionary<long,
-            Declaration> declared = host.Topology.Exchanges.ToDictionary(one => one.Number, Declaration (one) => one);
+        Dictionary<long, Declaration> declared =
+            host.Topology.Exchanges.ToDictionary(one => one.Number, Declaration (one) => one);
         Each(SavedKind.Stream, (number, reader) => host.Streams.Restore(number, reader));
         Each(SavedKind.Exchange, (number, reader) =>
         {
             Exchange exchange = new(number, reader.ReadString(), new(
-                (ExchangeType)reader.ReadByte(), reader.ReadBoolean(), reader.ReadBoolean(), reader.ReadBoolean(),
-                    reader.ReadOptional()));
+                (ExchangeType)reader.ReadByte(), IsDurable: reader.ReadBoolean(), IsAutoDelete: reader.ReadBoolean(),
+                IsInternal: reader.ReadBoolean(), Alternate: reader.ReadOptional()));
             host.Topology.Add((Exchange)(declared[number] = exchange), isRestored: true);
         });
         Each(SavedKind.Queue, (number, reader) =>
@@ -51,7 +51,7 @@ internal static class SavedTopology
         Each(SavedKind.Binding, (number, reader) => host.Topology.Add(
             new Binding(
                 number, (Exchange)declared[reader.ReadInt64()], declared[reader.ReadInt64()], reader.ReadString(),
-                    new(reader.ReadRest())),
+                new(reader.ReadRest())),
             isRestored: true));
         foreach ((long[] numbers, byte[] page) in saved[SavedKind.Page].OrderBy(page => page.Numbers[^1]))
         {

@@ -40,7 +40,8 @@ internal sealed class Topology
 
     public AmqpException Locked(MessageQueue queue) => new(
         ReplyCode.ResourceLocked,
-        $"cannot obtain exclusive access to locked {Describe("queue", queue.Name)}. It is another connection's, or was declared otherwise");
+        $"cannot obtain exclusive access to locked {Describe("queue", queue.Name)}. "
+        + "It is another connection's, or was declared otherwise");
 
     public Exchange? FindExchange(string name) => _exchanges.GetValueOrDefault(name);
 
