@@ -92,6 +92,9 @@ internal static class Differences
             "basic.publish" => command.Properties.Text("expiration") == "0"
                 && world.Reach(command).Any(queue => world.Queues[queue].Arguments.Has("x-max-priority")),
 
+            // RabbitMQ fails with an internal error when a channel asks for its own reply address.
+            "queue.declare" when channel.ReplyAddresses.Contains(step.Queue) => true,
+
             // RabbitMQ would apply the acks for a deleted queue to a new queue of the same name.
             "queue.declare" => !world.Queues.ContainsKey(step.Queue) && world.UnackedOf(step.Queue) > 0,
 

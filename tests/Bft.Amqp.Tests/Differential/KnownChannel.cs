@@ -1,6 +1,10 @@
 namespace Bft.Amqp.Tests.Differential;
 
-internal sealed record KnownConsumer(string Tag, string Queue, bool IsNoAck);
+internal sealed record KnownConsumer(string Tag, string Queue, bool IsNoAck)
+{
+    /// <summary>The script's name for the address of a consumer of direct replies.</summary>
+    public string ReplyAddress => Tag.Replace("$reply-consumer", "$reply", StringComparison.Ordinal);
+}
 
 /// <summary>A delivery that needs an ack.</summary>
 /// <param name="Tag">Its delivery tag.</param>
@@ -38,6 +42,9 @@ internal sealed class KnownChannel(ChannelId id)
 
     public KnownConsumer? ReplyConsumer => Consumers.Find(consumer => consumer.Queue == World.ReplyQueue);
 
+    /// <summary>The addresses of all the consumers of direct replies that it has had.</summary>
+    public HashSet<string> ReplyAddresses { get; } = [];
+
     public bool IsIdle => Consumers.Count == 0 && !Held.Any();
 
     /// <summary>Returns what the command settles, now or at the commit.</summary>
@@ -66,6 +73,7 @@ internal sealed class KnownChannel(ChannelId id)
         {
             case "basic.consume":
                 Consumers.Add(new(step.Consumer, step.Queue, command.Arguments.Is("no-ack")));
+                ReplyAddresses.UnionWith(step.Queue == World.ReplyQueue ? [ReplyConsumer!.ReplyAddress] : []);
                 break;
             case "basic.cancel":
                 Consumers.RemoveAll(consumer => consumer.Tag == command.Arguments.Text("consumer-tag"));

@@ -92,7 +92,7 @@ internal sealed partial class Script
     private Step Request()
     {
         Command message = Message();
-        string address = _channel.ReplyConsumer!.Tag.Replace("$reply-consumer", "reply", StringComparison.Ordinal);
+        string address = _channel.ReplyConsumer!.ReplyAddress[1..];
         Table properties = message.Properties.With("reply-to", World.ReplyQueue).With("correlation-id", address);
         return Committed(message with { Properties = properties });
     }
