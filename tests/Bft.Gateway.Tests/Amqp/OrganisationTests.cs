@@ -79,6 +79,37 @@ public sealed class OrganisationTests : IAsyncLifetime
         Assert.Equal("kept", (await again.NextAsync()).Text());
     }
 
+    [Fact]
+    public async Task An_ack_is_saved_only_with_the_results_that_its_worker_has_published_before()
+    {
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));
+        await using LocalGateway gateway = await StartAsync("acme", bytesPerSecond: 100_000);
+        using RawAmqp producer = await gateway.OpenAmqpAsync(), worker = await RawAmqp.OpenAsync(gateway.AmqpPort);
+        await producer.DeclareAsync("jobs");
+        foreach (string job in (string[])["quick", "slow", "last"])
+        {
+            await producer.ConfirmAsync(Publish("", "jobs", job));
+        }
+
+        await worker.CallAsync(1, new Command("channel.open"));
+        await worker.CallAsync(1, new Command("basic.qos", ("prefetch-count", 1L)));
+        await worker.ConsumeAsync("jobs", acks: true);
+        await worker.NextAsync();
+        await worker.SendAsync(1, Publish("", "results", "small"), new Command("basic.ack", ("delivery-tag", 1L)));
+        await worker.NextAsync();
+        Assert.Equal(1, await worker.DeclareAsync("jobs"));
+
+        // The key's rate limit holds these results back for longer than a stop waits.
+        await worker.SendAsync(1, Enumerable.Repeat(Publish("", "results", new string('x', 50_000)), 60));
+        await worker.SendAsync(1, new Command("basic.ack", ("delivery-tag", 2L)));
+        Assert.Equal("last", (await worker.NextAsync()).Text());
+        await gateway.RestartAsync();
+
+        using RawAmqp after = await gateway.OpenAmqpAsync();
+        await after.ConsumeAsync("jobs");
+        Assert.Equal("slow", (await after.NextAsync()).Text());
+    }
+
     private string KeyOf(string organisation) =>
         Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
 
@@ -96,9 +127,9 @@ public sealed class OrganisationTests : IAsyncLifetime
         await admin.Directory.ChangeAsync(change);
     }
 
-    private async Task<LocalGateway> StartAsync(string organisation)
+    private async Task<LocalGateway> StartAsync(string organisation, long? bytesPerSecond = null)
     {
-        await ChangeAsync(organisation, edit => edit.AddClient(NewKey(organisation)));
+        await ChangeAsync(organisation, edit => edit.AddClient(NewKey(organisation) with { BytesPerSecond = bytesPerSecond }));
         LocalGateway gateway = new(_cluster, "gate",
             options => options.WithAmqp(Orders, isShared: true) with { Topics = [new(Orders), new("gateway/*")] })
         {

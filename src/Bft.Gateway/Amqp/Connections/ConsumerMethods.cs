@@ -20,7 +20,7 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
                 return;
             }
 
-            State.Settle(taken, settlement);
+            client.State.Settlements.Settle(State, taken, settlement);
             client.Host.Pump();
         }
     }

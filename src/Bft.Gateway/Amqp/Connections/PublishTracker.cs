@@ -23,10 +23,12 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private int _unsettled;
     private long _certifiedBytes;
     private long _progressAt;
-    private bool _isBlocked;
+    private volatile bool _isBlocked;
     private long _blockedTicks;
     private volatile bool _waitsForQueues;
     private volatile bool _hasFailed;
+
+    public bool IsBlocked => _isBlocked;
 
     private Hub Hub => client.Hub;
 
@@ -54,6 +56,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         {
             _progressAt = _unsettled == 0 ? Environment.TickCount64 : _progressAt;
             Count(1);
+            client.State.Settlements.OnPublished();
         }
 
         _pipeline.Add(message.Item = new(message, isPublished ? message.TakePublication() : null));
@@ -140,6 +143,8 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             client.Feed.Trackers.Remove(this);
             Hub.CountPublishBytes(-_certifiedBytes);
             Count(-_unsettled);
+            client.State.Settlements.OnAbandoned();
+            client.Host.Pump();
         }
     }
 
@@ -164,6 +169,8 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             CountCertified(message.Bytes);
             _progressAt = Environment.TickCount64;
             client.Feed.Trackers.Add(this);
+            client.State.Settlements.OnCertified();
+            client.Host.Pump();
         }
 
         client.Feed.OnWork();

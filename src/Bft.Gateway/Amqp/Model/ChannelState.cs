@@ -147,6 +147,29 @@ internal sealed class ChannelState
     /// <summary>Ends deliveries that were taken from <see cref="Unacked"/>.</summary>
     public void Settle(List<UnackedDelivery> deliveries, Settlement settlement)
     {
+        ReturnCredit(deliveries);
+        Finish(deliveries, settlement);
+    }
+
+    /// <summary>Frees the places of deliveries under the prefetch. They stay in their queues until <see cref="Finish"/>.</summary>
+    public void ReturnCredit(List<UnackedDelivery> deliveries)
+    {
+        foreach (UnackedDelivery delivery in deliveries)
+        {
+            if (delivery.Consumer is { } consumer)
+            {
+                bool hadCredit = consumer.HasCredit;
+                CountPrefetched(consumer, -1);
+                OnCreditChanged(consumer, hadCredit);
+            }
+        }
+
+        ResumeConsumers();
+    }
+
+    /// <summary>It may be called after the channel has closed.</summary>
+    public void Finish(List<UnackedDelivery> deliveries, Settlement settlement)
+    {
         if (settlement == Settlement.Reject && deliveries.Count > 1)
         {
             // As in RabbitMQ, those of a higher priority become dead letters first.
@@ -155,15 +178,10 @@ internal sealed class ChannelState
 
         foreach (UnackedDelivery delivery in deliveries)
         {
-            bool hadCredit = delivery.Consumer?.HasCredit != false;
-            CountUnacked(delivery.Consumer, -1);
             delivery.Queue.Settle(delivery.Message, settlement);
-            if (delivery.Consumer is { } consumer)
-            {
-                OnCreditChanged(consumer, hadCredit);
-            }
         }
 
+        CountUnacked(-deliveries.Count);
         ResumeConsumers();
     }
 
@@ -240,16 +258,21 @@ internal sealed class ChannelState
         if (needsAck)
         {
             Unacked.Add(new(_lastTag, queue, message, consumer));
-            CountUnacked(consumer, 1);
+            CountUnacked(1);
+            CountPrefetched(consumer, 1);
         }
 
         queue.OnDelivered(message, needsAck);
     }
 
-    private void CountUnacked(QueueConsumer? consumer, int change)
+    private void CountUnacked(int change)
     {
         _unacked += change;
         _host.Budget.Unacked += change;
+    }
+
+    private void CountPrefetched(QueueConsumer? consumer, int change)
+    {
         _unackedOfConsumers += consumer is null ? 0 : change;
         consumer?.Unacked += change;
     }

@@ -13,6 +13,8 @@ internal sealed class ConnectionState(VirtualHost host, Outbox outbox)
     /// <summary>Whether a new prefetch also applies to the consumers that are running.</summary>
     public bool UpdatesPrefetch { get; init; }
 
+    public SettlementOrder Settlements { get; } = new();
+
     public int ConsumerCount { get; set; }
 
     public long TransactionBytes { get; set; }
