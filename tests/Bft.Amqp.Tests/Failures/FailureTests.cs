@@ -104,4 +104,34 @@ public sealed class FailureTests(ITestOutputHelper output)
         await Task.WhenAll(confirmed, declared, unblocked.Task).WaitAsync(ChildProcess.StepTimeout);
         Assert.Equal(1u, await other.MessageCountAsync("q"));
     }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Without_a_quorum_a_client_that_has_gone_while_its_close_waits_loses_its_exclusive_queue()
+    {
+        await using GatewayServer gateway = await GatewayServer.StartAsync();
+        using RawAmqp leaving = await RawAmqp.OpenAsync(gateway.Port), heir = await RawAmqp.OpenAsync(gateway.Port);
+        Command declare = new("queue.declare", ("queue", "own"), ("exclusive", true));
+        await leaving.CallAsync(1, new Command("channel.open"));
+        await leaving.CallAsync(1, declare);
+        await Task.WhenAll(gateway.Cluster[0].FreezeAsync(), gateway.Cluster[1].FreezeAsync());
+
+        await leaving.SendAsync(1, new Command("basic.publish"), new Command("channel.close"));
+        leaving.Dispose();
+
+        // A client with unread messages would be given 30 s.
+        for (int channel = 1; channel <= 25; channel++)
+        {
+            await heir.CallAsync(channel, new Command("channel.open"));
+            await heir.SendAsync(channel, declare);
+            if ((await heir.ReadAsync())?.Command.Name == "queue.declare-ok")
+            {
+                return;
+            }
+
+            await Task.Delay(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Fail("The queue is still locked.");
+    }
 }

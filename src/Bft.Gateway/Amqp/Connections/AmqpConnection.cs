@@ -10,6 +10,7 @@ internal sealed class AmqpConnection : IDisposable
     /// <summary>RabbitMQ ends a connection after two to three silent periods.</summary>
     private const double SilentHeartbeatsMax = 2.5;
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan NotReadingWarning = TimeSpan.FromSeconds(3);
 
     private readonly AmqpBroker _broker;
     private readonly Hub _hub;
@@ -156,6 +157,9 @@ internal sealed class AmqpConnection : IDisposable
     {
         try
         {
+            await using Timer warning = new(
+                _ => _hub.Monitoring.OnBlocked(Name, "it does not read its returned messages and replies"),
+                null, NotReadingWarning, Timeout.InfiniteTimeSpan);
             while (IsBackedUp())
             {
                 await _sent.WaitAsync(_reading.Token).AsTask().WaitAsync(_input.SilenceMax, _reading.Token);
@@ -195,7 +199,10 @@ internal sealed class AmqpConnection : IDisposable
         }
         catch (Exception error) when (IsDisconnection(error))
         {
-            _reading.CancelAfter(Transport.StallTimeout);
+            // A blocked client that has no message left to give must not keep its queues and deliveries from the others.
+            bool isSpent = _client is { Tracker.IsBlocked: true, Current: not Method.BasicPublish }
+                && !_input.HasUnread && _transport.HasInput?.Invoke() != true;
+            _reading.CancelAfter(isSpent ? TimeSpan.Zero : Transport.StallTimeout);
         }
         finally
         {

@@ -16,6 +16,7 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
     private ReadOnlySequence<byte> _buffer;
     private bool _isReading;
     private bool _isCompleted;
+    private volatile bool _hasUnread;
     private UploadBudget.Upload? _upload;
 
     public int FrameBytesMax { get; set; } = LoginFrameBytesMax;
@@ -24,6 +25,9 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
 
     /// <summary>The bytes of the messages that have partly arrived, on all channels.</summary>
     public long PartialBytes { get; set; }
+
+    /// <summary>Whether more input had come with the last frame. Any thread may ask.</summary>
+    public bool HasUnread => _hasUnread;
 
     /// <summary>Tells whether the client begins with the header of AMQP 0-9-1.</summary>
     public async ValueTask<bool> ReadProtocolHeaderAsync()
@@ -41,7 +45,7 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
 
     /// <exception cref="EndOfStreamException">The client has gone.</exception>
     /// <exception cref="AmqpException">The frame is invalid, or the client is silent.</exception>
-    public ValueTask<Frame> ReadAsync() => Frame.TryRead(ref _buffer, FrameBytesMax) is { } frame ? new(frame) : WaitAsync();
+    public ValueTask<Frame> ReadAsync() => TryRead() is { } frame ? new(frame) : WaitAsync();
 
     /// <summary>Drops input until the client has answered a close, or has closed its socket.</summary>
     /// <remarks>
@@ -69,6 +73,13 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
         input.Complete();
     }
 
+    private Frame? TryRead()
+    {
+        Frame? frame = Frame.TryRead(ref _buffer, FrameBytesMax);
+        _hasUnread = !_buffer.IsEmpty;
+        return frame;
+    }
+
     private async ValueTask<Frame> WaitAsync()
     {
         Frame? frame;
@@ -76,7 +87,7 @@ internal sealed class FrameInput(PipeReader input, UploadBudget uploads, Cancell
         {
             await FillAsync();
         }
-        while ((frame = Frame.TryRead(ref _buffer, FrameBytesMax)) is null);
+        while ((frame = TryRead()) is null);
 
         return frame.Value;
     }
