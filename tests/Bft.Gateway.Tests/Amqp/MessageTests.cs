@@ -16,6 +16,7 @@ public sealed class MessageTests(GatewayCluster cluster)
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
         using RawAmqp client = await gateway.OpenAmqpAsync(), producer = await gateway.OpenAmqpAsync();
         using RawMqtt mqtt = await gateway.ConnectAsync("device");
+        await producer.ConfirmAsync(Publish("", "c++ #1", "no warning without an MQTT subscriber"));
         await mqtt.SubscribeAsync($"{gateway.Name}/out/#");
         await client.DeclareAsync("q");
         await client.BindAsync("q", "amq.topic", "fx.*");
