@@ -62,9 +62,11 @@ internal sealed partial class Script
         ]);
     }
 
-    private Step Declare(string name, Table declaration) =>
-        Do(new Command("queue.declare", declaration.With("nowait", Chance(0.1) && declaration.Text("queue") != "")))
-            with { Queue = name };
+    private Step Declare(string name, Table declaration)
+    {
+        bool isSilent = Chance(0.1) && declaration.Text("queue") != "";
+        return Do(new Command("queue.declare", declaration.With("nowait", isSilent))) with { Queue = name };
+    }
 
     private Table QueueArguments()
     {

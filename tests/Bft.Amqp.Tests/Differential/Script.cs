@@ -153,9 +153,11 @@ internal sealed partial class Script
     private Step Do(params Command[] commands) => new(_channel.Id, commands);
 
     /// <summary>Makes a step whose command is about a queue. It may leave the name of the last declared queue empty.</summary>
-    private Step On(string queue, string method, params (string, object?)[] arguments) =>
-        Do(new Command(method, [("queue", queue == _channel.LastQueue && Chance(0.3) ? "" : queue), .. arguments]))
-            with { Queue = queue };
+    private Step On(string queue, string method, params (string, object?)[] arguments)
+    {
+        string name = queue == _channel.LastQueue && Chance(0.3) ? "" : queue;
+        return Do(new Command(method, [("queue", name), .. arguments])) with { Queue = queue };
+    }
 
     private (string, object?) NoWait() => ("nowait", Chance(0.1));
 
