@@ -160,11 +160,11 @@ internal sealed class Entry : IRetainedMessage
         return true;
     }
 
-    /// <summary>Copies all bytes of a message into one array.</summary>
+    /// <summary>The key and the headers share an array. An AMQP queue keeps only the payload, so that has its own.</summary>
     private static Message CopyOf(in Message signed)
     {
         MessageHeader[]? headers = signed.Headers is null ? null : [.. signed.Headers];
-        int bytes = signed.Payload.Length + signed.Key.Length;
+        int bytes = signed.Key.Length;
         for (int i = 0; i < headers?.Length; i++)
         {
             bytes += headers[i].Value.Length;
@@ -176,7 +176,7 @@ internal sealed class Entry : IRetainedMessage
             headers[i] = headers[i] with { Value = Keep(headers[i].Value) };
         }
 
-        return signed with { Payload = Keep(signed.Payload), Key = Keep(signed.Key), Headers = headers };
+        return signed with { Payload = signed.Payload.ToArray(), Key = Keep(signed.Key), Headers = headers };
 
         ReadOnlyMemory<byte> Keep(ReadOnlyMemory<byte> part)
         {

@@ -91,6 +91,30 @@ public sealed class QueueRuleTests
         Assert.InRange(simulated.Host.Budget.ReadAheadBytes, 500_000, 1_000_000);
     }
 
+    [Fact]
+    public void Dead_letters_do_not_wait_for_a_consumer_that_is_faster_than_the_witnesses()
+    {
+        SimulatedHost simulated = new(new(1), new Limits());
+        simulated.Declare("dead");
+        simulated.Declare("q", ToDead);
+        Fill(simulated, "q", count: 300);
+        simulated.Commit();
+        simulated.Start();
+        VirtualHost host = simulated.Host;
+        ChannelState channel = new(new ConnectionState(host, new Outbox(new())), 1);
+        channel.Consume(new QueueConsumer(channel, host.Topology.FindQueue("q")!, "tag") { NeedsAck = true });
+        host.Pump();
+        simulated.Fetch();
+        host.Pump();
+        List<UnackedDelivery> delivered = channel.Unacked.TakeAll();
+
+        channel.Settle(delivered, Settlement.Reject);
+        host.Pump();
+
+        Assert.InRange(delivered.Count, 1, 100);
+        Assert.Equal(delivered.Count, host.Topology.FindQueue("dead")!.Store.Ready);
+    }
+
     private static void Fill(SimulatedHost simulated, string queue, int count)
     {
         for (int i = 0; i < count; i++)

@@ -63,12 +63,18 @@ internal sealed class SimulatedHost : IHostEvents
         Host.FireTimers();
         for (Host.Pump(); Host.HasWork || Host.Starving.Count > 0; Host.Pump())
         {
-            foreach (MessageQueue queue in Host.Starving.Keys.ToList())
-            {
-                Host.Starving.Remove(queue);
-                queue.FindMissing(Host.Budget.ReadAheadBytes).ForEach(message => queue.OnFetched(message, ContentOf(message)));
-                Host.Schedule(queue);
-            }
+            Fetch();
+        }
+    }
+
+    /// <summary>Gives each queue that lacks contents one fetch.</summary>
+    public void Fetch()
+    {
+        foreach (MessageQueue queue in Host.Starving.Keys.ToList())
+        {
+            Host.Starving.Remove(queue);
+            queue.FindMissing(Host.Budget.ReadAheadBytes).ForEach(message => queue.OnFetched(message, ContentOf(message)));
+            Host.Schedule(queue);
         }
     }
 

@@ -104,14 +104,9 @@ internal sealed class MessageQueue : Declaration
         }
 
         // Deliveries come first, or a dead letter that returns to this queue could push out a message with a consumer.
-        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer)
+        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer || !HasContent(head))
         {
             return DeadLetters.Step();
-        }
-
-        if (!HasContent(head))
-        {
-            return false;
         }
 
         Deliver(consumer, head);
