@@ -163,6 +163,9 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         }
 
         settings.Validate(Topology.Describe("queue", name), isExclusive);
+
+        // The frame may be much longer than the arguments, which are all that the limit on declarations counts.
+        settings = new(settings.IsDurable, settings.IsAutoDelete, new(settings.Arguments.Bytes.ToArray()));
         MessageQueue queue = new(client.Host, client.Host.Saved.NextNumber(), name, settings, owner);
         Topology.Add(queue);
         return queue;
