@@ -26,9 +26,6 @@ internal enum PublishMarks : byte
 /// <summary>Turns AMQP messages into Bft's and back. docs/wire.md lists the headers. Thread-safe.</summary>
 internal sealed class MessageMapping(Hub hub)
 {
-    public const string ExchangeHeader = "amqp-exchange";
-    public const string KeyHeader = "amqp-key";
-
     private const string PropertiesHeader = "amqp-properties";
     private const string MarksHeader = "amqp-marks";
     private const string TimeHeader = "bft-time";
@@ -55,8 +52,8 @@ internal sealed class MessageMapping(Hub hub)
         List<MessageHeader> headers = new(OwnHeadersMax)
         {
             new(TimeHeader, Now()),
-            new(ExchangeHeader, WireText.ToBytes(sent.Exchange)),
-            new(KeyHeader, key),
+            new(Entry.ExchangeHeader, WireText.ToBytes(sent.Exchange)),
+            new(Entry.RoutingKeyHeader, key),
             new(PropertiesHeader, sent.Properties.Bytes),
         };
         if (marks != PublishMarks.None)
@@ -91,7 +88,7 @@ internal sealed class MessageMapping(Hub hub)
     public Content? ToContent(Entry entry)
     {
         (ReadOnlyMemory<byte>? exchange, ReadOnlyMemory<byte>? key) =
-            (entry.FindHeader(ExchangeHeader), entry.FindHeader(KeyHeader));
+            (entry.FindHeader(Entry.ExchangeHeader), entry.FindHeader(Entry.RoutingKeyHeader));
         if (exchange?.Length > WireText.ShortLengthMax || key?.Length > WireText.ShortLengthMax)
         {
             return null;

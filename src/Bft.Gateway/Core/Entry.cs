@@ -11,6 +11,8 @@ namespace Bft.Gateway;
 internal sealed class Entry : IRetainedMessage
 {
     public const string RetainHeader = "mqtt-retain";
+    public const string ExchangeHeader = "amqp-exchange";
+    public const string RoutingKeyHeader = "amqp-key";
     private const string SealHeader = "bft-seal";
 
     /// <summary>Grows with each message that a feed reads. It is 0 for others.</summary>

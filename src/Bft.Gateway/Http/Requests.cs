@@ -124,5 +124,5 @@ internal static class Requests
     }
 
     private static bool IsKept(string header) => header.StartsWith("ce-", StringComparison.Ordinal)
-        || header is Amqp.MessageMapping.ExchangeHeader or Amqp.MessageMapping.KeyHeader;
+        || header is Entry.ExchangeHeader or Entry.RoutingKeyHeader;
 }

@@ -33,7 +33,7 @@ internal sealed class Broker
         hub.OnRead += (feed, entry) =>
         {
             // A routing key may have any character, and an AMQP message is lost to nobody while MQTT has no subscriber.
-            if (_subscriptions.Count > 0 || entry.FindHeader(Amqp.MessageMapping.KeyHeader) is null)
+            if (_subscriptions.Count > 0 || entry.FindHeader(Entry.RoutingKeyHeader) is null)
             {
                 Messages.ReportLosses(feed, entry);
             }
