@@ -112,14 +112,16 @@ public sealed partial class ClusterFile
             RetainHistoryAge = entry.RetainHistoryAge,
         };
 
-    private TopicPolicy? CombinedFor(Topic topic)
+    private TopicPolicy? CombinedFor(Topic topic) => EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null;
+
+    private TopicPolicy? CachedFor(Topic topic)
     {
         ref CachedPolicy? place =
             ref (_policies ??= new CachedPolicy?[CachedPolicies])[topic.GetHashCode() & (CachedPolicies - 1)];
         CachedPolicy? cached = Volatile.Read(ref place);
         if (cached is null || cached.Topic != topic)
         {
-            place = cached = new CachedPolicy(topic, EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null);
+            place = cached = new CachedPolicy(topic, Directory.IsUsed ? CombinedFor(topic) : ListedFor(topic));
         }
 
         return cached.Policy;

@@ -1,5 +1,4 @@
 using Bft.Client;
-using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -16,7 +15,6 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     private const int FailureMs = 10_000;
 
     private volatile CertifiedBatch? _last;
-    private volatile Allowed? _allowed;
     private long _failingUntil;
 
     /// <summary>
@@ -38,23 +36,8 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     }
 
     /// <summary>Tells whether the gateway serves a topic, and its key may publish in it.</summary>
-    public bool MayPublish(Topic topic)
-    {
-        // Each message asks, and the answer changes only with the cluster's settings.
-        ClusterFile cluster = hub.Client.Cluster;
-        if (_allowed is { } last && ReferenceEquals(last.Cluster, cluster) && last.Topic == topic)
-        {
-            return true;
-        }
-
-        bool isAllowed = hub.Names.Serves(topic) && !hub.IsOwn(topic) && cluster.MayPublish(topic, hub.Client.Identity);
-        if (isAllowed)
-        {
-            _allowed = new(cluster, topic);
-        }
-
-        return isAllowed;
-    }
+    public bool MayPublish(Topic topic) =>
+        hub.Names.Serves(topic) && !hub.IsOwn(topic) && hub.Client.Cluster.MayPublish(topic, hub.Client.Identity);
 
     /// <summary>Returns the time with which a message is published.</summary>
     public DateTimeOffset TimeFor(Topic topic, string subject, bool isRetained)
@@ -100,6 +83,4 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
             }
         }
     }
-
-    private sealed record Allowed(ClusterFile Cluster, Topic Topic);
 }
