@@ -101,9 +101,11 @@ internal sealed class MessageMap(Hub hub)
     }
 
     /// <summary>Logs what MQTT cannot carry of a new message.</summary>
-    public void ReportLosses(TopicFeed feed, Entry entry)
+    public void ReportLosses(TopicFeed feed, Entry entry, bool hasSubscribers)
     {
-        if (entry.IsHidden || !IsInUse)
+        // A routing key may have any character. An AMQP message is lost to nobody unless MQTT would deliver or retain it.
+        if (entry.IsHidden || !IsInUse
+            || (!hasSubscribers && entry.FindHeader(Entry.RoutingKeyHeader) is not null && !entry.IsRetained))
         {
             return;
         }

@@ -30,14 +30,7 @@ internal sealed class Broker
         Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
         Gauge("bft_gateway_subscriptions", () => _subscriptions.Count, "The filters of all MQTT sessions.");
         Gauge("bft_gateway_queued_bytes", () => _router.QueuedBytes, "The memory of the messages that wait for MQTT sessions.");
-        hub.OnRead += (feed, entry) =>
-        {
-            // A routing key may have any character, and an AMQP message is lost to nobody while MQTT has no subscriber.
-            if (_subscriptions.Count > 0 || entry.FindHeader(Entry.RoutingKeyHeader) is null)
-            {
-                Messages.ReportLosses(feed, entry);
-            }
-        };
+        hub.OnRead += (feed, entry) => Messages.ReportLosses(feed, entry, hasSubscribers: _subscriptions.Count > 0);
         hub.OnRead += _router.Route;
         hub.OnGap += _router.OnGap;
         hub.OnPurged += OnPurged;
