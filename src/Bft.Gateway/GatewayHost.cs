@@ -88,6 +88,7 @@ internal static class GatewayHost
     }
 
     /// <summary>A standby listens only after it has stopped the older process, so it must know that it can.</summary>
+    /// <remarks>The sockets do not stay open, because clients and probes take an open port for a gateway that serves.</remarks>
     private static void RequireFreeAddresses(GatewayOptions options)
     {
         (string Option, IPEndPoint? Address)[] all =
@@ -113,10 +114,15 @@ internal static class GatewayHost
             }
             catch (IOException error)
             {
-                throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
+                throw option == "--metrics"
+                    ? new MetricsAddressException(address, error.GetBaseException())
+                    : CannotListen(error, option);
             }
         }
     }
+
+    private static GatewayException CannotListen(Exception error, string option) =>
+        new($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
 
     private static (Broker Broker, HttpApi Api) Load(Hub hub)
     {
@@ -177,7 +183,7 @@ internal static class GatewayHost
         }
         catch (Exception error) when (error is IOException or SocketException)
         {
-            throw new GatewayException($"{error.Message.TrimEnd('.')}. Choose another address with --mqtt, --http or --amqp.", error);
+            throw CannotListen(error, "--mqtt, --http or --amqp");
         }
     }
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -52,8 +51,7 @@ internal static class MetricsServer
         catch (Exception error) when (error is IOException or SocketException)
         {
             await server.DisposeAsync();
-            throw new MetricsAddressException($"Cannot serve metrics on {address}: {error.Message.TrimEnd('.')}. Choose "
-                + "another address of this machine with --metrics IP:PORT.", error);
+            throw new MetricsAddressException(address, error);
         }
     }
 
@@ -90,9 +88,11 @@ internal static class MetricsServer
 }
 
 /// <summary>The metrics cannot be served on their address. The message says what to do.</summary>
-internal sealed class MetricsAddressException(string message, Exception cause) : Exception(message, cause)
+internal sealed class MetricsAddressException(IPEndPoint address, Exception cause) : Exception(
+    $"Cannot serve metrics on {address}: {cause.Message.TrimEnd('.')}. Choose another address of this machine with "
+    + "--metrics IP:PORT.", cause)
 {
-    public bool IsInUse => InnerException?.InnerException is AddressInUseException;
+    public bool IsInUse => GetBaseException() is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse };
 }
 
 /// <summary>The answers to the health checks.</summary>

@@ -42,6 +42,7 @@ public sealed class FailureTests(ITestOutputHelper output)
         ChildProcess misplaced = StartStandby(port);
         Assert.Equal(3, await misplaced.EndedAsync());
         Assert.Contains("Choose another address with --amqp", misplaced.Log, StringComparison.Ordinal);
+        Assert.Equal(32, await StartStandby(FreePorts.Take(1)[0], "--metrics", $"127.0.0.1:{port}").EndedAsync());
 
         foreach (bool isFrozen in (bool[])[false, true])
         {
@@ -68,10 +69,11 @@ public sealed class FailureTests(ITestOutputHelper output)
 
         await load.AssertAllArriveAsync(port);
 
-        ChildProcess StartStandby(int at) => gateway.Cluster.Start(Programs.Bft,
+        ChildProcess StartStandby(int at, params string[] more) => gateway.Cluster.Start(Programs.Bft,
         [
             "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity),
             "--data", $"{gateway.DataDirectory}-{at}", "--stop-with-input", "--amqp", $"127.0.0.1:{at}", "--vhost", "/=jobs",
+            .. more,
         ]);
     }
 
