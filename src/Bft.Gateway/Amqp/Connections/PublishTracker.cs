@@ -96,8 +96,9 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     public void OnTick()
     {
         string? reason = _waitsForQueues || (_unsettled > 0 && client.Host.Budget.IsFull) ? "the queues are full"
-            : _unsettled > 0 && Environment.TickCount64 - _progressAt > BlockedAfterMs ? "no quorum of witnesses answers"
-            : null;
+            : _unsettled == 0 || Environment.TickCount64 - _progressAt <= BlockedAfterMs ? null
+            : _certified.Count == _unsettled ? "its messages are certified, but the gateway has not routed them yet"
+            : "no quorum of witnesses answers";
         if (_isBlocked != reason is not null)
         {
             _isBlocked = !_isBlocked;
@@ -170,7 +171,6 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             _progressAt = Environment.TickCount64;
             client.Feed.Trackers.Add(this);
             client.State.Settlements.OnCertified();
-            client.Host.Pump();
         }
 
         client.Feed.OnWork();
