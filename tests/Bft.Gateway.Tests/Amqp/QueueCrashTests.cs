@@ -24,6 +24,7 @@ public sealed class QueueCrashTests
 
     /// <summary>
     /// The queues a and b get messages through a transient exchange. All that they give up goes to the queue dead.
+    /// Some acks follow a result, which is certified later or never. Then the result or its job must come.
     /// </summary>
     private sealed class Run(int seed)
     {
@@ -31,7 +32,8 @@ public sealed class QueueCrashTests
         private readonly HashSet<(string Queue, int Id)> _owed = [];
         private readonly HashSet<(string Queue, int Id)> _routed = [];
         private readonly HashSet<(string Queue, int Id, string Origin)> _seen = [];
-        private readonly List<(ulong Tag, string Origin, int Id, bool IsDead)> _held = [];
+        private readonly List<(ulong Tag, string Origin, int Id, bool IsLast)> _held = [];
+        private readonly Queue<(string Origin, int Id)> _uncertifiedResults = new();
         private SimulatedHost _simulated = null!;
         private ChannelState _channel = null!;
         private int _lastId;
@@ -47,6 +49,7 @@ public sealed class QueueCrashTests
             (string, FieldValue)[] toDead =
                 [("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead"))];
             _simulated.Declare("dead");
+            _simulated.Declare("results");
             _simulated.Declare("a", [.. toDead, ("x-max-priority", FieldValue.Of(2)), ("x-message-ttl", FieldValue.Of(5000))]);
             _simulated.Declare("b", [.. toDead, ("x-max-length-bytes", FieldValue.Of(2500))]);
             _simulated.Commit();
@@ -61,7 +64,7 @@ public sealed class QueueCrashTests
 
         private void Step()
         {
-            switch (_random.Next(14))
+            switch (_random.Next(15))
             {
                 case < 4:
                     Publish(_random.Next(6) == 0 ? 400 : _random.Next(1, 9));
@@ -78,11 +81,14 @@ public sealed class QueueCrashTests
                     break;
                 case 10:
                     Host.EvictIdle();
-                    _channel.Close();
+                    Disconnect();
                     Connect();
                     break;
                 case 11:
                     Restart(isClean: _random.Next(3) == 0);
+                    break;
+                case 12:
+                    CertifyResults(_random.Next(1, 4));
                     break;
                 default:
                     _simulated.Settle();
@@ -106,6 +112,7 @@ public sealed class QueueCrashTests
             }
 
             _held.Clear();
+            _uncertifiedResults.Clear();
             _channel = new ChannelState(new ConnectionState(Host, new Outbox(new())), 1);
             _channel.SetPrefetch(_random.Next(1, 30), isForChannel: _random.Next(2) == 0);
             foreach (MessageQueue queue in Host.Topology.AllQueues)
@@ -114,6 +121,30 @@ public sealed class QueueCrashTests
             }
 
             Host.Pump();
+        }
+
+        private void Disconnect()
+        {
+            _channel.Close();
+            CertifyResults(_random.Next(3));
+            _channel.Connection.Settlements.OnAbandoned();
+        }
+
+        private void CertifyResults(int count)
+        {
+            for (; count > 0 && _uncertifiedResults.TryDequeue(out (string Origin, int Id) job); count--)
+            {
+                _simulated.Publish(new Content("", "results", BasicProperties.None, Encoding.ASCII.GetBytes($"{++_lastId}")));
+                _owed.Add(("results", _lastId));
+                OnDone(job);
+                _channel.Connection.Settlements.OnCertified();
+            }
+        }
+
+        private void OnDone((string Origin, int Id) job)
+        {
+            _owed.Remove(job);
+            _routed.Remove(job);
         }
 
         private void Publish(int count)
@@ -131,23 +162,28 @@ public sealed class QueueCrashTests
 
         private void Settle(int index, Settlement settlement)
         {
-            (ulong tag, string origin, int id, bool isDead) = _held[index];
-            settlement = isDead && settlement == Settlement.Reject ? Settlement.Ack : settlement;
+            (ulong tag, string origin, int id, bool isLast) = _held[index];
+            settlement = isLast && settlement == Settlement.Reject ? Settlement.Ack : settlement;
             _held.RemoveAt(index);
-            _channel.Settle(_channel.Unacked.Take(tag, isMultiple: false), settlement);
-            Host.Pump();
-            if (settlement == Settlement.Ack)
+            if (settlement == Settlement.Ack && !isLast && _random.Next(2) == 0)
             {
-                _owed.Remove((origin, id));
-                _routed.Remove((origin, id));
+                _uncertifiedResults.Enqueue((origin, id));
+                _channel.Connection.Settlements.OnPublished();
             }
+            else if (settlement == Settlement.Ack)
+            {
+                OnDone((origin, id));
+            }
+
+            _channel.Connection.Settlements.Settle(_channel, _channel.Unacked.Take(tag, isMultiple: false), settlement);
+            Host.Pump();
         }
 
         private void Restart(bool isClean)
         {
             if (isClean)
             {
-                _channel.Close();
+                Disconnect();
                 Host.OnStopped();
             }
 
@@ -175,7 +211,7 @@ public sealed class QueueCrashTests
                 bool isRepeat = !_seen.Add((queue, id, origin));
                 Assert.True(isRedelivered || !isRepeat, $"Seed {seed}: message {id} comes again from {queue} without a mark.");
                 Repeats += isRepeat ? 1 : 0;
-                _held.Add((tag, origin, id, queue == "dead"));
+                _held.Add((tag, origin, id, queue is "dead" or "results"));
             }
 
             outbox.OnSent();
@@ -191,6 +227,8 @@ public sealed class QueueCrashTests
                     Settle(0, Settlement.Ack);
                 }
 
+                CertifyResults(int.MaxValue);
+                _simulated.RouteAll();
                 _simulated.Settle();
                 Receive();
             }
