@@ -45,6 +45,7 @@ internal sealed record Limits
         new("packet-bytes", (limits, value) => limits with { PacketBytes = (int)value }, KiB, 64 * MiB),
         new("queued-bytes", (limits, value) => limits with { QueuedBytes = value }, KiB, 1L << 40),
         new("unacked", (limits, value) => limits with { Unacked = (int)value }),
+        new("dead-letter-copies", (limits, value) => limits with { DeadLetterCopies = (int)value }),
         new("cached-bytes", (limits, value) => limits with { CachedBytes = value }, KiB, 1L << 40),
         new("index-bytes", (limits, value) => limits with { IndexBytes = value }, 64 * KiB, 1L << 40),
         new("declared-bytes", (limits, value) => limits with { DeclaredBytes = value }, KiB, 1L << 40),
@@ -78,6 +79,9 @@ internal sealed record Limits
 
     /// <summary>The AMQP messages that all consumers have and have not acknowledged.</summary>
     public int Unacked { get; init; } = 500_000;
+
+    /// <summary>The copies into which AMQP queues may multiply one dead letter by passing it on to each other.</summary>
+    public int DeadLetterCopies { get; init; } = 10_000;
 
     /// <summary>The new messages that AMQP queues keep in memory. As much again may be fetched ahead of consumers.</summary>
     public long CachedBytes { get; init; } = 32 * MiB;

@@ -10,6 +10,7 @@ namespace Bft.Gateway.Amqp;
 internal sealed class HostFeed : IHostEvents
 {
     private const int EntriesPerLock = 256;
+    private const int EffortPerLock = 2 * QueueScheduler.EffortPerPump;
     private const int TickMs = 1000;
     private const int StartPollMs = 20;
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -78,9 +79,11 @@ internal sealed class HostFeed : IHostEvents
         await using Timer timer = new(_ => _work.Set());
         for (long wakeAt = 0; !cancellationToken.IsCancellationRequested;)
         {
+            bool isBusy;
             using (_hub.State.Enter())
             {
                 Work();
+                isBusy = Host.Scheduler.HasBackgroundWork;
                 long due = Math.Min(Host.NextDue, _reader is null && _feed is { IsBarred: false } ? Now + StartPollMs : _tickAt);
                 if (due != wakeAt || due <= Now)
                 {
@@ -90,6 +93,12 @@ internal sealed class HostFeed : IHostEvents
 
             Progress.Set();
             await Task.Yield(); // Others get the lock and the thread between two rounds.
+            if (isBusy)
+            {
+                // The lock is not fair, so a thread that sleeps on it would lose to the next round for up to 100 ms.
+                await Task.Delay(1, CancellationToken.None);
+            }
+
             await _work.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -102,6 +111,9 @@ internal sealed class HostFeed : IHostEvents
 
     public void OnExpired(MessageQueue queue) =>
         _hub.Monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
+
+    public void OnLettersHeld(MessageQueue queue, MessageQueue target) =>
+        _hub.Monitoring.OnLettersHeld(Topic, WireText.ToUnicode(queue.Name), WireText.ToUnicode(target.Name));
 
     public void OnDropped(MessageQueue queue, long count, string why)
     {
@@ -157,20 +169,8 @@ internal sealed class HostFeed : IHostEvents
     {
         OpenReader();
         Host.FireTimers();
-        Host.Pump();
-        int routed = 0;
-        for (; routed < EntriesPerLock && !Host.Budget.IsFull && _reader?.TryRead() is { } entry; routed += Host.HasWork ? 64 : 1)
-        {
-            Route(entry);
-            Host.Pump();
-        }
-
-        _reader?.ReleaseRead();
-        if (routed >= EntriesPerLock)
-        {
-            _work.Set();
-        }
-
+        Host.Scheduler.PumpBackground();
+        RouteSome();
         if (Host.IsRecovering && _end is not null
             && (!MayRead || (_reader is not null && (Host.Streams.Position.Covers(_end) || Host.Budget.IsFull))))
         {
@@ -189,6 +189,23 @@ internal sealed class HostFeed : IHostEvents
                 _outcomes.Clear();
             }
         }
+    }
+
+    private void RouteSome()
+    {
+        long end = Host.Scheduler.Effort + EffortPerLock;
+        for (int routed = 1; !Host.Budget.IsFull && _reader?.TryRead() is { } entry; routed++)
+        {
+            Route(entry);
+            Host.Pump();
+            if (routed == EntriesPerLock || Host.Scheduler.Effort >= end)
+            {
+                _work.Set();
+                break;
+            }
+        }
+
+        _reader?.ReleaseRead();
     }
 
     private void FinishRecovery(Cursor end)

@@ -165,4 +165,8 @@ internal static partial class GatewayLog
     [LoggerMessage(750, LogLevel.Information,
         "The process may open {Descriptors} files, so it takes {Amqp} AMQP connections. Raise `ulimit -n` for more.")]
     public static partial void AmqpConnectionsLowered(this ILogger log, long descriptors, int amqp);
+
+    [LoggerMessage(751, LogLevel.Warning,
+        "The dead letters of queue {Queue} in topic {Topic} wait, because the queues are full. Consume or purge queue {Target}.")]
+    public static partial void LettersHeld(this ILogger log, string queue, string topic, string target);
 }

@@ -94,6 +94,9 @@ internal sealed class Monitoring : IDisposable
         Within(_losses)?.QueueDropped(queue, topic.Name, count, reason);
     }
 
+    public void OnLettersHeld(Topic topic, string queue, string target) =>
+        Within(_refusals)?.LettersHeld(queue, topic.Name, target);
+
     public void OnBlocked(string client, string reason) => Within(_refusals)?.Blocked(client, reason);
 
     public void OnStateTopicFailed(Topic topic, string reason) => Within(_failures)?.StateTopicFailed(topic.Name, reason);

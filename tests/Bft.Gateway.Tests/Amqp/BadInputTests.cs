@@ -73,6 +73,31 @@ public sealed class BadInputTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task Full_queues_that_dead_letter_to_each_other_come_to_rest()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        using RawAmqp client = await gateway.OpenAmqpAsync();
+        for (int number = 0; number < 10; number++)
+        {
+            await client.DeclareAsync($"q{number}", ("x-max-length", 0), ("x-dead-letter-exchange", "amq.fanout"));
+            await client.BindAsync($"q{number}", "amq.fanout", "");
+        }
+
+        await client.DeclareAsync("log");
+        await client.BindAsync("log", "amq.fanout", "");
+
+        await client.ConfirmAsync(Publish("amq.fanout", "", "storm"));
+        await client.ConsumeAsync("log");
+        for (int copy = 0; copy < 1 + (10 * (1 + 9 + 72)); copy++)
+        {
+            Assert.Equal("storm", (await client.NextAsync()).Text());
+        }
+
+        // A further copy would come before this answer.
+        Assert.Equal(0, await client.DeclareAsync("log"));
+    }
+
+    [Fact]
     public void Mutated_properties_are_refused_or_can_be_used_in_every_way()
     {
         Table all = [("content-type", "a/b"), ("headers", EveryType), ("priority", 1), ("expiration", "5"), ("user-id", "u")];
@@ -88,7 +113,7 @@ public sealed class BadInputTests(GatewayCluster cluster)
             }
 
             Content letter = deaths.ApplyTo(new("", "", properties, default) { Copies = Content.CopiesIn(properties.Headers) });
-            Assert.False(DeathHistory.IsCycle(letter, "q"));
+            Assert.Empty(DeathHistory.QueuesPassed(letter));
             Assert.Equal(properties.Priority, BasicProperties.Parse(letter.Properties.Bytes).Priority);
         }
 

@@ -17,7 +17,7 @@ public sealed class QueueRuleTests
             MessageQueue dead = simulated.Declare("dead");
             simulated.Declare("q", [.. ToDead, ("x-message-ttl", FieldValue.Of(timeToLive))]);
             simulated.MsPerReading = 1;
-            Fill(simulated, "q", count: 3);
+            simulated.Fill("q", count: 3);
 
             simulated.Now += 1000;
             simulated.Settle();
@@ -75,7 +75,7 @@ public sealed class QueueRuleTests
     {
         SimulatedHost simulated = new(new(1), new Limits { CachedBytes = 2_000_000 });
         string[] names = [.. Enumerable.Range(0, 20).Select(number => simulated.Declare($"q{number}").Name)];
-        Array.ForEach(names, name => Fill(simulated, name, count: 300));
+        Array.ForEach(names, name => simulated.Fill(name, count: 300));
         simulated.Commit();
         simulated.Start();
         ChannelState channel = new(new ConnectionState(simulated.Host, new Outbox(new())), 1);
@@ -97,7 +97,7 @@ public sealed class QueueRuleTests
         SimulatedHost simulated = new(new(1), new Limits());
         simulated.Declare("dead");
         simulated.Declare("q", ToDead);
-        Fill(simulated, "q", count: 300);
+        simulated.Fill("q", count: 300);
         simulated.Commit();
         simulated.Start();
         VirtualHost host = simulated.Host;
@@ -113,15 +113,5 @@ public sealed class QueueRuleTests
 
         Assert.InRange(delivered.Count, 1, 100);
         Assert.Equal(delivered.Count, host.Topology.FindQueue("dead")!.Store.Ready);
-    }
-
-    private static void Fill(SimulatedHost simulated, string queue, int count)
-    {
-        for (int i = 0; i < count; i++)
-        {
-            simulated.Publish(new Content("", queue, BasicProperties.None, new byte[4000]));
-        }
-
-        simulated.RouteAll();
     }
 }

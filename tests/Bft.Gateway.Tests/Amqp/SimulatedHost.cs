@@ -32,6 +32,12 @@ internal sealed class SimulatedHost : IHostEvents
     /// <summary>Lets the clock move while the host works.</summary>
     public int MsPerReading { get; set; }
 
+    /// <summary>Counts the dropped messages by their reason. Without it, a drop fails the test.</summary>
+    public Dictionary<string, long>? Dropped { get; init; }
+
+    /// <summary>The queues whose dead letters have had to wait for room.</summary>
+    public HashSet<string> Held { get; } = [];
+
     /// <summary>Whether a confirm may leave for the messages that are routed.</summary>
     public bool MayConfirm => _changes.Committed >= _changes.Requested;
 
@@ -43,6 +49,16 @@ internal sealed class SimulatedHost : IHostEvents
     }
 
     public void Publish(Content content) => _streams[_random.Next(_streams.Length)].Add(content);
+
+    public void Fill(string queue, int count, int bodyBytes = 4000)
+    {
+        for (int i = 0; i < count; i++)
+        {
+            Publish(new Content("", queue, BasicProperties.None, new byte[bodyBytes]));
+        }
+
+        RouteAll();
+    }
 
     /// <summary>Routes all that is certified. The streams interleave differently each time.</summary>
     public void RouteAll()
@@ -61,7 +77,7 @@ internal sealed class SimulatedHost : IHostEvents
     public void Settle()
     {
         Host.FireTimers();
-        for (Host.Pump(); Host.HasWork || Host.Starving.Count > 0; Host.Pump())
+        for (Host.Pump(); Host.Scheduler.HasWork || Host.Starving.Count > 0; Host.Scheduler.PumpBackground())
         {
             Fetch();
         }
@@ -119,7 +135,16 @@ internal sealed class SimulatedHost : IHostEvents
     public void OnExpired(MessageQueue queue) =>
         Assert.Fail($"A message has expired in {queue.Name} without becoming a dead letter.");
 
-    public void OnDropped(MessageQueue queue, long count, string why) => Assert.True(count == 0, why);
+    public void OnLettersHeld(MessageQueue queue, MessageQueue target) => Held.Add(queue.Name);
+
+    public void OnDropped(MessageQueue queue, long count, string why)
+    {
+        if (count > 0)
+        {
+            Assert.True(Dropped is not null, why);
+            Dropped[why] = Dropped.GetValueOrDefault(why) + count;
+        }
+    }
 
     public void OnLost(MessageQueue queue, long count) => Assert.Equal(0, count);
 

@@ -177,7 +177,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         client.RequireRead();
         MessageQueue queue = channel.RequireQueue(name);
         FieldWriter reply = Reply(Method.QueuePurgeOk).Count(queue.Store.Ready);
-        queue.Store.Clear(includesTaken: false);
+        queue.Purge();
         if (queue.IsSaved)
         {
             client.Broker.State.Changes.Request();

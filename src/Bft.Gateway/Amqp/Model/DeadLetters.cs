@@ -9,10 +9,15 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 {
     private const int WaitingMax = 16_384;
 
-    private readonly Queue<(QueuedMessage Message, DeathCause Cause)> _waiting = new(); // bound: WaitingMax, and the unacked
-    private (DeathHistory? Before, DeathCause Cause, long Time, DeathHistory After)? _last;
+    private readonly Queue<(QueuedMessage Message, DeathCause Cause)> _waiting = new(); // bound: QueueBudget.IndexBytes
+    private readonly DeadLetterRouter _router = new(host, queue);
 
     public bool HasRoom => _waiting.Count < WaitingMax;
+
+    public bool IsEmpty => _waiting.Count == 0;
+
+    /// <summary>Whether the oldest waits for room in its targets.</summary>
+    public bool IsHeld { get; private set; }
 
     public IEnumerable<QueuedMessage> Waiting => _waiting.Select(letter => letter.Message);
 
@@ -39,7 +44,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         }
     }
 
-    /// <summary>Forwards the oldest message. Returns false if there is none, or if its content must be fetched first.</summary>
+    /// <summary>Forwards the oldest message. Returns false if there is none, or if it waits for its content or for room.</summary>
     public bool Step()
     {
         if (!_waiting.TryPeek(out (QueuedMessage Message, DeathCause Cause) next))
@@ -47,31 +52,32 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             return false;
         }
 
-        (QueuedMessage message, Content? content, bool isLost) = (next.Message, next.Message.Content, next.Message.IsLost);
-        if (message.State == MessageState.Gone)
+        QueuedMessage message = next.Message;
+        if (message.State == MessageState.Gone || message.IsLost)
         {
-            Dequeue();
+            host.Events.OnLost(queue, RemoveOldest());
             return true;
         }
 
-        if (content is null && !isLost)
+        if (message.Content is not { } content)
         {
             host.RequestContents(queue);
             return false;
         }
 
-        Dequeue();
-        queue.Store.SetState(message, MessageState.Gone);
-        if (isLost)
+        return TryForward(message, _router.Route(message.Deaths, content.Original ?? content, next.Cause));
+    }
+
+    /// <summary>Drops all letters if they wait for room, so that a purge can always free the memory.</summary>
+    public void DropHeld()
+    {
+        long count = 0;
+        for (bool isHeld = IsHeld; isHeld && !IsEmpty;)
         {
-            host.Events.OnLost(queue, 1);
-        }
-        else
-        {
-            Forward(message, content!.Original ?? content, next.Cause);
+            count += RemoveOldest();
         }
 
-        return true;
+        host.Events.OnDropped(queue, count, "it was purged while its dead letters waited for room");
     }
 
     /// <summary>Leaves the waiting letters of a queue that is being deleted to a hidden one, which ends with the last.</summary>
@@ -105,34 +111,55 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     private (QueuedMessage Message, DeathCause Cause) Dequeue()
     {
         host.WaitingLetters--;
+        IsHeld = false;
         return _waiting.Dequeue();
     }
 
-    private void Forward(QueuedMessage message, Content original, DeathCause cause)
+    /// <summary>Returns 1, or 0 if the message was gone already.</summary>
+    private int RemoveOldest()
     {
-        long time = host.Now / 1000;
-        if (_last is not { } last || !ReferenceEquals(last.Before, message.Deaths) || (last.Cause, last.Time) != (cause, time))
+        QueuedMessage message = Dequeue().Message;
+        if (message.State == MessageState.Gone)
         {
-            _last = last = (message.Deaths, cause, time, DeathHistory.After(message.Deaths, queue, cause, time));
+            return 0;
         }
 
-        (Content letter, List<MessageQueue> targets) = (last.After.ApplyTo(original), []);
-        if (host.Topology.FindExchange(letter.Exchange) is { } exchange)
+        queue.Store.SetState(message, MessageState.Gone);
+        return 1;
+    }
+
+    private bool TryForward(QueuedMessage message, DeadLetterRoute route)
+    {
+        // Empty queues always get their copies, or the consumers might have no way to make room.
+        if (route.Targets.Count > 1 && host.Budget.IsOverfull && route.Targets.Find(HasBacklog) is { } full)
         {
-            host.Topology.Route(exchange, letter, targets);
+            if (!IsHeld)
+            {
+                host.Events.OnLettersHeld(queue, full);
+            }
+
+            IsHeld = true;
+            host.Scheduler.Hold(queue);
+            return false;
         }
 
-        targets.RemoveAll(target => DeathHistory.IsCycle(letter, target.Name));
-        host.Events.OnDropped(queue, targets.Count == 0 ? 1 : 0, "its dead-letter exchange leads to no queue, or in a circle");
-        foreach (MessageQueue target in targets)
+        RemoveOldest();
+        host.Events.OnDropped(queue, route.Omitted, "its dead letters multiply beyond --limit dead-letter-copies or index-bytes");
+        host.Events.OnDropped(
+            queue, route is { Targets: [], Omitted: 0 } ? 1 : 0, "its dead-letter exchange leads to no queue, or in a circle");
+        foreach (MessageQueue target in route.Targets)
         {
             // After a crash, the same dead letter may have been delivered already.
             QueuedMessage copy = new(message.Stream, message.Sequence, message.Index)
             {
-                Deaths = last.After,
+                Deaths = route.Deaths,
                 IsRedelivered = host.MayRepeat(message),
             };
-            target.Enqueue(copy, letter, host.Now);
+            target.Enqueue(copy, route.Letter, host.Now);
         }
+
+        return true;
     }
+
+    private bool HasBacklog(MessageQueue target) => target.Store.Ready > 0 || (target != queue && !target.DeadLetters.IsEmpty);
 }

@@ -36,6 +36,11 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
 {
     private const string Header = "x-death";
     private const int CopiedKeyBytesMax = 1024;
+    private const byte WithoutCopies = 1;
+    private const byte WithCopies = 2;
+
+    /// <summary>The product of the fan-outs since the last rejection, counting the queues that can pass it on.</summary>
+    public int Copies { get; init; } = 1;
 
     public static DeathHistory After(DeathHistory? before, MessageQueue queue, DeathCause cause, long time)
     {
@@ -49,34 +54,33 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
             queue.Settings.DeadLetterKey ?? before?.RoutingKey);
     }
 
-    /// <summary>Tells whether a dead letter would return to a queue without any consumer having rejected it meanwhile.</summary>
-    public static bool IsCycle(Content letter, string queue)
-    {
-        foreach (FieldTable? death in letter.Properties.Headers[Header]?.Items.Select(item => item.Table) ?? [])
-        {
-            if (death?["reason"]?.Text is null or "rejected")
-            {
-                return false;
-            }
+    /// <summary>Returns the queues that a dead letter has left since its last rejection. It may not return to those.</summary>
+    public static HashSet<string> QueuesPassed(Content letter) =>
+        (letter.Properties.Headers[Header]?.Items ?? []).Select(item => item.Table)
+        .TakeWhile(death => death?["reason"]?.Text is not (null or "rejected"))
+        .Select(death => death?["queue"]?.Text).OfType<string>().ToHashSet(StringComparer.Ordinal);
 
-            if (death.Value["queue"]?.Text == queue)
-            {
-                return true;
-            }
+    /// <summary>Returns null for a message that is no dead letter.</summary>
+    public static DeathHistory? Read(BinaryReader reader)
+    {
+        byte form = reader.ReadByte();
+        if (form == 0)
+        {
+            return null;
         }
 
-        return false;
-    }
-
-    public static DeathHistory Read(BinaryReader reader) => new(
-        [.. Enumerable.Range(0, reader.Read7BitEncodedInt()).Select(_ => new Death(
+        Death[] deaths = [.. Enumerable.Range(0, reader.Read7BitEncodedInt()).Select(_ => new Death(
             reader.ReadString(), (DeathCause)reader.ReadByte(), reader.Read7BitEncodedInt64(), reader.ReadOptional(),
-            reader.ReadOptional(), reader.Read7BitEncodedInt64()))],
-        reader.ReadString(),
-        reader.ReadOptional());
+            reader.ReadOptional(), reader.Read7BitEncodedInt64()))];
+        return new(deaths, reader.ReadString(), reader.ReadOptional())
+        {
+            Copies = form == WithCopies ? reader.Read7BitEncodedInt() : 1,
+        };
+    }
 
     public void Write(BinaryWriter writer)
     {
+        writer.Write(Copies > 1 ? WithCopies : WithoutCopies);
         writer.Write7BitEncodedInt(Deaths.Count);
         foreach (Death death in Deaths)
         {
@@ -90,6 +94,10 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
 
         writer.Write(Exchange);
         writer.WriteOptional(RoutingKey);
+        if (Copies > 1)
+        {
+            writer.Write7BitEncodedInt(Copies);
+        }
     }
 
     /// <summary>Returns the dead letter. A client that has published one again keeps the counts in its x-death.</summary>
@@ -104,7 +112,7 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
                 .With("x-first-death-reason", FieldValue.Of(first.CauseName));
         }
 
-        FieldValue[] own = [.. Deaths.Select(death => FieldValue.Of(EntryOf(death, original, earlier).Sorted()))];
+        FieldValue[] own = [.. Deaths.Select(death => FieldValue.Of(EntryOf(death, original, earlier)))];
         headers = (RoutingKey is null ? headers : headers.Without(Content.CopyHeader))
             .With(Header, FieldValue.Of([.. own, .. earlier]));
         return new(Exchange, RoutingKey ?? original.RoutingKey,
@@ -115,6 +123,7 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
         };
     }
 
+    /// <summary>The fields are sorted by name, as in RabbitMQ.</summary>
     private static FieldTable EntryOf(Death death, Content original, List<FieldValue> earlier)
     {
         int index = earlier.FindIndex(
@@ -123,7 +132,7 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
         {
             FieldTable known = earlier[index].Table!.Value;
             earlier.RemoveAt(index);
-            return known.With("count", FieldValue.Of(unchecked((known["count"]?.Integer ?? 1) + death.Count)));
+            return known.With("count", FieldValue.Of(unchecked((known["count"]?.Integer ?? 1) + death.Count))).Sorted();
         }
 
         // The header must still fit a frame, however many keys the publisher has listed.
@@ -140,7 +149,7 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
             ("routing-keys", FieldValue.Of(keys.Select(FieldValue.Of))),
             ("time", FieldValue.Timestamp(death.Time)));
         return death.Exchange is null && original.Properties.Text(Property.Expiration) is { } expiration
-            ? entry.With("original-expiration", FieldValue.Of(expiration))
+            ? entry.With("original-expiration", FieldValue.Of(expiration)).Sorted()
             : entry;
     }
 }

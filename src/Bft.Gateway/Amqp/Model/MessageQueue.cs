@@ -56,6 +56,7 @@ internal sealed class MessageQueue : Declaration
     /// <param name="arrivedAt">The time from which it ages.</param>
     public bool Enqueue(QueuedMessage message, Content content, long arrivedAt)
     {
+        _host.Scheduler.Effort++;
         message.BodyBytes = Settings.BytesMax is null ? 0 : content.Body.Length;
         message.Magnitude = (byte)(BitOperations.Log2((uint)content.Bytes - 1) + 1);
         long timeToLive = Math.Min(Settings.TimeToLiveMs ?? long.MaxValue, content.TimeToLiveMs ?? long.MaxValue);
@@ -121,6 +122,12 @@ internal sealed class MessageQueue : Declaration
         OnUsed();
         head = Store.Peek();
         _host.Schedule(this);
+        if (head is not null && IsDead(head) && DeadLetters is { IsHeld: true, HasRoom: false })
+        {
+            // The caller must not wait for room that only it may be able to make.
+            head = null;
+        }
+
         return head is null || (!IsDead(head) && HasContent(head));
     }
 
@@ -212,6 +219,12 @@ internal sealed class MessageQueue : Declaration
         }
 
         _host.Schedule(this);
+    }
+
+    public void Purge()
+    {
+        Store.Clear(includesTaken: false);
+        DeadLetters.DropHeld();
     }
 
     public void RemoveConsumer(QueueConsumer consumer)

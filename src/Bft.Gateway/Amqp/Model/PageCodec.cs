@@ -61,7 +61,7 @@ internal static class PageCodec
             bodyBytes = changed.HasFlag(Changed.BodyBytes) ? reader.Read7BitEncodedInt() : bodyBytes;
             magnitude = changed.HasFlag(Changed.Magnitude) ? reader.ReadByte() : magnitude;
             marks = changed.HasFlag(Changed.Marks) ? reader.Read7BitEncodedInt() : marks;
-            deaths = !changed.HasFlag(Changed.Deaths) ? deaths : reader.ReadBoolean() ? DeathHistory.Read(reader) : null;
+            deaths = changed.HasFlag(Changed.Deaths) ? DeathHistory.Read(reader) : deaths;
             for (int next = 0; next < count; next++)
             {
                 messages.Add(new QueuedMessage(stream, (ulong)sequence, (int)index + next)
@@ -109,10 +109,13 @@ internal static class PageCodec
         If(Changed.BodyBytes)?.Write7BitEncodedInt(first.BodyBytes);
         If(Changed.Magnitude)?.Write(first.Magnitude);
         If(Changed.Marks)?.Write7BitEncodedInt(MarksOf(first));
-        if (changed.HasFlag(Changed.Deaths))
+        if (first.Deaths is null)
         {
-            writer.Write(first.Deaths is not null);
-            first.Deaths?.Write(writer);
+            If(Changed.Deaths)?.Write((byte)0);
+        }
+        else if (changed.HasFlag(Changed.Deaths))
+        {
+            first.Deaths.Write(writer);
         }
 
         BinaryWriter? If(Changed field) => changed.HasFlag(field) ? writer : null;

@@ -38,11 +38,17 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     public long ReadAheadBytes =>
         Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, Limits.GuaranteedBytes, ReadAheadBytesMax);
 
+    /// <summary>Whether dead letters in a circle must stop multiplying, so that they do not block the publishers.</summary>
+    public bool IsHalfFull => Fill > 0.5;
+
     /// <summary>Whether the gateway's own publishers must wait for consumers.</summary>
     public bool IsNearlyFull => Fill > 0.8;
 
     /// <summary>Whether further messages must wait at the witnesses, unrouted.</summary>
     public bool IsFull => Fill > 1;
+
+    /// <summary>Whether dead letters for several queues must wait. They go on longest, because consumers need them.</summary>
+    public bool IsOverfull => Fill > 1.1;
 
     public double Fill => Math.Max((double)IndexBytes / limits.IndexBytes, (double)saved.Bytes / SavedBytesMax);
 

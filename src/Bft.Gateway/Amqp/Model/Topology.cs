@@ -110,6 +110,7 @@ internal sealed class Topology
             }
 
             exchange.Match(content, _matched);
+            _host.Scheduler.Effort += exchange.Settings.Type == ExchangeType.Headers ? exchange.Outgoing.Count : _matched.Count;
 
             // As in RabbitMQ, the default exchange routes nothing as an alternate one.
             if (_matched.Count == 0 && exchange.Settings.Alternate is { Length: > 0 } alternate)

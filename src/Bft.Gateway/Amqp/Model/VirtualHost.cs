@@ -19,6 +19,9 @@ internal interface IHostEvents
 
     void OnExpired(MessageQueue queue);
 
+    /// <summary>A queue's dead letters have begun to wait for room in another.</summary>
+    void OnLettersHeld(MessageQueue queue, MessageQueue target);
+
     /// <summary>A queue has dropped so many messages, which may be none.</summary>
     void OnDropped(MessageQueue queue, long count, string why);
 
@@ -43,10 +46,6 @@ internal enum Routing
 /// </remarks>
 internal sealed class VirtualHost
 {
-    /// <summary>The lock is free between so many steps.</summary>
-    private const int StepsPerPump = 4096;
-
-    private readonly Queue<MessageQueue> _scheduled = new(); // bound: the queues
     private readonly SortedSet<MessageQueue> _timers = // bound: the queues
         new(Comparer<MessageQueue>.Create((left, right) => (left.DueAt, left.Number).CompareTo((right.DueAt, right.Number))));
     private readonly List<MessageQueue> _targets = [];
@@ -55,7 +54,7 @@ internal sealed class VirtualHost
     public VirtualHost(string name, Topic topic, StateChanges changes, QueueBudget budget, IHostEvents events)
     {
         (Name, Budget, Events, Saved) = (name, budget, events, new SavedValues(changes, topic));
-        (Streams, Topology) = (new StreamTable(Saved, topic), new Topology(this));
+        (Streams, Topology, Scheduler) = (new StreamTable(Saved, topic), new Topology(this), new QueueScheduler(budget, events));
         SavedTopology.Restore(this);
         HasCrashed = !Saved.IsClean;
         Saved.Mark(Saved.HasPosition, isClean: false);
@@ -73,6 +72,8 @@ internal sealed class VirtualHost
     public StreamTable Streams { get; }
 
     public Topology Topology { get; }
+
+    public QueueScheduler Scheduler { get; }
 
     /// <summary>The queues that need contents from the witnesses, in the order in which they asked.</summary>
     public OrderedDictionary<MessageQueue, bool> Starving { get; } = []; // bound: the queues
@@ -93,8 +94,6 @@ internal sealed class VirtualHost
 
     /// <summary>When <see cref="FireTimers"/> has something to do.</summary>
     public long NextDue => _timers.Min?.DueAt ?? long.MaxValue;
-
-    public bool HasWork => _scheduled.Count > 0;
 
     /// <summary>Puts a certified message into the queues that its exchange leads to.</summary>
     /// <param name="origin">Its position and marks, of which each queue gets a copy.</param>
@@ -153,34 +152,10 @@ internal sealed class VirtualHost
     /// <summary>Marks the state as that of a clean stop. Call it when no client is left.</summary>
     public void OnStopped() => Saved.Mark(Saved.HasPosition, isClean: !(HasCrashed && IsRecovering));
 
-    public void Schedule(MessageQueue queue)
-    {
-        if (!queue.IsScheduled)
-        {
-            queue.IsScheduled = true;
-            _scheduled.Enqueue(queue);
-        }
-    }
+    public void Schedule(MessageQueue queue) => Scheduler.Schedule(queue);
 
-    /// <summary>
-    /// Lets the scheduled queues work. They take turns by the message, so that none starves another's consumers.
-    /// </summary>
-    public void Pump()
-    {
-        for (int steps = 0; steps < StepsPerPump && _scheduled.TryDequeue(out MessageQueue? queue); steps++)
-        {
-            queue.IsScheduled = false;
-            if (queue.Step())
-            {
-                Schedule(queue);
-            }
-        }
-
-        if (HasWork)
-        {
-            Events.OnWork();
-        }
-    }
+    /// <summary>Lets the scheduled queues work.</summary>
+    public void Pump() => Scheduler.Pump();
 
     /// <summary>Makes a queue's timer fire at this time, unless it fires earlier.</summary>
     public void SetTimer(MessageQueue queue, long dueAt)

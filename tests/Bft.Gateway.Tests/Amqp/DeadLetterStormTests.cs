@@ -1,0 +1,219 @@
+using Bft.Gateway.Amqp;
+
+namespace Bft.Gateway.Tests.Amqp;
+
+/// <summary>Dead letters that multiply come to an end, stay within the memory, and leave time for other queues.</summary>
+public sealed class DeadLetterStormTests
+{
+    private static readonly (string, FieldValue) KeepsNone = ("x-max-length", FieldValue.Of(0));
+    private static readonly (string, FieldValue) KeepsForASecond = ("x-message-ttl", FieldValue.Of(1000));
+
+    private SimulatedHost _simulated = Start(new Limits());
+
+    private VirtualHost Host => _simulated.Host;
+
+    private long Omitted => DroppedFor("dead-letter-copies");
+
+    /// <summary>Up to five queues, these are all paths through the circle, as in RabbitMQ.</summary>
+    [Theory]
+    [InlineData(2, 1 + 1, 0)]
+    [InlineData(5, 1 + 4 + 12 + 24 + 24, 0)]
+    [InlineData(10, 1 + 9 + 72, 72 * 7)]
+    [InlineData(200, 1 + 199, 199 * 198)]
+    public void A_circle_ends_and_counts_the_copies_that_it_leaves_out(int queues, int deaths, int omitted)
+    {
+        Declare("x", queues, To("x"), KeepsNone);
+        Bind("x", _simulated.Declare("log"));
+
+        Publish("x0", 1);
+        _simulated.Settle();
+
+        Assert.Equal((deaths, omitted), (ReadyIn("log"), Omitted));
+    }
+
+    [Fact]
+    public void Restarts_do_not_let_a_circle_begin_again()
+    {
+        Declare("x", 10, To("x"), KeepsForASecond);
+        Bind("x", _simulated.Declare("log"));
+        Publish("x0", 1);
+
+        for (int second = 0; second < 4; second++)
+        {
+            _simulated.Commit();
+            _simulated.Start();
+            PassASecond();
+        }
+
+        Assert.Equal(1 + 9 + 72, Host.Topology.AllQueues.Sum(queue => queue.Store.Ready));
+    }
+
+    [Theory]
+    [InlineData(10_000, 256)]
+    [InlineData(128, 256)]
+    [InlineData(127, 0)]
+    public void A_chain_that_doubles_its_letters_ends_at_the_limit(int limit, int arrived)
+    {
+        _simulated = Start(new Limits { DeadLetterCopies = limit });
+        foreach (char layer in "abcdefgh")
+        {
+            Declare($"{layer}", 2, To($"{(char)(layer + 1)}"), KeepsNone);
+        }
+
+        Declare("i", 2);
+
+        Publish("a0", 1);
+        _simulated.Settle();
+
+        Assert.Equal((arrived, arrived == 0), (ReadyIn("i0") + ReadyIn("i1"), Omitted > 0));
+    }
+
+    [Fact]
+    public void One_wide_fan_out_is_never_limited()
+    {
+        _simulated = Start(new Limits { DeadLetterCopies = 1 });
+        _simulated.Declare("delay", To("device"), KeepsNone);
+        Declare("device", 300, To("dead"), KeepsNone);
+        Declare("dead", 2);
+
+        Publish("delay", 1);
+        _simulated.Settle();
+
+        Assert.Equal((300, 300, 0), (ReadyIn("dead0"), ReadyIn("dead1"), DroppedFor("")));
+    }
+
+    [Fact]
+    public void A_job_may_be_rejected_and_retried_through_a_fan_out_without_end()
+    {
+        MessageQueue work = Declare("work", 1, To("retry"))[0];
+        Declare("retry", 1, To("work"), KeepsNone);
+        Bind("retry", _simulated.Declare("audit", To("archive"), KeepsNone));
+        Declare("archive", 1);
+        Publish(work.Name, 1);
+
+        for (int attempt = 0; attempt < 50; attempt++)
+        {
+            Take(work, Settlement.Reject);
+        }
+
+        Assert.Equal((1, 50), (work.Store.Ready, ReadyIn("archive0")));
+    }
+
+    [Fact]
+    public void Another_queue_delivers_at_once_and_pays_little_during_a_storm()
+    {
+        Declare("x", 100, To("x"), KeepsNone);
+        MessageQueue other = _simulated.Declare("other");
+        Publish(other.Name, 50);
+        Publish("x0", 20);
+        Host.Pump();
+        (ChannelState channel, long before) = (OpenChannel(), Host.Scheduler.Effort);
+
+        channel.Consume(new QueueConsumer(channel, other, "tag") { NeedsAck = true });
+        Host.Pump();
+
+        Assert.Equal((50, true), (other.Store.Taken, Host.Scheduler.HasWork));
+        Assert.InRange(Host.Scheduler.Effort - before, 50, 500);
+    }
+
+    [Fact]
+    public void A_storm_in_a_circle_does_not_block_the_publishers()
+    {
+        _simulated = Start(new Limits { IndexBytes = 1_000_000 });
+        Declare("x", 10, To("x"), KeepsForASecond);
+        Publish("x0", 50);
+
+        for (int second = 0; second < 4; second++)
+        {
+            PassASecond();
+            Assert.False(Host.Budget.IsNearlyFull);
+        }
+
+        Assert.Equal(0, Host.Budget.IndexBytes);
+    }
+
+    /// <summary>With 2,000 messages, the first queue alone is over the limit, as after a start with a lower one.</summary>
+    [Theory]
+    [InlineData(500)]
+    [InlineData(2000)]
+    public void Letters_for_several_queues_wait_for_room_and_none_is_lost(int count)
+    {
+        MessageQueue[] targets = Overfill(count);
+        Assert.Equal(["delay"], _simulated.Held);
+        Assert.InRange(Host.Budget.IndexBytes, 0, Math.Max(110_000, count * 100) + 10_000);
+
+        for (int round = 0; round < count; round++)
+        {
+            Array.ForEach(targets, target => Take(target, Settlement.Ack));
+        }
+
+        Assert.Equal((0, 0, 0), (Host.Budget.IndexBytes, Host.WaitingLetters, DroppedFor("")));
+    }
+
+    [Fact]
+    public void A_queue_whose_letters_wait_for_room_answers_a_get_and_can_be_purged()
+    {
+        MessageQueue[] targets = Overfill(17_000);
+        MessageQueue delay = Host.Topology.FindQueue("delay")!;
+        long held = delay.Store.Taken;
+
+        Assert.True(delay.TryPeek(out QueuedMessage? head));
+        Assert.Null(head);
+        delay.Purge();
+        Array.ForEach(targets, target => target.Purge());
+        _simulated.Settle();
+
+        Assert.Equal((0, 0, held), (Host.Budget.IndexBytes, Host.WaitingLetters, DroppedFor("purged")));
+    }
+
+    private static SimulatedHost Start(Limits limits) => new(new(1), limits) { Dropped = [] };
+
+    private static (string, FieldValue) To(string exchange) => ("x-dead-letter-exchange", FieldValue.Of(exchange));
+
+    private MessageQueue[] Overfill(int count)
+    {
+        _simulated = Start(new Limits { IndexBytes = 100_000 });
+        _simulated.Declare("delay", To("x"), KeepsForASecond);
+        MessageQueue[] targets = Declare("x", 10);
+        Publish("delay", count);
+        PassASecond();
+        return targets;
+    }
+
+    /// <summary>Declares a fanout exchange, and queues with its name and a number.</summary>
+    private MessageQueue[] Declare(string exchange, int count, params (string, FieldValue)[] arguments)
+    {
+        Host.Topology.Add(new Exchange(Host.Saved.NextNumber(), exchange, new(ExchangeType.Fanout, true, false, false, null)));
+        MessageQueue[] queues = [.. Enumerable.Range(0, count).Select(one => _simulated.Declare($"{exchange}{one}", arguments))];
+        Array.ForEach(queues, queue => Bind(exchange, queue));
+        return queues;
+    }
+
+    private void Bind(string exchange, MessageQueue queue) =>
+        Host.Topology.Add(new Binding(Host.Saved.NextNumber(), Host.Topology.FindExchange(exchange)!, queue, "", default));
+
+    private void Publish(string queue, int count) => _simulated.Fill(queue, count, bodyBytes: 1);
+
+    private void PassASecond()
+    {
+        _simulated.Now += 1000;
+        _simulated.Settle();
+    }
+
+    private ChannelState OpenChannel() => new(new ConnectionState(Host, new Outbox(new())), 1);
+
+    private void Take(MessageQueue queue, Settlement settlement)
+    {
+        ChannelState channel = OpenChannel();
+        Assert.True(queue.TryPeek(out QueuedMessage? head));
+        Assert.NotNull(head);
+        channel.Get(queue, head, needsAck: true);
+        channel.Settle(channel.Unacked.TakeAll(), settlement);
+        _simulated.Settle();
+    }
+
+    private long ReadyIn(string queue) => Host.Topology.FindQueue(queue)!.Store.Ready;
+
+    private long DroppedFor(string reason) =>
+        _simulated.Dropped!.Where(one => one.Key.Contains(reason, StringComparison.Ordinal)).Sum(one => one.Value);
+}
