@@ -114,4 +114,41 @@ public sealed class QueueRuleTests
         Assert.InRange(delivered.Count, 1, 100);
         Assert.Equal(delivered.Count, host.Topology.FindQueue("dead")!.Store.Ready);
     }
+
+    [Fact]
+    public void A_rejection_that_waits_for_a_certificate_outlives_its_queue()
+    {
+        SimulatedHost simulated = new(new(1), new Limits());
+        (MessageQueue dead, MessageQueue queue) = (simulated.Declare("dead"), simulated.Declare("q", ToDead));
+        SettlementOrder order = PublishAndSettle(simulated, queue, Settlement.Reject);
+
+        simulated.Host.Topology.Delete(queue);
+        order.OnCertified();
+        simulated.Settle();
+
+        Assert.Equal(1, dead.Store.Ready);
+    }
+
+    [Fact]
+    public void An_ack_whose_result_is_never_certified_counts_as_no_failed_delivery()
+    {
+        SimulatedHost simulated = new(new(1), new Limits());
+        MessageQueue queue =
+            simulated.Declare("q", ("x-queue-type", FieldValue.Of("quorum")), ("x-delivery-limit", FieldValue.Of(0)));
+
+        PublishAndSettle(simulated, queue, Settlement.Ack).OnAbandoned();
+
+        Assert.True(queue.Store.Peek() is { IsRedelivered: true, Returns: 0 });
+    }
+
+    private static SettlementOrder PublishAndSettle(SimulatedHost simulated, MessageQueue queue, Settlement settlement)
+    {
+        simulated.Fill(queue.Name, count: 1);
+        ChannelState channel = new(new ConnectionState(simulated.Host, new Outbox(new())), 1);
+        channel.Get(queue, queue.Store.Peek()!, needsAck: true);
+        SettlementOrder order = channel.Connection.Settlements;
+        order.OnPublished();
+        order.Settle(channel, channel.Unacked.TakeAll(), settlement);
+        return order;
+    }
 }

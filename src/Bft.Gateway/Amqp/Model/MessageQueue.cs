@@ -146,6 +146,7 @@ internal sealed class MessageQueue : Declaration
     /// <summary>Ends a delivery. The message may be gone with its queue.</summary>
     public void Settle(QueuedMessage message, Settlement settlement)
     {
+        message.IsRejectionHeld = false;
         if (message.State != MessageState.Taken)
         {
             return;
@@ -279,6 +280,7 @@ internal sealed class MessageQueue : Declaration
         IsDeleted = true;
         _host.CancelTimer(this);
         Consumers.All.Reverse().ToList().ForEach(consumer => consumer.Channel.OnQueueDeleted(consumer));
+        Store.FindHeldRejections().ForEach(message => Settle(message, Settlement.Reject));
         DeadLetters.HandOver();
         Store.Clear(includesTaken: true);
     }

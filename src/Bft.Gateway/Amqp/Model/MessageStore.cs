@@ -38,6 +38,9 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
         return first;
     }
 
+    public List<QueuedMessage> FindHeldRejections() =>
+        [.. AllPages().Where(page => !page.IsEncoded).SelectMany(page => page.Messages).Where(one => one.IsRejectionHeld)];
+
     public void Add(QueuedMessage message, int priority)
     {
         LaneOf(priority).Add(message);

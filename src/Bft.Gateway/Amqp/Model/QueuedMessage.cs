@@ -39,6 +39,9 @@ internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int inde
 
     public bool IsRedelivered { get; set; }
 
+    /// <summary>Whether a consumer has rejected it, and <see cref="SettlementOrder"/> holds that back.</summary>
+    public bool IsRejectionHeld { get; set; }
+
     /// <summary>How often consumers have given it back. Only quorum queues count that.</summary>
     public int Returns { get; set; }
 

@@ -32,6 +32,11 @@ internal sealed class SettlementOrder
             return;
         }
 
+        foreach (UnackedDelivery delivery in deliveries)
+        {
+            delivery.Message.IsRejectionHeld = settlement == Settlement.Reject;
+        }
+
         channel.ReturnCredit(deliveries);
         _held.Enqueue((_published, channel, deliveries, settlement));
     }
@@ -41,7 +46,7 @@ internal sealed class SettlementOrder
     {
         while (_held.TryDequeue(out var next))
         {
-            next.Channel.Finish(next.Deliveries, Settlement.Requeue);
+            next.Channel.Finish(next.Deliveries, Settlement.Release);
         }
     }
 }

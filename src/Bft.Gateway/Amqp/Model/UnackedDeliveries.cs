@@ -6,6 +6,9 @@ internal enum Settlement
     Ack,
     Requeue,
     Reject,
+
+    /// <summary>The gateway puts the message back, which counts as no failed delivery.</summary>
+    Release,
 }
 
 /// <summary>A message that a channel has sent, and that the client has not settled yet.</summary>
