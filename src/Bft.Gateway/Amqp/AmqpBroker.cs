@@ -88,6 +88,7 @@ internal sealed class AmqpBroker
             WarnOfRisks();
             await State.BeginAsync(Hub.Stopping);
             Start(State.FollowAsync);
+            Start(State.KeepLeaseAsync);
             Start(async token =>
             {
                 await State.Superseded.WaitAsync(token);
@@ -215,6 +216,11 @@ internal sealed class AmqpBroker
         {
             Budget.SavedBytesMax = State.BytesMax;
             ForAllClients(client => client.OnTick());
+            if (Hub.State.Locked(() => Clients.Count > 0))
+            {
+                // The first confirm after a pause must not wait for a search, which a silent witness slows down.
+                State.Lease.Renew();
+            }
         }
     }
 

@@ -39,10 +39,10 @@ public sealed class FailureTests(ITestOutputHelper output)
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();
         (Load load, ChildProcess older, int port) = (new(), gateway.Process, gateway.Port);
-        ChildProcess misplaced = StartStandby(port);
+        ChildProcess misplaced = gateway.StartStandby(port);
         Assert.Equal(3, await misplaced.EndedAsync());
         Assert.Contains("Choose another address with --amqp", misplaced.Log, StringComparison.Ordinal);
-        Assert.Equal(32, await StartStandby(FreePorts.Take(1)[0], "--metrics", $"127.0.0.1:{port}").EndedAsync());
+        Assert.Equal(32, await gateway.StartStandby(FreePorts.Take(1)[0], "--metrics", $"127.0.0.1:{port}").EndedAsync());
 
         foreach (bool isFrozen in (bool[])[false, true])
         {
@@ -55,7 +55,7 @@ public sealed class FailureTests(ITestOutputHelper output)
             await (isFrozen ? older.FreezeAsync() : Task.CompletedTask);
 
             port = FreePorts.Take(1)[0];
-            ChildProcess standby = StartStandby(port);
+            ChildProcess standby = gateway.StartStandby(port);
             await standby.Ready;
             await late.SendAsync(1, new Command("queue.declare", ("queue", "too late"), ("durable", true)));
             await (isFrozen ? older.ThawAsync() : Task.CompletedTask);
@@ -68,13 +68,31 @@ public sealed class FailureTests(ITestOutputHelper output)
         }
 
         await load.AssertAllArriveAsync(port);
+    }
 
-        ChildProcess StartStandby(int at, params string[] more) => gateway.Cluster.Start(Programs.Bft,
-        [
-            "gateway", "--identity", gateway.Cluster.KeyFileOf(GatewayServer.Identity),
-            "--data", $"{gateway.DataDirectory}-{at}", "--stop-with-input", "--amqp", $"127.0.0.1:{at}", "--vhost", "/=jobs",
-            .. more,
-        ]);
+    /// <summary>The standby has deleted the transient exchanges, so a late message may reach none of its queues.</summary>
+    [Fact]
+    public async Task A_gateway_that_thaws_after_a_takeover_confirms_nothing()
+    {
+        await using GatewayServer gateway = await GatewayServer.StartAsync();
+        using RawAmqp client = await RawAmqp.OpenAsync(gateway.Port);
+        Command publish = new("basic.publish", ("routing-key", "q")) { Body = [1] };
+        await client.CallAsync(1, new Command("channel.open"));
+        await client.CallAsync(1, new Command("confirm.select"));
+        await client.SendAsync(1, publish);
+        await client.ExpectAsync(1, "basic.ack");
+        await gateway.Process.FreezeAsync();
+        await gateway.StartStandby(FreePorts.Take(1)[0]).Ready;
+
+        await client.SendAsync(1, publish);
+        await gateway.Process.ThawAsync();
+
+        while (await client.ReadAsync() is { Command.Name: not "connection.close" and var name })
+        {
+            Assert.NotEqual("basic.ack", name);
+        }
+
+        Assert.Equal(ReplacedExitCode, await gateway.Process.EndedAsync());
     }
 
     [Fact]

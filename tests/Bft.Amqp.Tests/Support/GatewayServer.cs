@@ -60,6 +60,13 @@ public sealed class GatewayServer : IBroker, IAsyncDisposable
         await Process.SaysAsync("ready on");
     }
 
+    /// <summary>Starts another process with the gateway's key.</summary>
+    public ChildProcess StartStandby(int port, params string[] more) => Cluster.Start(Programs.Bft,
+    [
+        "gateway", "--identity", Cluster.KeyFileOf(Identity), "--data", $"{DataDirectory}-{port}", "--stop-with-input",
+        "--amqp", $"127.0.0.1:{port}", "--vhost", "/=jobs", .. more,
+    ]);
+
     /// <summary>Sends SIGTERM, and expects a clean exit.</summary>
     public async Task StopAsync()
     {

@@ -22,6 +22,8 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
     /// <summary>The commit that saves the declarations by which it was routed.</summary>
     public long Commit { get; set; }
 
+    public Moment RoutedAt { get; set; }
+
     /// <summary>Whether a full queue has rejected it.</summary>
     public bool IsRejected { get; set; }
 

@@ -5,7 +5,8 @@ namespace Bft.Gateway.Amqp;
 /// <summary>Follows one connection's messages, and confirms each when a crash can no longer lose it.</summary>
 /// <remarks>
 /// That is when it is certified, when it is routed, and when the declarations that routed it are certified too. A start
-/// then finds it in a saved queue, or routes it again in the same way.
+/// then finds it in a saved queue, or routes it again in the same way. The gateway must also hold its lease, because a
+/// standby that has taken over routes by declarations of its own.
 /// </remarks>
 #pragma warning disable CA1001 // DrainAsync disposes the token source.
 internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
@@ -31,6 +32,8 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     public bool IsBlocked => _isBlocked;
 
     private Hub Hub => client.Hub;
+
+    private StateTopic State => client.Broker.State;
 
     private bool HasRoom => _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
         && !(_waitsForQueues = client.Host.Budget.IsNearlyFull);
@@ -65,19 +68,19 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     /// <summary>Sends the confirms that are due, and returns whether certified messages still wait. Hold the lock.</summary>
     public bool Settle()
     {
-        StateChanges changes = client.Broker.State.Changes;
+        Moment now = State.Lease.Renew();
         while (_certified.TryPeek(out OutgoingMessage? next) && TryRoute(next))
         {
-            next.Commit = changes.Requested;
+            (next.Commit, next.RoutedAt) = (State.Changes.Requested, now);
             _routed.Enqueue(_certified.Dequeue());
         }
 
         int settled = 0;
-        for (int run = 0; _routed.TryPeek(out OutgoingMessage? next) && next.Commit <= changes.Committed; settled++)
+        for (int run = 0; _routed.TryPeek(out OutgoingMessage? next) && IsSafe(next); settled++)
         {
             CountCertified(-_routed.Dequeue().Bytes);
             run++;
-            if (!(_routed.TryPeek(out OutgoingMessage? after) && after.Commit <= changes.Committed
+            if (!(_routed.TryPeek(out OutgoingMessage? after) && IsSafe(after)
                 && after.Channel == next.Channel && after.IsRejected == next.IsRejected))
             {
                 Confirm(next, isMultiple: run > 1);
@@ -205,6 +208,9 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         message.IsRejected = routing == Routing.Rejected;
         return true;
     }
+
+    private bool IsSafe(OutgoingMessage routed) =>
+        routed.Commit <= State.Changes.Committed && State.Lease.Covers(routed.RoutedAt);
 
     private static void Confirm(OutgoingMessage last, bool isMultiple)
     {

@@ -8,8 +8,8 @@ namespace Bft.Gateway;
 /// Follows the gateway's own topic, to learn whether this process is still the newest with its key. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A run relies on a record only if it has read that back within <see cref="LeaseMs"/> of a search that found no newer
-/// claim. A newer run waits longer than that after its claim, and so loads every record that a client was told of.
+/// A run relies on a record or confirms a message only if it has read that back within <see cref="LeaseMs"/> of a search
+/// that found no newer claim. A newer run waits longer than that after its claim, and so finds all that a client was told of.
 /// </remarks>
 internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
 {
@@ -19,14 +19,15 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
 
     private readonly Lock _lock = new();
     private readonly Signal _changed = new();
+    private readonly Signal _searchWanted = new();
     private readonly Cursor _position = new(topic);
     private readonly Dictionary<RunId, bool> _hasStopped = []; // bound: the runs since the last that wrote a state
     private readonly TaskCompletionSource _superseded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private RunId _newest;
     private RunId _writer;
     private long _readBack = -1;
-    private long _checkedAt = long.MinValue;
-    private long _checkedOnWall;
+    private Moment? _searchedAt; // when the last search began
+    private Moment? _leasedAt; // when the last one began that has found no newer claim
     private int _isPurged;
 
     public RunId Run { get; private set; }
@@ -85,20 +86,61 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
     /// <summary>Tells whether a later run is sure to load the records that have come back so far.</summary>
     public async Task<bool> HoldsAsync(CancellationToken cancellationToken)
     {
-        // The wall clock counts too, because the other one stands still while a machine is suspended.
-        (long began, long beganOnWall) = (Environment.TickCount64, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
-        if (!Superseded.IsCompleted && (_checkedAt < began - LeaseMs || Math.Abs(beganOnWall - _checkedOnWall) > LeaseMs))
+        Moment now = Renew();
+        await _changed.WaitUntilAsync(_lock, () => Covers(now) || Superseded.IsCompleted, cancellationToken);
+        return !Superseded.IsCompleted;
+    }
+
+    /// <summary>Returns the present moment, which the lease will cover unless a newer run has begun.</summary>
+    /// <remarks>It asks for a search halfway through the lease, so that a regular caller does not wait for one.</remarks>
+    public Moment Renew()
+    {
+        lock (_lock)
         {
-            Cursor end = await hub.Client.GetHeadAsync(topic, cancellationToken);
-            if (Position() is var start && !start.Covers(end))
+            Moment now = Moment.Now;
+            if (!now.IsBeforeEndOf(_searchedAt, LeaseMs / 2))
             {
-                await reader.ReadAsync(new() { StartAt = start, Until = end }, OnBatch, cancellationToken);
+                _searchWanted.Set();
             }
 
-            (_checkedAt, _checkedOnWall) = (began, beganOnWall);
+            return now;
+        }
+    }
+
+    /// <summary>Tells whether a later run is sure to find what this one had read back at a moment.</summary>
+    public bool Covers(Moment moment)
+    {
+        lock (_lock)
+        {
+            return moment.IsBeforeEndOf(_leasedAt, LeaseMs);
+        }
+    }
+
+    public ValueTask WhenSearchWantedAsync(CancellationToken cancellationToken) => _searchWanted.WaitAsync(cancellationToken);
+
+    /// <summary>Looks for a newer claim, and extends the lease if there is none. Only one loop may call this.</summary>
+    public async Task SearchAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            _searchedAt = Moment.Now;
         }
 
-        return !Superseded.IsCompleted;
+        Cursor end = await hub.Client.GetHeadAsync(topic, cancellationToken);
+        if (Position() is var start && !start.Covers(end))
+        {
+            await reader.ReadAsync(new() { StartAt = start, Until = end }, OnBatch, cancellationToken);
+        }
+
+        lock (_lock)
+        {
+            if (!Superseded.IsCompleted)
+            {
+                _leasedAt = _searchedAt;
+            }
+        }
+
+        _changed.Set();
     }
 
     private Cursor Position()

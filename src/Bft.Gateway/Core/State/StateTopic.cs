@@ -24,7 +24,6 @@ internal sealed class StateTopic
 
     private readonly Hub _hub;
     private readonly StateReader _reader;
-    private readonly RunLease _lease;
     private long _records;
     private long _changeBytes;
     private long _snapshotAt;
@@ -33,37 +32,49 @@ internal sealed class StateTopic
     public StateTopic(Hub hub, Topic topic)
     {
         (_hub, Topic, _reader) = (hub, topic, new StateReader(hub, topic));
-        _lease = new RunLease(hub, topic, _reader);
+        Lease = new RunLease(hub, topic, _reader);
     }
 
     public Topic Topic { get; }
 
+    public RunLease Lease { get; }
+
     public StateChanges Changes { get; } = new();
 
-    /// <summary>Is set when <see cref="StateChanges.Committed"/> has risen.</summary>
+    /// <summary>Is set when <see cref="StateChanges.Committed"/> has risen, or the lease was extended.</summary>
     public Signal Committed { get; } = new();
 
     /// <summary>Completes when a newer process with the same key has taken over.</summary>
-    public Task Superseded => _lease.Superseded;
+    public Task Superseded => Lease.Superseded;
 
     /// <summary>Retention must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
     public long BytesMax => (Policy?.RetainBytes ?? (1L << 32)) / 4;
 
     private TopicPolicy? Policy => _hub.Client.Cluster.PolicyFor(Topic);
 
-    /// <summary>Finds the earlier runs. <see cref="FollowAsync"/> must run from then on.</summary>
-    public Task BeginAsync(CancellationToken cancellationToken) => RetryAsync(_lease.BeginAsync, cancellationToken);
+    /// <summary>Finds the earlier runs. The next two methods must run from then on.</summary>
+    public Task BeginAsync(CancellationToken cancellationToken) => RetryAsync(Lease.BeginAsync, cancellationToken);
 
-    public Task FollowAsync(CancellationToken cancellationToken) => RetryAsync(_lease.FollowAsync, cancellationToken);
+    public Task FollowAsync(CancellationToken cancellationToken) => RetryAsync(Lease.FollowAsync, cancellationToken);
+
+    public async Task KeepLeaseAsync(CancellationToken cancellationToken)
+    {
+        while (!Superseded.IsCompleted)
+        {
+            await Lease.WhenSearchWantedAsync(cancellationToken);
+            await RetryAsync(Lease.SearchAsync, cancellationToken);
+            Committed.Set();
+        }
+    }
 
     /// <summary>Makes an older process stop, and returns what the last one has saved.</summary>
     /// <exception cref="GatewayException">The state is damaged or deleted.</exception>
     public async Task<Dictionary<string, byte[]>> TakeOverAsync(CancellationToken cancellationToken)
     {
         Dictionary<string, byte[]> values = [];
-        await RetryAsync(token => WriteAsync(new(RecordKind.Claim, false, _lease.Run, 0), [], token), cancellationToken);
-        await RetryAsync(_lease.HoldsAsync, cancellationToken);
-        await _lease.WaitForOlderAsync(cancellationToken);
+        await RetryAsync(token => WriteAsync(new(RecordKind.Claim, false, Lease.Run, 0), [], token), cancellationToken);
+        await Lease.HoldsAsync(cancellationToken);
+        await Lease.WaitForOlderAsync(cancellationToken);
         await RetryAsync(async token => values = await _reader.LoadAsync(token), cancellationToken);
         return values;
     }
@@ -85,20 +96,20 @@ internal sealed class StateTopic
     private async Task CommitAsync(bool isLast, CancellationToken cancellationToken)
     {
         (long number, List<KeyValuePair<string, byte[]?>> changes) = _hub.State.Locked(Changes.Take);
-        _needsSnapshot |= _lease.TakePurge() || _changeBytes > Math.Max(Math.Min(ChangeBytesMin, BytesMax), Changes.Bytes)
+        _needsSnapshot |= Lease.TakePurge() || _changeBytes > Math.Max(Math.Min(ChangeBytesMin, BytesMax), Changes.Bytes)
             || Environment.TickCount64 - _snapshotAt > Policy?.RetainAge?.TotalMilliseconds / 4;
         if (_needsSnapshot || changes.Count > 0 || isLast)
         {
             // If this record fails, it may be missing, and only a snapshot can follow it.
             (bool isSnapshot, _needsSnapshot) = (_needsSnapshot, true);
-            StateRecord record = new(isSnapshot ? RecordKind.Snapshot : RecordKind.Change, isLast, _lease.Run, ++_records);
+            StateRecord record = new(isSnapshot ? RecordKind.Snapshot : RecordKind.Change, isLast, Lease.Run, ++_records);
             long bytes = await WriteAsync(record, isSnapshot ? Changes.Values! : changes, cancellationToken);
             (_changeBytes, _snapshotAt) = isSnapshot ? (0, Environment.TickCount64) : (_changeBytes + bytes, _snapshotAt);
             _needsSnapshot = false;
         }
 
         if (!isLast && _hub.State.Locked(() => Changes.Requested > Changes.Committed)
-            && await _lease.HoldsAsync(cancellationToken))
+            && await Lease.HoldsAsync(cancellationToken))
         {
             _hub.State.Locked(() => Changes.Committed = number);
             Committed.Set();
@@ -117,7 +128,7 @@ internal sealed class StateTopic
         }
 
         await Task.WhenAll(certified).WaitAsync(cancellationToken);
-        await _lease.WhenReadBackAsync(record.Number, cancellationToken);
+        await Lease.WhenReadBackAsync(record.Number, cancellationToken);
         return bytes;
     }
 
