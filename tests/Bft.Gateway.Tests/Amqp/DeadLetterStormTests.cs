@@ -5,6 +5,7 @@ namespace Bft.Gateway.Tests.Amqp;
 /// <summary>Dead letters that multiply come to an end, stay within the memory, and leave time for other queues.</summary>
 public sealed class DeadLetterStormTests
 {
+    private const int Delayed = 500;
     private static readonly (string, FieldValue) KeepsNone = ("x-max-length", FieldValue.Of(0));
     private static readonly (string, FieldValue) KeepsForASecond = ("x-message-ttl", FieldValue.Of(1000));
 
@@ -132,17 +133,17 @@ public sealed class DeadLetterStormTests
         Assert.Equal(0, Host.Budget.IndexBytes);
     }
 
-    /// <summary>With 2,000 messages, the first queue alone is over the limit, as after a start with a lower one.</summary>
+    /// <summary>With 40,000 bytes, the first queue alone is over the limit, as after a start with a lower one.</summary>
     [Theory]
-    [InlineData(500)]
-    [InlineData(2000)]
-    public void Letters_for_several_queues_wait_for_room_and_none_is_lost(int count)
+    [InlineData(100_000)]
+    [InlineData(40_000)]
+    public void Letters_for_several_queues_wait_for_room_and_none_is_lost(int indexBytes)
     {
-        MessageQueue[] targets = Overfill(count);
+        MessageQueue[] targets = Overfill(indexBytes);
         Assert.Equal(["delay"], _simulated.Held);
-        Assert.InRange(Host.Budget.IndexBytes, 0, Math.Max(110_000, count * 100) + 10_000);
+        Assert.InRange(Host.Budget.IndexBytes, 0, 120_000);
 
-        for (int round = 0; round < count; round++)
+        for (int round = 0; round < Delayed; round++)
         {
             Array.ForEach(targets, target => Take(target, Settlement.Ack));
         }
@@ -153,7 +154,7 @@ public sealed class DeadLetterStormTests
     [Fact]
     public void A_queue_whose_letters_wait_for_room_answers_a_get_and_can_be_purged()
     {
-        MessageQueue[] targets = Overfill(17_000);
+        MessageQueue[] targets = Overfill();
         MessageQueue delay = Host.Topology.FindQueue("delay")!;
         long held = delay.Store.Taken;
 
@@ -166,16 +167,57 @@ public sealed class DeadLetterStormTests
         Assert.Equal((0, 0, held), (Host.Budget.IndexBytes, Host.WaitingLetters, DroppedFor("purged")));
     }
 
+    [Fact]
+    public void A_deleted_queue_counts_the_letters_that_find_no_room()
+    {
+        Overfill(40_000);
+        MessageQueue delay = Host.Topology.FindQueue("delay")!;
+        Host.Budget.SavedBytesMax = 1;
+        long held = delay.Store.Taken;
+
+        Host.Topology.Delete(delay);
+        _simulated.Settle();
+
+        Assert.Equal((0, 0, held), (Host.Heirs.Count, Host.WaitingLetters, DroppedFor("deleted")));
+    }
+
+    [Fact]
+    public void Letters_do_not_wait_for_room_that_encoded_pages_can_give()
+    {
+        _simulated = Start(new Limits { IndexBytes = 1 << 20 });
+        _simulated.Declare("delay", To("x"), KeepsForASecond);
+        Declare("x", 2);
+        Publish("delay", 20_000);
+
+        PassASecond();
+
+        Assert.Equal((20_000, 20_000, false), (ReadyIn("x0"), ReadyIn("x1"), Host.Budget.IsNearlyFull));
+    }
+
+    [Fact]
+    public void An_unused_queue_ends_only_after_its_expired_messages_are_forwarded()
+    {
+        _simulated.Declare("delay", To("x"), KeepsForASecond, ("x-expires", FieldValue.Of(1001)));
+        Declare("x", 1);
+        Publish("delay", 100);
+
+        _simulated.Now += 1;
+        PassASecond();
+        PassASecond();
+
+        Assert.Equal((100, null), (ReadyIn("x0"), Host.Topology.FindQueue("delay")));
+    }
+
     private static SimulatedHost Start(Limits limits) => new(new(1), limits) { Dropped = [] };
 
     private static (string, FieldValue) To(string exchange) => ("x-dead-letter-exchange", FieldValue.Of(exchange));
 
-    private MessageQueue[] Overfill(int count)
+    private MessageQueue[] Overfill(int indexBytes = 100_000)
     {
-        _simulated = Start(new Limits { IndexBytes = 100_000 });
+        _simulated = Start(new Limits { IndexBytes = indexBytes });
         _simulated.Declare("delay", To("x"), KeepsForASecond);
         MessageQueue[] targets = Declare("x", 10);
-        Publish("delay", count);
+        Publish("delay", Delayed);
         PassASecond();
         return targets;
     }

@@ -146,6 +146,8 @@ public sealed class MessageTests(GatewayCluster cluster)
             await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { IndexBytes = 64 << 10 } });
         using RawAmqp producer = await gateway.OpenAmqpAsync(), consumer = await gateway.OpenAmqpAsync();
         await producer.DeclareAsync("q");
+        await producer.DeclareAsync("unread");
+        await producer.SendAsync(1, Enumerable.Repeat(Publish("", "unread", "These take more than half of the index."), 400));
 
         Task sending = producer.SendAsync(1, Enumerable.Range(0, 1500).Select(i => Publish("", "q", $"{i}")));
         await gateway.LogsAsync("because the queues are full");

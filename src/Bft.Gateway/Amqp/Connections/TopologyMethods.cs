@@ -191,7 +191,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         (string name, Bits bits) = (AmqpChannel.Strip(channel.QueueNamed(arguments.ShortText())), arguments.Bits());
         client.RequireRead();
         MessageQueue? queue = Topology.FindQueue(name) is null ? null : channel.RequireQueue(name);
-        string? obstacle = bits[1] && queue?.Store.Ready > 0 ? "not empty"
+        string? obstacle = bits[1] && queue is { Store.Ready: > 0 } or { DeadLetters.IsHeld: true } ? "not empty"
             : bits[0] && queue?.Consumers.All.Count > 0 ? "in use"
             : null;
         FieldWriter reply = obstacle is null

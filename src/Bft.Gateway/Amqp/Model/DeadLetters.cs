@@ -11,13 +11,14 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private readonly Queue<(QueuedMessage Message, DeathCause Cause)> _waiting = new(); // bound: QueueBudget.IndexBytes
     private readonly DeadLetterRouter _router = new(host, queue);
+    private MessageQueue? _heldFor;
 
-    public bool HasRoom => _waiting.Count < WaitingMax;
+    public bool HasRoom => _waiting.Count < (host.Budget.IsIndexShort ? Page.MessagesMax : WaitingMax);
 
     public bool IsEmpty => _waiting.Count == 0;
 
     /// <summary>Whether the oldest waits for room in its targets.</summary>
-    public bool IsHeld { get; private set; }
+    public bool IsHeld => _heldFor is not null;
 
     public IEnumerable<QueuedMessage> Waiting => _waiting.Select(letter => letter.Message);
 
@@ -68,16 +69,15 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         return TryForward(message, _router.Route(message.Deaths, content.Original ?? content, next.Cause));
     }
 
-    /// <summary>Drops all letters if they wait for room, so that a purge can always free the memory.</summary>
-    public void DropHeld()
+    public void DropAll(string why)
     {
         long count = 0;
-        for (bool isHeld = IsHeld; isHeld && !IsEmpty;)
+        while (!IsEmpty)
         {
             count += RemoveOldest();
         }
 
-        host.Events.OnDropped(queue, count, "it was purged while its dead letters waited for room");
+        host.Events.OnDropped(queue, count, why);
     }
 
     /// <summary>Leaves the waiting letters of a queue that is being deleted to a hidden one, which ends with the last.</summary>
@@ -105,13 +105,19 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             }
 
             heir.DeadLetters.Add(copy, cause);
+            host.Heirs.Add(heir);
         }
     }
 
     private (QueuedMessage Message, DeathCause Cause) Dequeue()
     {
         host.WaitingLetters--;
-        IsHeld = false;
+        _heldFor = null;
+        if (_waiting.Count == 1)
+        {
+            host.Heirs.Remove(queue);
+        }
+
         return _waiting.Dequeue();
     }
 
@@ -133,13 +139,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         // Empty queues always get their copies, or the consumers might have no way to make room.
         if (route.Targets.Count > 1 && host.Budget.IsOverfull && route.Targets.Find(HasBacklog) is { } full)
         {
-            if (!IsHeld)
-            {
-                host.Events.OnLettersHeld(queue, full);
-            }
-
-            IsHeld = true;
-            host.Scheduler.Hold(queue);
+            WaitFor(full);
             return false;
         }
 
@@ -159,6 +159,24 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         }
 
         return true;
+    }
+
+    private void WaitFor(MessageQueue target)
+    {
+        if (host.Heirs.Contains(queue))
+        {
+            // Nobody could see or purge these letters.
+            DropAll("it was deleted, and the queues have no room for its last dead letters");
+            return;
+        }
+
+        if (_heldFor != target)
+        {
+            _heldFor = target;
+            host.Events.OnLettersHeld(queue, target);
+        }
+
+        host.Scheduler.Hold(queue);
     }
 
     private bool HasBacklog(MessageQueue target) => target.Store.Ready > 0 || (target != queue && !target.DeadLetters.IsEmpty);

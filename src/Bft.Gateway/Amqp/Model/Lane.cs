@@ -52,7 +52,8 @@ internal sealed class Lane(MessageStore store, int priority)
     {
         if (_pages.Last?.Value is not { IsFull: false })
         {
-            if (_pages.Last?.Value is { IsEncoded: false } full && full.Messages.Exists(IsOnlyAtWitnesses))
+            if (_pages.Last?.Value is { IsEncoded: false } full
+                && (store.Host.Budget.IsIndexShort || full.Messages.Exists(IsOnlyAtWitnesses)))
             {
                 TryEncode(full);
             }

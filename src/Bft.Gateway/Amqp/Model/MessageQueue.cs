@@ -7,6 +7,7 @@ internal sealed class MessageQueue : Declaration
 {
     private const int WindowBytesMin = 64 * 1024;
     private const int FastDrainMs = 2000;
+    private const int ExpiryRetryMs = 50;
 
     private readonly VirtualHost _host;
     private long _windowBytes;
@@ -182,7 +183,8 @@ internal sealed class MessageQueue : Declaration
         (List<QueuedMessage> missing, long ahead) = ([], 0);
         foreach (QueuedMessage message in DeadLetters.Waiting.Concat(Store.Waiting))
         {
-            if ((bytes -= 1L << message.Magnitude) < 0 && missing.Count > 0)
+            bytes -= 1L << message.Magnitude;
+            if ((bytes < 0 && missing.Count > 0) || (missing.Count >= Page.MessagesMax && _host.Budget.IsIndexShort))
             {
                 break;
             }
@@ -225,7 +227,10 @@ internal sealed class MessageQueue : Declaration
     public void Purge()
     {
         Store.Clear(includesTaken: false);
-        DeadLetters.DropHeld();
+        if (DeadLetters.IsHeld)
+        {
+            DeadLetters.DropAll("it was purged while its dead letters waited for room");
+        }
     }
 
     public void RemoveConsumer(QueueConsumer consumer)
@@ -267,6 +272,11 @@ internal sealed class MessageQueue : Declaration
         else if (_usedAt + unused > _host.Now)
         {
             _host.SetTimer(this, _usedAt + unused);
+        }
+        else if (OwesLetters(_usedAt + unused))
+        {
+            // A delay queue expires just after its messages, and those must reach their next queue first.
+            _host.SetTimer(this, _host.Now + ExpiryRetryMs);
         }
         else
         {
@@ -310,6 +320,10 @@ internal sealed class MessageQueue : Declaration
     }
 
     private bool IsDead(QueuedMessage message) => message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now);
+
+    /// <summary>Tells whether messages that had expired by a time are still to be forwarded.</summary>
+    private bool OwesLetters(long time) => Settings.DeadLetterExchange is not null
+        && DeadLetters.Waiting.Concat(Store.Waiting.Take(1)).Any(message => message.ExpiresAt > 0 && message.ExpiresAt <= time);
 
     private bool DropOverflow()
     {

@@ -4,7 +4,8 @@ namespace Bft.Gateway.Amqp;
 /// <remarks>A page in the middle of a long queue is only its encoding, so that a queued message takes a few bytes.</remarks>
 internal sealed class Page : ISaved
 {
-    private const int MessagesMax = 256;
+    public const int MessagesMax = 256;
+
     private const int Overhead = 320;
 
     private readonly MessageStore _store;

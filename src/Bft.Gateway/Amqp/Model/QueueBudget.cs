@@ -38,6 +38,9 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     public long ReadAheadBytes =>
         Math.Clamp(((2 * limits.CachedBytes) - CachedBytes) / 4, Limits.GuaranteedBytes, ReadAheadBytesMax);
 
+    /// <summary>Whether queues must keep their pages encoded, because a decoded one takes far more of the index.</summary>
+    public bool IsIndexShort => IndexBytes > limits.IndexBytes / 4;
+
     /// <summary>Whether dead letters in a circle must stop multiplying, so that they do not block the publishers.</summary>
     public bool IsHalfFull => Fill > 0.5;
 
