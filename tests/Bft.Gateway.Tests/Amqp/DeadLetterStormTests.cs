@@ -189,7 +189,9 @@ public sealed class DeadLetterStormTests
         Declare("x", 2);
         Publish("delay", 20_000);
 
-        PassASecond();
+        _simulated.Now += 1000;
+        _ = Host.Topology.FindQueue("delay")!.ReadyAfterHead; // A get asks for this.
+        _simulated.Settle();
 
         Assert.Equal((20_000, 20_000, false), (ReadyIn("x0"), ReadyIn("x1"), Host.Budget.IsNearlyFull));
     }

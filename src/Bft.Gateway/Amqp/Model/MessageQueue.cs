@@ -47,7 +47,8 @@ internal sealed class MessageQueue : Declaration
     public int Bytes => 1536 + (2 * Name.Length) + Settings.Arguments.Bytes.Length;
 
     /// <summary>How many messages wait once the first is taken. The expired ones right behind it go with it.</summary>
-    public long ReadyAfterHead => Store.Ready - 1 - Store.Waiting.Skip(1).TakeWhile(IsDead).Count();
+    /// <remarks>It looks only one page ahead, because looking decodes the pages.</remarks>
+    public long ReadyAfterHead => Store.Ready - 1 - Store.Waiting.Skip(1).Take(Page.MessagesMax).TakeWhile(IsDead).Count();
 
     private bool IsTooLong => Store.Ready > Settings.LengthMax || Store.ReadyBytes > Settings.BytesMax;
 
