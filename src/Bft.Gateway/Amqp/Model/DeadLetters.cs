@@ -45,7 +45,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         }
     }
 
-    /// <summary>Forwards the oldest message. Returns false if there is none, or if it waits for its content or for room.</summary>
+    /// <summary>Forwards the oldest message. Returns false if there is none, or if it lacks its content or room.</summary>
     public bool Step()
     {
         if (!_waiting.TryPeek(out (QueuedMessage Message, DeathCause Cause) next))
