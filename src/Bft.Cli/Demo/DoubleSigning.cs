@@ -1,91 +1,98 @@
 using System.Text;
 using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
-using Bft.Protocol.Publishing;
 using Bft.Protocol.Verification;
+using Bft.Storage;
+using Bft.Wire;
+using Bft.Wire.Dialing;
+using Bft.Wire.Frames;
+using Bft.Wire.Services;
+using Grpc.Core;
 
 namespace Bft.Cli.Demo;
 
-/// <summary>A publisher that equivocates: it copies its journal and goes on with both, so that one key signs two batches for one slot.</summary>
+/// <summary>A publisher that equivocates: its key signs two batches for one slot.</summary>
+/// <remarks>
+/// The second batch is signed and sent without the library. Even with a copied journal, the library would move to a new
+/// stream or stop as soon as it heard of the first batch (P6, P7).
+/// </remarks>
 internal static class DoubleSigning
 {
-    private const int AttemptsMax = 5;
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+    private const int WindowBytes = 64 * 1024;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>Does it, until a witness answers with the other original.</summary>
+    /// <summary>Gets one payment certified, and offers another for its slot to a witness that has signed the first.</summary>
     /// <returns>Both originals.</returns>
     public static async Task<Evidence> CommitAsync(DemoCluster demo, Topic topic, CancellationToken cancellationToken)
     {
-        for (int attempt = 0; attempt < AttemptsMax; attempt++)
-        {
-            string first = Path.Combine(demo.Folder.Root, $"liar-{attempt}-first");
-            string second = Path.Combine(demo.Folder.Root, $"liar-{attempt}-second");
-            await PublishOneAsync(demo, topic, first, cancellationToken);
-            Copy(first, second);
-            if (await TryContradictAsync(demo, topic, first, second, cancellationToken) is { } proof)
-            {
-                return new PublisherEquivocation(SignedStatement.From(proof.Ours!), SignedStatement.From(proof.Shown!));
-            }
-        }
-
-        throw new InvalidOperationException("no witness reported the conflicting batch.");
-    }
-
-    private static async Task PublishOneAsync(DemoCluster demo, Topic topic, string data, CancellationToken cancellationToken)
-    {
-        await using BftClient client = demo.Connect(DemoCluster.Liar, data);
+        await using BftClient client = demo.Connect(DemoCluster.Liar);
         await using Publisher publisher = await client.OpenPublisherAsync(topic, cancellationToken: cancellationToken);
-        await publisher.PublishAsync(Text("opening balance 5,000\n"), cancellationToken);
+        CertifiedBatch opening = (await publisher.PublishAsync(Text("opening balance 5,000\n"), cancellationToken)).Batch;
+        PublishedMessage first = await publisher.PublishAsync(Text("pay 5,000 to Bob\n"), cancellationToken);
+
+        using SecretBytes seed = KeyFile.Load(demo.Folder.ClientKey(DemoCluster.Liar));
+        using Ed25519Signer signer = new(seed.Span);
+        SignedBatch second = SignAfter(opening, Text("pay 5,000 to Carol\n"), demo.File, signer);
+        WitnessIndex signatory = first.Batch.Certificate.Certificate.Entries[0].Witness;
+        WitnessEntry witness = demo.File.Witnesses.Single(entry => entry.Index == signatory);
+        SignedStatement shown = await OfferAsync(second, witness, demo.File, signer, cancellationToken);
+        return new PublisherEquivocation(shown, new SignedStatement(second.Statement, second.Signature));
     }
 
-    /// <summary>Two publishers, one key, one stream, one slot: whichever is later at a witness is shown the other's original.</summary>
-    private static async Task<JournalLost?> TryContradictAsync(DemoCluster demo, Topic topic, string firstData, string secondData, CancellationToken cancellationToken)
+    private static SignedBatch SignAfter(CertifiedBatch previous, Message message, ClusterFile cluster, Ed25519Signer signer)
     {
-        PublisherOptions options = new() { DisposeTimeout = TimeSpan.Zero };
-        await using BftClient firstClient = demo.Connect(DemoCluster.Liar, firstData);
-        await using BftClient secondClient = demo.Connect(DemoCluster.Liar, secondData);
-        await using Publisher first = await firstClient.OpenPublisherAsync(topic, options, cancellationToken);
-        await using Publisher second = await secondClient.OpenPublisherAsync(topic, options, cancellationToken);
-        Task<JournalLost?>[] ends =
-        [
-            SendAsync(first, "pay 5,000 to Bob\n", cancellationToken),
-            SendAsync(second, "pay 5,000 to Carol\n", cancellationToken),
-        ];
-        JournalLost?[] proofs = await Task.WhenAll(ends);
-        return proofs.FirstOrDefault(proof => proof is { Ours: not null, Shown: not null });
+        BodyBuilder builder = new(cluster.Limits);
+        _ = builder.TryAdd(message);
+        byte[] body = new byte[builder.BodyLength];
+        Ancestor ancestor = Ancestor.Previous(previous.Certificate.Batch.Digest);
+        BatchStatement statement =
+            BatchStatement.Create(previous.Header, previous.Sequence.Following, ancestor, builder.Build(body));
+        return new(statement.Bytes, BatchVerifier.Sign(statement, signer, body, null).Statement.Signature, body);
     }
 
-    private static async Task<JournalLost?> SendAsync(Publisher publisher, string text, CancellationToken cancellationToken)
+    /// <summary>Returns the original with which the witness refuses the batch (W3).</summary>
+    private static async Task<SignedStatement> OfferAsync(
+        SignedBatch batch, WitnessEntry witness, ClusterFile cluster, Ed25519Signer signer, CancellationToken cancellationToken)
     {
+        using PinnedChannel channel = new(witness.Address, pin => pin == witness.Pin, new ChannelSettings
+        {
+            ConnectTimeout = Timeout,
+            MessageBytesMax = FrameLimits.MessageBytesMax(cluster.Limits),
+            WindowBytes = WindowBytes,
+        });
+        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = new WitnessClient(channel.Calls)
+            .Publish(new CallOptions(deadline: DateTime.UtcNow + Timeout, cancellationToken: cancellationToken));
         try
         {
-            PublishTicket ticket = await publisher.SendAsync(Text(text), cancellationToken);
-            await ticket.Certified.WaitAsync(Limit, cancellationToken);
-            return null;
+            await foreach (IPublishReply reply in call.ResponseStream.ReadAllAsync(cancellationToken))
+            {
+                switch (reply)
+                {
+                    case ChallengeFrame challenge:
+                        HelloStatement hello =
+                            new(cluster.Committee.Cluster, signer.PublicKey, witness.Index, witness.Pin, challenge.Nonce);
+                        HelloFrame frame = new(signer.PublicKey, hello.Sign(signer));
+                        await call.RequestStream.WriteAsync(frame, cancellationToken);
+                        break;
+                    case WelcomeFrame:
+                        await call.RequestStream.WriteAsync(new BatchFrame(batch), cancellationToken);
+                        break;
+                    case RefusalFrame { Reason: RefusalReason.Conflict, Original: { } original }:
+                        return original;
+                }
+            }
         }
-        catch (JournalLostException lost)
+        catch (RpcException) when (cancellationToken.IsCancellationRequested)
         {
-            return lost.Proof;
+            throw new OperationCanceledException(cancellationToken);
         }
-        catch (Exception error) when (error is PublishException or TimeoutException)
-        {
-            return null;
-        }
+
+        throw new InvalidOperationException("the witness did not report the conflicting batch.");
     }
 
     private static Message Text(string text) => new(Encoding.UTF8.GetBytes(text));
-
-    private static void Copy(string from, string to)
-    {
-        foreach (string directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories).Prepend(from))
-        {
-            Directory.CreateDirectory(directory.Replace(from, to, StringComparison.Ordinal));
-        }
-
-        foreach (string file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))
-        {
-            File.Copy(file, file.Replace(from, to, StringComparison.Ordinal));
-        }
-    }
 }
