@@ -168,17 +168,23 @@ public sealed class DeadLetterStormTests
     }
 
     [Fact]
-    public void A_deleted_queue_counts_the_letters_that_find_no_room()
+    public void The_letters_of_a_deleted_queue_wait_for_room_and_none_is_lost()
     {
-        Overfill(40_000);
+        MessageQueue[] targets = Overfill(40_000);
         MessageQueue delay = Host.Topology.FindQueue("delay")!;
         Host.Budget.SavedBytesMax = 1;
-        long held = delay.Store.Taken;
+        _simulated.Commit();
+        long owed = delay.Store.Taken + ReadyIn("x0");
 
         Host.Topology.Delete(delay);
         _simulated.Settle();
+        Assert.True(Assert.Single(Host.Topology.DeletedQueues).DeadLetters.IsHeld);
+        for (int round = 0; round < owed; round++)
+        {
+            Array.ForEach(targets, target => Take(target, Settlement.Ack));
+        }
 
-        Assert.Equal((0, 0, held), (Host.Heirs.Count, Host.WaitingLetters, DroppedFor("deleted")));
+        Assert.Equal((0, 0, 0), (Host.Topology.DeletedQueues.Count, Host.Budget.IndexBytes, DroppedFor("")));
     }
 
     [Fact]

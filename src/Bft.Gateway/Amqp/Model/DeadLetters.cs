@@ -81,9 +81,10 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     }
 
     /// <summary>Leaves the waiting letters of a queue that is being deleted to a hidden one, which ends with the last.</summary>
+    /// <remarks>A letter's priority there is its cause, so that the saved pages keep the cause over a restart.</remarks>
     public void HandOver()
     {
-        MessageQueue? heir = null;
+        MessageQueue? hidden = null;
         while (_waiting.Count > 0)
         {
             (QueuedMessage message, DeathCause cause) = Dequeue();
@@ -92,32 +93,42 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
                 continue;
             }
 
-            heir ??= new(host, host.Saved.NextNumber(), queue.Name, queue.Settings with { IsDurable = false }, owner: null);
+            hidden ??= new(host, host.Saved.NextNumber(), queue.Name, queue.Settings, owner: null);
             QueuedMessage copy = new(message.Stream, message.Sequence, message.Index)
             {
                 Magnitude = message.Magnitude,
                 Deaths = message.Deaths,
             };
-            heir.Store.Add(copy, priority: 0);
+            hidden.Store.Add(copy, priority: (int)cause);
             if (message.Content is { } content)
             {
-                heir.Store.Attach(copy, content);
+                hidden.Store.Attach(copy, content);
             }
 
-            heir.DeadLetters.Add(copy, cause);
-            host.Heirs.Add(heir);
+            hidden.DeadLetters.Add(copy, cause);
         }
+
+        if (hidden is not null)
+        {
+            host.Topology.AddDeleted(hidden);
+        }
+    }
+
+    /// <summary>Makes dead letters again of the restored messages of a hidden queue.</summary>
+    public void ResumeHandedOver()
+    {
+        while (queue.Store.Peek() is { } message)
+        {
+            Add(message, (DeathCause)message.Page.Lane.Priority);
+        }
+
+        host.Topology.ForgetIfFinished(queue);
     }
 
     private (QueuedMessage Message, DeathCause Cause) Dequeue()
     {
         host.WaitingLetters--;
         _heldFor = null;
-        if (_waiting.Count == 1)
-        {
-            host.Heirs.Remove(queue);
-        }
-
         return _waiting.Dequeue();
     }
 
@@ -125,6 +136,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     private int RemoveOldest()
     {
         QueuedMessage message = Dequeue().Message;
+        host.Topology.ForgetIfFinished(queue);
         if (message.State == MessageState.Gone)
         {
             return 0;
@@ -163,13 +175,6 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private void WaitFor(MessageQueue target)
     {
-        if (host.Heirs.Contains(queue))
-        {
-            // Nobody could see or purge these letters.
-            DropAll("it was deleted, and the queues have no room for its last dead letters");
-            return;
-        }
-
         if (_heldFor != target)
         {
             _heldFor = target;

@@ -42,12 +42,8 @@ internal static class SavedTopology
                 IsInternal: reader.ReadBoolean(), Alternate: reader.ReadOptional()));
             host.Topology.Add((Exchange)(declared[number] = exchange), isRestored: true);
         });
-        Each(SavedKind.Queue, (number, reader) =>
-        {
-            MessageQueue queue =
-                new(host, number, reader.ReadString(), new(true, reader.ReadBoolean(), new(reader.ReadRest())), null);
-            host.Topology.Add((MessageQueue)(declared[number] = queue), isRestored: true);
-        });
+        Each(SavedKind.Queue, (number, reader) => host.Topology.Add(ReadQueue(number, reader), isRestored: true));
+        Each(SavedKind.DeletedQueue, (number, reader) => host.Topology.AddDeleted(ReadQueue(number, reader), isRestored: true));
         Each(SavedKind.Binding, (number, reader) => host.Topology.Add(
             new Binding(
                 number, (Exchange)declared[reader.ReadInt64()], declared[reader.ReadInt64()], reader.ReadString(),
@@ -68,6 +64,16 @@ internal static class SavedTopology
             }
 
             queue.Store.Restore((int)priority, pageNumber, page);
+        }
+
+        host.Topology.DeletedQueues.ToList().ForEach(queue => queue.DeadLetters.ResumeHandedOver());
+
+        MessageQueue ReadQueue(long number, BinaryReader reader)
+        {
+            MessageQueue queue =
+                new(host, number, reader.ReadString(), new(true, reader.ReadBoolean(), new(reader.ReadRest())), null);
+            declared[number] = queue;
+            return queue;
         }
 
         void Each(SavedKind kind, Action<long, BinaryReader> restore)

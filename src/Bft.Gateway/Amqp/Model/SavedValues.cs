@@ -9,6 +9,7 @@ internal enum SavedKind
     Stream = 's',
     Exchange = 'x',
     Queue = 'q',
+    DeletedQueue = 'd',
     Binding = 'b',
     Page = 'p',
 }

@@ -10,6 +10,7 @@ internal sealed class Topology
     private readonly VirtualHost _host;
     private readonly Dictionary<string, Exchange> _exchanges = new(StringComparer.Ordinal); // bound: the limit on declarations
     private readonly Dictionary<string, MessageQueue> _queues = new(StringComparer.Ordinal); // bound: the limit on declarations
+    private readonly HashSet<MessageQueue> _deleted = []; // bound: the limit on declarations
     private readonly Queue<Exchange> _unvisited = new();
     private readonly List<Binding> _matched = [];
     private long _routings;
@@ -33,6 +34,9 @@ internal sealed class Topology
     public IReadOnlyCollection<Exchange> Exchanges => _exchanges.Values;
 
     public IReadOnlyCollection<MessageQueue> AllQueues => _queues.Values;
+
+    /// <summary>The hidden queues that forward the last dead letters of deleted ones.</summary>
+    public IReadOnlyCollection<MessageQueue> DeletedQueues => _deleted;
 
     public string Describe(string kind, string name) => $"{kind} '{name}' in vhost '{_host.Name}'";
 
@@ -91,6 +95,26 @@ internal sealed class Topology
         Forget(SavedKind.Queue, queue.Number, queue.Bytes, queue.IsSaved);
         queue.OnDeleted();
         DeleteAll([.. queue.Incoming], []);
+    }
+
+    /// <summary>Adds one of <see cref="DeletedQueues"/>. It is never refused, because it takes the deleted one's room.</summary>
+    public void AddDeleted(MessageQueue queue, bool isRestored = false)
+    {
+        Count(queue.Bytes, queue.IsSaved, hasRoom: true);
+        _deleted.Add(queue);
+        if (queue.IsSaved && !isRestored)
+        {
+            _host.Saved.Declare(SavedKind.DeletedQueue, queue.Number, writer => SavedTopology.Write(writer, queue));
+        }
+    }
+
+    /// <summary>Forgets one of <see cref="DeletedQueues"/> that has no dead letter left, and leaves other queues alone.</summary>
+    public void ForgetIfFinished(MessageQueue queue)
+    {
+        if (queue.DeadLetters.IsEmpty && _deleted.Remove(queue))
+        {
+            Forget(SavedKind.DeletedQueue, queue.Number, queue.Bytes, queue.IsSaved);
+        }
     }
 
     /// <summary>Drops what does not outlive a restart. That deletes no auto-delete exchange, as in RabbitMQ.</summary>
@@ -169,9 +193,9 @@ internal sealed class Topology
         }
     }
 
-    private void Count(int bytes, bool isSaved, bool isRestored)
+    private void Count(int bytes, bool isSaved, bool hasRoom)
     {
-        if (!isRestored)
+        if (!hasRoom)
         {
             _host.Budget.RequireRoom(bytes, isSaved);
         }

@@ -78,9 +78,6 @@ internal sealed class VirtualHost
     /// <summary>The queues that need contents from the witnesses, in the order in which they asked.</summary>
     public OrderedDictionary<MessageQueue, bool> Starving { get; } = []; // bound: the queues
 
-    /// <summary>The hidden queues that forward the last dead letters of deleted ones. They are not saved.</summary>
-    public HashSet<MessageQueue> Heirs { get; } = []; // bound: QueueBudget.IndexBytes
-
     /// <summary>Whether it is still routing what was published before this start. It has no clients until then.</summary>
     public bool IsRecovering { get; private set; } = true;
 
@@ -155,9 +152,9 @@ internal sealed class VirtualHost
     /// <summary>Marks the state as that of a clean stop. Call it when no client is left.</summary>
     public void OnStopped()
     {
-        foreach (MessageQueue heir in Heirs.ToList())
+        foreach (MessageQueue queue in Topology.DeletedQueues.Where(queue => !queue.IsSaved).ToList())
         {
-            heir.DeadLetters.DropAll("it was deleted, and the gateway stopped before its last dead letters were forwarded");
+            queue.DeadLetters.DropAll("it was deleted, and the gateway stopped before its last dead letters were forwarded");
         }
 
         Saved.Mark(Saved.HasPosition, isClean: !(HasCrashed && IsRecovering));
