@@ -36,8 +36,6 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
 {
     private const string Header = "x-death";
     private const int CopiedKeyBytesMax = 1024;
-    private const byte WithoutCopies = 1;
-    private const byte WithCopies = 2;
 
     /// <summary>The product of the fan-outs since the last rejection, counting the queues that can pass it on.</summary>
     public int Copies { get; init; } = 1;
@@ -59,46 +57,6 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
         (letter.Properties.Headers[Header]?.Items ?? []).Select(item => item.Table)
         .TakeWhile(death => death?["reason"]?.Text is not (null or "rejected"))
         .Select(death => death?["queue"]?.Text).OfType<string>().ToHashSet(StringComparer.Ordinal);
-
-    /// <summary>Returns null for a message that is no dead letter.</summary>
-    public static DeathHistory? Read(BinaryReader reader)
-    {
-        byte form = reader.ReadByte();
-        if (form == 0)
-        {
-            return null;
-        }
-
-        Death[] deaths = [.. Enumerable.Range(0, reader.Read7BitEncodedInt()).Select(_ => new Death(
-            reader.ReadString(), (DeathCause)reader.ReadByte(), reader.Read7BitEncodedInt64(), reader.ReadOptional(),
-            reader.ReadOptional(), reader.Read7BitEncodedInt64()))];
-        return new(deaths, reader.ReadString(), reader.ReadOptional())
-        {
-            Copies = form == WithCopies ? reader.Read7BitEncodedInt() : 1,
-        };
-    }
-
-    public void Write(BinaryWriter writer)
-    {
-        writer.Write(Copies > 1 ? WithCopies : WithoutCopies);
-        writer.Write7BitEncodedInt(Deaths.Count);
-        foreach (Death death in Deaths)
-        {
-            writer.Write(death.Queue);
-            writer.Write((byte)death.Cause);
-            writer.Write7BitEncodedInt64(death.Time);
-            writer.WriteOptional(death.Exchange);
-            writer.WriteOptional(death.RoutingKey);
-            writer.Write7BitEncodedInt64(death.Count);
-        }
-
-        writer.Write(Exchange);
-        writer.WriteOptional(RoutingKey);
-        if (Copies > 1)
-        {
-            writer.Write7BitEncodedInt(Copies);
-        }
-    }
 
     /// <summary>Returns the dead letter. A client that has published one again keeps the counts in its x-death.</summary>
     public Content ApplyTo(Content original)

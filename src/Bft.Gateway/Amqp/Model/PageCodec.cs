@@ -33,6 +33,7 @@ internal static class PageCodec
         writer.Write7BitEncodedInt(messages.Count);
         writer.Write7BitEncodedInt64(messages.Sum(message => (long)message.BodyBytes));
         QueuedMessage before = new(KnownStream.Purged, 0, 0);
+        DeathCodec histories = new();
         for (int first = 0, count; first < messages.Count; before = messages[(first += count) - 1])
         {
             for (count = 1; first + count < messages.Count && Follows(messages[first + count - 1], messages[first + count]);)
@@ -40,7 +41,7 @@ internal static class PageCodec
                 count++;
             }
 
-            WriteRun(writer, before, messages[first], count);
+            WriteRun(writer, before, messages[first], count, histories);
         }
     });
 
@@ -48,7 +49,7 @@ internal static class PageCodec
     {
         (bool areRedelivered, int total, _) = (reader.ReadBoolean(), reader.Read7BitEncodedInt(), reader.Read7BitEncodedInt64());
         List<QueuedMessage> messages = new(total);
-        (KnownStream stream, DeathHistory? deaths) = (KnownStream.Purged, null);
+        (KnownStream stream, DeathHistory? deaths, DeathCodec histories) = (KnownStream.Purged, null, new());
         (long sequence, long index, long expiresAt, int bodyBytes, byte magnitude, int marks) = (0, 0, 0, 0, 0, 0);
         while (messages.Count < total)
         {
@@ -61,7 +62,7 @@ internal static class PageCodec
             bodyBytes = changed.HasFlag(Changed.BodyBytes) ? reader.Read7BitEncodedInt() : bodyBytes;
             magnitude = changed.HasFlag(Changed.Magnitude) ? reader.ReadByte() : magnitude;
             marks = changed.HasFlag(Changed.Marks) ? reader.Read7BitEncodedInt() : marks;
-            deaths = changed.HasFlag(Changed.Deaths) ? DeathHistory.Read(reader) : deaths;
+            deaths = changed.HasFlag(Changed.Deaths) ? histories.Read(reader) : deaths;
             for (int next = 0; next < count; next++)
             {
                 messages.Add(new QueuedMessage(stream, (ulong)sequence, (int)index + next)
@@ -97,7 +98,7 @@ internal static class PageCodec
         | (MarksOf(before) == MarksOf(next) ? Changed.None : Changed.Marks)
         | (ReferenceEquals(before.Deaths, next.Deaths) ? Changed.None : Changed.Deaths);
 
-    private static void WriteRun(BinaryWriter writer, QueuedMessage before, QueuedMessage first, int count)
+    private static void WriteRun(BinaryWriter writer, QueuedMessage before, QueuedMessage first, int count, DeathCodec histories)
     {
         Changed changed = Between(before, first) | (count == 1 ? Changed.None : Changed.Count);
         writer.Write((byte)changed);
@@ -109,13 +110,9 @@ internal static class PageCodec
         If(Changed.BodyBytes)?.Write7BitEncodedInt(first.BodyBytes);
         If(Changed.Magnitude)?.Write(first.Magnitude);
         If(Changed.Marks)?.Write7BitEncodedInt(MarksOf(first));
-        if (first.Deaths is null)
+        if (changed.HasFlag(Changed.Deaths))
         {
-            If(Changed.Deaths)?.Write((byte)0);
-        }
-        else if (changed.HasFlag(Changed.Deaths))
-        {
-            first.Deaths.Write(writer);
+            histories.Write(writer, first.Deaths);
         }
 
         BinaryWriter? If(Changed field) => changed.HasFlag(field) ? writer : null;
