@@ -187,6 +187,40 @@ public sealed class DeadLetterStormTests
         Assert.Equal((0, 0, 0), (Host.Topology.DeletedQueues.Count, Host.Budget.IndexBytes, DroppedFor("")));
     }
 
+    /// <summary>Each letter names another queue, so it is far larger than the message was.</summary>
+    [Fact]
+    public void Letters_for_one_queue_keep_the_saved_state_within_its_retention_and_none_is_lost()
+    {
+        MessageQueue dead = Declare("dead", 1)[0];
+        foreach (MessageQueue queue in Declare(new string('q', 200), 300, To("dead"), KeepsForASecond))
+        {
+            Publish(queue.Name, 10);
+        }
+
+        _simulated.Commit();
+        Host.Budget.SavedBytesMax = 2 * Host.Saved.Changes.Bytes;
+        _simulated.Now += 1000;
+        _simulated.SettleAndCommit();
+        _simulated.Commit();
+
+        Assert.InRange(Host.Budget.Fill, 1.1, 1.21);
+        Assert.Equal((3000, 0, 0), (Drain(dead), Host.WaitingLetters, DroppedFor("")));
+    }
+
+    [Fact]
+    public void A_queue_and_its_retry_queue_do_not_wait_for_each_other()
+    {
+        _simulated = Start(new Limits { IndexBytes = 4000 });
+        MessageQueue work = Declare("work", 1, To("retry"))[0];
+        Publish(Declare("retry", 1, To("work"), KeepsForASecond)[0].Name, Delayed);
+        PassASecond();
+
+        Take(work, Settlement.Reject);
+
+        Assert.Equal(["retry0", "work0"], _simulated.Held.Order());
+        Assert.Equal(Delayed, Drain(work));
+    }
+
     [Fact]
     public void Letters_do_not_wait_for_room_that_encoded_pages_can_give()
     {
@@ -259,7 +293,22 @@ public sealed class DeadLetterStormTests
         Assert.NotNull(head);
         channel.Get(queue, head, needsAck: true);
         channel.Settle(channel.Unacked.TakeAll(), settlement);
-        _simulated.Settle();
+        _simulated.SettleAndCommit();
+    }
+
+    /// <summary>Acknowledges messages until none has come for some seconds, and returns how many there were.</summary>
+    private int Drain(MessageQueue queue)
+    {
+        int count = 0;
+        for (int idle = 0; idle < 3; idle++)
+        {
+            for (PassASecond(); queue.Store.Ready > 0; (count, idle) = (count + 1, 0))
+            {
+                Take(queue, Settlement.Ack);
+            }
+        }
+
+        return count;
     }
 
     private long ReadyIn(string queue) => Host.Topology.FindQueue(queue)!.Store.Ready;

@@ -83,6 +83,15 @@ internal sealed class SimulatedHost : IHostEvents
         }
     }
 
+    /// <summary>Also makes the commits that the host asks for.</summary>
+    public void SettleAndCommit()
+    {
+        for (Settle(); _changes.IsWanted; Settle())
+        {
+            Commit();
+        }
+    }
+
     /// <summary>Gives each queue that lacks contents one fetch.</summary>
     public void Fetch()
     {

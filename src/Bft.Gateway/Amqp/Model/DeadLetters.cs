@@ -8,6 +8,7 @@ namespace Bft.Gateway.Amqp;
 internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 {
     private const int WaitingMax = 16_384;
+    private const int CycleLengthMax = 32;
 
     private readonly Queue<(QueuedMessage Message, DeathCause Cause)> _waiting = new(); // bound: QueueBudget.IndexBytes
     private readonly DeadLetterRouter _router = new(host, queue);
@@ -148,14 +149,24 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private bool TryForward(QueuedMessage message, DeadLetterRoute route)
     {
+        int savedCopies = route.Targets.Count(target => target.IsSaved);
+        if (savedCopies > 0 && host.Budget.NeedsCommit)
+        {
+            host.Saved.Changes.Request();
+            host.Scheduler.Hold(queue);
+            return false;
+        }
+
         // Empty queues always get their copies, or the consumers might have no way to make room.
-        if (route.Targets.Count > 1 && host.Budget.IsOverfull && route.Targets.Find(HasBacklog) is { } full)
+        bool lacksRoom = route.Targets.Count > 1 ? host.Budget.IsOverfull : host.Budget.IsExhausted;
+        if (lacksRoom && route.Targets.Find(HasBacklog) is { } full)
         {
             WaitFor(full);
             return false;
         }
 
         RemoveOldest();
+        host.Saved.Changes.ExpectedBytes += (long)savedCopies * DeathCodec.BytesMaxOf(route.Deaths);
         host.Events.OnDropped(queue, route.Omitted, "its dead letters multiply beyond --limit dead-letter-copies or index-bytes");
         host.Events.OnDropped(
             queue, route is { Targets: [], Omitted: 0 } ? 1 : 0, "its dead-letter exchange leads to no queue, or in a circle");
@@ -184,5 +195,18 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         host.Scheduler.Hold(queue);
     }
 
-    private bool HasBacklog(MessageQueue target) => target.Store.Ready > 0 || (target != queue && !target.DeadLetters.IsEmpty);
+    private bool HasBacklog(MessageQueue target) => target.Store.Ready > 0
+        || (target != queue && !target.DeadLetters.IsEmpty && (host.Budget.IsNearRetention || !IsAwaitedBy(target)));
+
+    /// <summary>Tells whether a queue's letters wait for this one. A queue and its retry queue must not both wait.</summary>
+    private bool IsAwaitedBy(MessageQueue other)
+    {
+        MessageQueue? next = other;
+        for (int step = 0; step < CycleLengthMax && next is not null && next != queue; step++)
+        {
+            next = next.DeadLetters._heldFor;
+        }
+
+        return next == queue;
+    }
 }

@@ -53,7 +53,21 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     /// <summary>Whether dead letters for several queues must wait. They go on longest, because consumers need them.</summary>
     public bool IsOverfull => Fill > 1.1;
 
-    public double Fill => Math.Max((double)IndexBytes / limits.IndexBytes, (double)saved.Bytes / SavedBytesMax);
+    /// <summary>Whether dead letters for one queue must wait too, because each is larger than its message was.</summary>
+    /// <remarks>The index may go further, because forwarding often shrinks it: a waiting letter keeps its page decoded.</remarks>
+    public bool IsExhausted => SavedFill > 1.1 || IndexFill > 2;
+
+    /// <summary>Whether a larger state could lose its snapshot to retention, which holds four times the limit.</summary>
+    public bool IsNearRetention => SavedFill > 1.2;
+
+    /// <summary>Whether dead letters must wait for a commit, which measures how much the last ones have added.</summary>
+    public bool NeedsCommit => saved.ExpectedBytes > SavedBytesMax / 10;
+
+    public double Fill => Math.Max(IndexFill, SavedFill);
+
+    private double IndexFill => (double)IndexBytes / limits.IndexBytes;
+
+    private double SavedFill => (double)saved.Bytes / SavedBytesMax;
 
     /// <exception cref="AmqpException">There is no room for the declaration.</exception>
     public void RequireRoom(int bytes, bool isSaved)

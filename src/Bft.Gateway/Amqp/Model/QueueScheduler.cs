@@ -34,7 +34,7 @@ internal sealed class QueueScheduler(QueueBudget budget, IHostEvents events)
         }
     }
 
-    /// <summary>Lets a queue whose dead letters wait for room try again in later pumps.</summary>
+    /// <summary>Lets a queue whose dead letters wait for room or a commit try again in later pumps.</summary>
     public void Hold(MessageQueue queue) => _held.TryAdd(queue, true);
 
     public void Pump() => Pump(BackgroundEffortPerPump);
@@ -72,7 +72,7 @@ internal sealed class QueueScheduler(QueueBudget budget, IHostEvents events)
 
     private void RetryHeld()
     {
-        if (_held.Count == 0)
+        if (_held.Count == 0 || budget.NeedsCommit)
         {
             return;
         }
