@@ -81,12 +81,18 @@ public sealed class FailureTests(ITestOutputHelper output)
         await client.CallAsync(1, new Command("confirm.select"));
         await client.SendAsync(1, publish);
         await client.ExpectAsync(1, "basic.ack");
+        using RawAmqp declaring = await RawAmqp.OpenAsync(gateway.Port);
+        Command declare = new("queue.declare", ("queue", "known"), ("durable", true));
+        await declaring.CallAsync(1, new Command("channel.open"));
+        await declaring.CallAsync(1, declare);
         await gateway.Process.FreezeAsync();
         await gateway.StartStandby(FreePorts.Take(1)[0]).Ready;
 
         await client.SendAsync(1, publish);
+        await declaring.SendAsync(1, declare);
         await gateway.Process.ThawAsync();
 
+        Assert.False(await declaring.ReadAsync() is { Command.Name: "queue.declare-ok" });
         while (await client.ReadAsync() is { Command.Name: not "connection.close" and var name })
         {
             Assert.NotEqual("basic.ack", name);

@@ -119,6 +119,13 @@ internal sealed class AmqpClient
         return Hub.State.WaitUntilAsync(Broker.State.Committed, () => changes.Committed >= requested, Ended);
     }
 
+    /// <summary>Waits until it is sure that no standby has begun to serve other declarations than this gateway's.</summary>
+    public Task WhenLeasedAsync()
+    {
+        Moment now = Broker.State.Lease.Renew();
+        return Hub.State.WaitUntilAsync(Broker.State.Committed, () => Broker.State.Lease.Covers(now), Ended);
+    }
+
     /// <exception cref="AmqpException">The user may not take messages from queues, or delete anything.</exception>
     public void RequireRead(bool needsMessages = false)
     {

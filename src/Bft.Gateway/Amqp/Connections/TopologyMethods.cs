@@ -24,6 +24,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         });
         if (!outcome.IsSilent)
         {
+            // A declaration that changes nothing makes no commit, which would have noticed a takeover.
+            await (outcome is { IsDurable: true, IsPassive: false } ? client.WhenLeasedAsync() : Task.CompletedTask);
             await (outcome.IsDurable ? client.WhenCommittedAsync() : Task.CompletedTask);
             channel.Send(outcome.Reply);
         }
@@ -50,7 +52,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             (AmqpChannel.Strip(arguments.ShortText()), arguments.ShortText(), arguments.Bits(), arguments.Table());
         if (bits[0])
         {
-            return new(Reply(Method.ExchangeDeclareOk), bits[4], RequireExchange(NotDefault(name)).Settings.IsDurable);
+            return new(Reply(Method.ExchangeDeclareOk), bits[4], IsDurable(RequireExchange(NotDefault(name))), IsPassive: true);
         }
 
         FieldValue? alternate = table["alternate-exchange"];
@@ -146,7 +148,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         return new(
             Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
             bits[4],
-            queue.IsSaved);
+            queue.IsSaved,
+            IsPassive: bits[0]);
     }
 
     private MessageQueue FindOrAdd(string name, QueueSettings settings, bool isExclusive)
@@ -210,5 +213,6 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     /// <param name="IsDurable">
     /// Whether it tells of something that must outlive a crash. Another client's change of that may still be on its way.
     /// </param>
-    private readonly record struct Outcome(FieldWriter Reply, bool IsSilent, bool IsDurable);
+    /// <param name="IsPassive">Whether the client has only asked if something exists.</param>
+    private readonly record struct Outcome(FieldWriter Reply, bool IsSilent, bool IsDurable, bool IsPassive = false);
 }
