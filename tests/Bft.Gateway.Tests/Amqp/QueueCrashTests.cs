@@ -22,6 +22,35 @@ public sealed class QueueCrashTests
         Assert.True(repeats > 100, "The runs repeat too little to show anything.");
     }
 
+    [Theory]
+    [InlineData("x-max-length", 10, true)]
+    [InlineData("x-max-length", 10, false)]
+    [InlineData("x-max-length-bytes", 100, true)]
+    public void Finished_jobs_that_a_crash_brings_back_do_not_push_out_an_unfinished_one(string limit, int value, bool needsAck)
+    {
+        for (int finished = 1; finished < 30; finished++)
+        {
+            SimulatedHost simulated = new(new(finished), new());
+            MessageQueue queue = simulated.Declare("q", (limit, FieldValue.Of(value)));
+            simulated.Fill("q", 1, bodyBytes: 10);
+            QueuedMessage slow = queue.Store.Peek()!;
+            queue.OnDelivered(slow, needsAck: true);
+            for (int job = 0; job < finished; job++)
+            {
+                simulated.Fill("q", 1, bodyBytes: 10);
+                simulated.SettleAndCommit();
+                QueuedMessage quick = queue.Store.Peek()!;
+                queue.OnDelivered(quick, needsAck);
+                queue.Settle(quick, Settlement.Ack);
+            }
+
+            simulated.Start();
+            simulated.Settle();
+
+            Assert.Equal(slow.Position, simulated.Host.Topology.FindQueue("q")!.Store.Peek()!.Position);
+        }
+    }
+
     /// <summary>
     /// The queues a and b get messages through a transient exchange. All that they give up goes to the queue dead.
     /// Some acks follow a result, which is certified later or never. Then the result or its job must come.

@@ -10,6 +10,7 @@ internal sealed class MessageQueue : Declaration
     private const int ExpiryRetryMs = 50;
 
     private readonly VirtualHost _host;
+    private readonly UnsavedSettlements? _unsaved;
     private long _windowBytes;
     private long _fetchedAt;
     private long _usedAt;
@@ -21,6 +22,7 @@ internal sealed class MessageQueue : Declaration
         (_host, Settings, Owner) = (host, settings, owner);
         (Store, Consumers, DeadLetters) =
             (new(host, number, settings.IsDurable), new(settings.HasSingleConsumer), new(host, this));
+        _unsaved = UnsavedSettlements.MatterFor(settings) ? new(Store, settings) : null;
     }
 
     public QueueSettings Settings { get; }
@@ -72,6 +74,7 @@ internal sealed class MessageQueue : Declaration
             && (Store.Ready + 1 > Settings.LengthMax || Store.ReadyBytes + message.BodyBytes > Settings.BytesMax);
         Store.Add(message, (int)Math.Min(content.Properties.Priority, Settings.PriorityMax));
         Store.Attach(message, content);
+        _unsaved?.SaveIfNeeded();
         if (isRejected)
         {
             DeadLetters.Add(message, DeathCause.TooLong, mayForward: Settings.Overflow == Overflow.RejectAndDeadLetter);
@@ -137,6 +140,11 @@ internal sealed class MessageQueue : Declaration
     public void OnDelivered(QueuedMessage message, bool needsAck)
     {
         Store.SetState(message, needsAck ? MessageState.Taken : MessageState.Gone);
+        if (!needsAck)
+        {
+            _unsaved?.Add(message);
+        }
+
         KeepContentIfRoom(message);
         _host.Events.OnDelivered();
         if (--_untilReadAhead == 0)
@@ -162,10 +170,12 @@ internal sealed class MessageQueue : Declaration
         if (settlement == Settlement.Ack)
         {
             Store.SetState(message, MessageState.Gone);
+            _unsaved?.Add(message);
         }
         else if (settlement == Settlement.Reject || (Settings.IsQuorum && message.Returns > Settings.ReturnsMax))
         {
             DeadLetters.Add(message, settlement == Settlement.Reject ? DeathCause.Rejected : DeathCause.DeliveryLimit);
+            _unsaved?.Add(message);
         }
         else
         {

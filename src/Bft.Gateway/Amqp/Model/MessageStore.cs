@@ -19,6 +19,8 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
 
     public long Taken { get; private set; }
 
+    public long TakenBytes { get; private set; }
+
     public long CachedBytes { get; private set; }
 
     /// <summary>Whether the queue holds more contents than it should.</summary>
@@ -158,7 +160,9 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
         {
             (Ready, ReadyBytes) = (Ready + sign, ReadyBytes + (sign * message.BodyBytes));
         }
-
-        Taken += message.State == MessageState.Taken ? sign : 0;
+        else if (message.State == MessageState.Taken)
+        {
+            (Taken, TakenBytes) = (Taken + sign, TakenBytes + (sign * message.BodyBytes));
+        }
     }
 }
