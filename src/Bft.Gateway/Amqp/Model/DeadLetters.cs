@@ -152,7 +152,6 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         int savedCopies = route.Targets.Count(target => target.IsSaved);
         if (savedCopies > 0 && host.Budget.NeedsCommit)
         {
-            host.Saved.Changes.Request();
             host.Scheduler.Hold(queue);
             return false;
         }
@@ -166,7 +165,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         }
 
         RemoveOldest();
-        host.Saved.Changes.ExpectedBytes += (long)savedCopies * DeathCodec.BytesMaxOf(route.Deaths);
+        host.Budget.ExpectSaved((long)savedCopies * DeathCodec.BytesMaxOf(route.Deaths));
         host.Events.OnDropped(queue, route.Omitted, "its dead letters multiply beyond --limit dead-letter-copies or index-bytes");
         host.Events.OnDropped(
             queue, route is { Targets: [], Omitted: 0 } ? 1 : 0, "its dead-letter exchange leads to no queue, or in a circle");

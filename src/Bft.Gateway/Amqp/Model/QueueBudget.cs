@@ -69,6 +69,16 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
 
     private double SavedFill => (double)saved.Bytes / SavedBytesMax;
 
+    /// <summary>Notes that the saved state grows by at most so many bytes.</summary>
+    public void ExpectSaved(long bytes)
+    {
+        saved.ExpectedBytes += bytes;
+        if (NeedsCommit)
+        {
+            saved.Request();
+        }
+    }
+
     /// <exception cref="AmqpException">There is no room for the declaration.</exception>
     public void RequireRoom(int bytes, bool isSaved)
     {
