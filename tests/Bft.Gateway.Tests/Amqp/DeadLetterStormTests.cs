@@ -222,6 +222,25 @@ public sealed class DeadLetterStormTests
     }
 
     [Fact]
+    public void A_restart_does_not_revive_a_message_beyond_its_delivery_limit()
+    {
+        Declare("x", 1);
+        MessageQueue work = _simulated.Declare(
+            "work", To("x"), ("x-queue-type", FieldValue.Of("quorum")), ("x-delivery-limit", FieldValue.Of(0)));
+        Publish(work.Name, 1);
+        QueuedMessage message = work.Store.Peek()!;
+        work.OnDelivered(message, needsAck: true);
+        work.Settle(message, Settlement.Requeue);
+
+        _simulated.Commit();
+        _simulated.Start();
+        _simulated.Settle();
+
+        QueuedMessage letter = Assert.Single(Host.Topology.FindQueue("x0")!.Store.Waiting);
+        Assert.Equal((0, DeathCause.DeliveryLimit), (ReadyIn("work"), letter.Deaths!.Deaths[0].Cause));
+    }
+
+    [Fact]
     public void Letters_do_not_wait_for_room_that_encoded_pages_can_give()
     {
         _simulated = Start(new Limits { IndexBytes = 1 << 20 });

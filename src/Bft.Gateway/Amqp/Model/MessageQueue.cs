@@ -172,7 +172,7 @@ internal sealed class MessageQueue : Declaration
             Store.SetState(message, MessageState.Gone);
             _unsaved?.Add(message);
         }
-        else if (settlement == Settlement.Reject || (Settings.IsQuorum && message.Returns > Settings.ReturnsMax))
+        else if (settlement == Settlement.Reject || IsOverDeliveryLimit(message))
         {
             DeadLetters.Add(message, settlement == Settlement.Reject ? DeathCause.Rejected : DeathCause.DeliveryLimit);
             _unsaved?.Add(message);
@@ -330,7 +330,11 @@ internal sealed class MessageQueue : Declaration
         }
     }
 
-    private bool IsDead(QueuedMessage message) => message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now);
+    private bool IsDead(QueuedMessage message) =>
+        message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now) || IsOverDeliveryLimit(message);
+
+    /// <summary>A waiting message can be so too, because a restart returns the dead letters that were not forwarded.</summary>
+    private bool IsOverDeliveryLimit(QueuedMessage message) => Settings.IsQuorum && message.Returns > Settings.ReturnsMax;
 
     /// <summary>Tells whether messages that had expired by a time are still to be forwarded.</summary>
     private bool OwesLetters(long time) => Settings.DeadLetterExchange is not null
@@ -360,7 +364,7 @@ internal sealed class MessageQueue : Declaration
         }
         else
         {
-            DeadLetters.Add(head, DeathCause.Expired);
+            DeadLetters.Add(head, IsOverDeliveryLimit(head) ? DeathCause.DeliveryLimit : DeathCause.Expired);
         }
 
         return true;
