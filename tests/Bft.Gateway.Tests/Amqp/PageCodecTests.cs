@@ -20,6 +20,11 @@ public sealed class PageCodecTests
     public void A_page_with_plain_names_is_read() => AssertHolds(Letters, Convert.FromHexString(PageWithPlainNames));
 
     [Fact]
+    public void A_page_with_plain_names_and_a_count_of_copies_is_read() => AssertHolds(
+        PageOf([Rejected with { Copies = 9 }]),
+        Convert.FromHexString("000100820E00020104776F726B0080E2CFAA06000003000105726574727909"));
+
+    [Fact]
     public void Histories_and_their_copies_are_read_as_they_were_written()
     {
         List<QueuedMessage> letters = PageOf([Rejected, null, Retried, Rejected with { Copies = 300 }, Retried, Rejected]);

@@ -14,6 +14,7 @@ internal sealed class DeathCodec
     {
         None,
         PlainNames,
+        PlainNamesAndCopies,
         NumberedNames,
         Repeated,
     }
@@ -60,6 +61,8 @@ internal sealed class DeathCodec
     {
         Form.None => null,
         Form.PlainNames => ReadHistory(reader, reader.ReadString, reader.ReadOptional),
+        Form.PlainNamesAndCopies =>
+            ReadHistory(reader, reader.ReadString, reader.ReadOptional) with { Copies = reader.Read7BitEncodedInt() },
         Form.NumberedNames => ReadNumbered(reader),
         Form.Repeated => _histories.GetAt(reader.Read7BitEncodedInt()).Key,
         _ => throw Damaged(),
