@@ -98,7 +98,7 @@ public sealed record SubscriptionOptions
     public TimeSpan SilenceMax { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>The witness to read from first, for example the nearest.</summary>
-    /// <value>The default is null, which spreads subscriptions over the witnesses.</value>
+    /// <value>The default is null, which spreads subscriptions over the witnesses that have not failed lately.</value>
     public WitnessIndex? FirstServing { get; init; }
 
     /// <summary>X6: the counter up to which the search for the end has found the topic purged, or 0.</summary>

@@ -42,6 +42,18 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
         _ending.Dispose();
     }
 
+    [Fact]
+    public void R4_new_subscriptions_spread_over_the_witnesses_that_none_has_had_to_leave()
+    {
+        ((IReceiverOutputs)_loop).Notify(new WitnessLost(Server, "It is silent."));
+
+        Assert.Equal(
+            _connections.Select(connection => connection.Witness).Except([Server]).ToHashSet(),
+            [.. Enumerable.Range(0, 200).Select(_ => SubscriberLoop.ChooseFirst(_connections)!.Value)]);
+        Array.ForEach(_connections, connection => connection.OnLost());
+        Assert.Null(SubscriberLoop.ChooseFirst(_connections));
+    }
+
     /// <summary>A key has places for so many calls at each witness.</summary>
     [Fact]
     public async Task R4_a_witness_that_is_left_has_no_call_of_ours_any_more()

@@ -8,12 +8,15 @@ namespace Bft.Client;
 /// <summary>The ways to one witness: one for publishing, shared with other clients, and a connection for receiving, so that neither waits behind the other's bytes; each over its Unix socket when that is on this host.</summary>
 internal sealed class WitnessConnection : IDisposable
 {
+    private const int AvoidedMs = 30_000;
+
     private readonly LocalSocket? _socket;
     private readonly SharedRoute _publishing;
     private readonly SharedRoute? _publishingNear; // over the socket; null without one
     private readonly Route _receiving;
     private readonly Route? _receivingNear;
     private volatile bool _hasServed;
+    private long _avoidedUntil;
 
     public WitnessConnection(WitnessEntry entry, ClusterLimits limits, TimeSpan connectTimeout, Action<ClientNotice> notify, Uri? proxy = null)
     {
@@ -52,10 +55,16 @@ internal sealed class WitnessConnection : IDisposable
     public long BytesTransferred => _receiving.Traffic.Total + _publishing.Route.Traffic.Total
         + (_receivingNear?.Traffic.Total ?? 0) + (_publishingNear?.Route.Traffic.Total ?? 0);
 
+    /// <summary>Whether new subscriptions should begin with another witness.</summary>
+    public bool IsAvoided => Environment.TickCount64 < Volatile.Read(ref _avoidedUntil);
+
     private bool IsNear => _socket?.IsThere() == true;
 
     /// <summary>A subscription asks this witness for batches.</summary>
     public void OnServing() => _hasServed = true;
+
+    /// <summary>A subscription has had to leave this witness.</summary>
+    public void OnLost() => Volatile.Write(ref _avoidedUntil, Environment.TickCount64 + AvoidedMs);
 
     public void Dispose()
     {

@@ -52,6 +52,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _onSkipped = options.OnSkipped;
         _until = options.Until is { } end ? new ReadingEnd(cursor?.Cursor ?? options.StartAt ?? new Cursor(topic), end) : null;
         Use(connections, session);
+        options = options with { FirstServing = options.FirstServing ?? ChooseFirst(connections) };
         Driver = new ReceiverDriver(committee, RememberedSignatures.Instance, topic, cursor, options, NewChance(), this);
     }
 
@@ -59,6 +60,11 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     /// <summary>Knows the newest committee. Without it, the loop stays with the first. Set before the loop runs.</summary>
     public CommitteeTracker? Committees { get; init; }
+
+    /// <summary>Returns a random witness that has not failed lately, or null if all have.</summary>
+    /// <remarks>A queue fetches with many short subscriptions, and each would wait anew for a witness that hangs.</remarks>
+    public static WitnessIndex? ChooseFirst(IReadOnlyList<WitnessConnection> connections) =>
+        connections.Where(connection => !connection.IsAvoided).Shuffle().FirstOrDefault()?.Witness;
 
     /// <summary>What a witness may cost by frames that serve nothing, over all its sessions here.</summary>
     public Allowance AllowanceOf(WitnessIndex witness) => _allowances[witness.Value];
@@ -197,6 +203,11 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Notify(ClientNotice notice)
     {
+        if (notice is WitnessLost lost)
+        {
+            _connections.FirstOrDefault(connection => connection.Witness == lost.Witness)?.OnLost();
+        }
+
         if (_reportsSkips || notice is not SlotsSkipped)
         {
             _notify(notice);
