@@ -194,7 +194,7 @@ internal sealed class HostFeed : IHostEvents
     private void RouteSome()
     {
         long end = Host.Scheduler.Effort + EffortPerLock;
-        for (int routed = 1; !Host.Budget.IsFull && _reader?.TryRead() is { } entry; routed++)
+        for (int routed = 1; Host.Budget.MayRoute && _reader?.TryRead() is { } entry; routed++)
         {
             Route(entry);
             Host.Pump();

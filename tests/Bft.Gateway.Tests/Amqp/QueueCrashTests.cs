@@ -51,6 +51,25 @@ public sealed class QueueCrashTests
         }
     }
 
+    [Fact]
+    public void A_burst_between_two_commits_cannot_outgrow_the_retention_of_the_state()
+    {
+        Random random = new(1);
+        SimulatedHost simulated = new(random, new());
+        simulated.Declare("q", ("x-max-length-bytes", FieldValue.Of(int.MaxValue)));
+        QueueBudget budget = simulated.Host.Budget;
+        budget.SavedBytesMax = 10_000;
+
+        for (int count = 0; count < 20_000 && budget.MayRoute; count++)
+        {
+            simulated.Fill("q", 1, bodyBytes: random.Next(500));
+            simulated.SettleAndCommit();
+        }
+
+        simulated.Commit();
+        Assert.InRange(budget.Fill, 1, 1.1);
+    }
+
     /// <summary>
     /// The queues a and b get messages through a transient exchange. All that they give up goes to the queue dead.
     /// Some acks follow a result, which is certified later or never. Then the result or its job must come.

@@ -149,8 +149,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private bool TryForward(QueuedMessage message, DeadLetterRoute route)
     {
-        int savedCopies = route.Targets.Count(target => target.IsSaved);
-        if (savedCopies > 0 && host.Budget.NeedsCommit)
+        if (host.Budget.NeedsCommit && route.Targets.Exists(target => target.IsSaved))
         {
             host.Scheduler.Hold(queue);
             return false;
@@ -165,7 +164,6 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         }
 
         RemoveOldest();
-        host.Budget.ExpectSaved((long)savedCopies * DeathCodec.BytesMaxOf(route.Deaths));
         host.Events.OnDropped(queue, route.Omitted, "its dead letters multiply beyond --limit dead-letter-copies or index-bytes");
         host.Events.OnDropped(
             queue, route is { Targets: [], Omitted: 0 } ? 1 : 0, "its dead-letter exchange leads to no queue, or in a circle");

@@ -51,6 +51,11 @@ internal sealed class Page : ISaved
         Messages.Add(message);
         (Count, BodyBytes) = (Count + 1, BodyBytes + message.BodyBytes);
         CountIndex(message.IndexBytes);
+        if (_store.IsSaved)
+        {
+            _store.Host.Budget.ExpectSaved(PageCodec.BytesMaxOf(message) + (_added == 1 ? Overhead : 0));
+        }
+
         OnChanged();
     }
 

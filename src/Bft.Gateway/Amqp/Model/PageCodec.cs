@@ -4,6 +4,8 @@ namespace Bft.Gateway.Amqp;
 /// <remarks>Each run of messages has a byte that says what differs from the run before. docs/wire.md has the format.</remarks>
 internal static class PageCodec
 {
+    private const int RunBytesMax = 32;
+
     [Flags]
     private enum Changed : byte
     {
@@ -17,6 +19,10 @@ internal static class PageCodec
         Marks = 64,
         Deaths = 128,
     }
+
+    /// <summary>Returns about the most that a message adds to a page.</summary>
+    public static int BytesMaxOf(QueuedMessage message) =>
+        RunBytesMax + (message.Deaths is { } deaths ? DeathCodec.BytesMaxOf(deaths) : 0);
 
     /// <summary>Marks all messages of an encoded page as redelivered.</summary>
     public static void MarkRedelivered(byte[] page) => page[0] = 1;

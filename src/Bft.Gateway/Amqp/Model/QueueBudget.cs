@@ -60,8 +60,10 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     /// <summary>Whether a larger state could lose its snapshot to retention, which holds four times the limit.</summary>
     public bool IsNearRetention => SavedFill > 1.2;
 
-    /// <summary>Whether dead letters must wait for a commit, which measures how much the last ones have added.</summary>
-    public bool NeedsCommit => saved.ExpectedBytes > SavedBytesMax / 10;
+    /// <summary>Whether messages must wait for a commit, which measures how much the last ones have added.</summary>
+    public bool NeedsCommit => saved.ExpectedBytes > Math.Max(SavedBytesMax / 10, SavedBytesMax - saved.Bytes);
+
+    public bool MayRoute => !IsFull && !NeedsCommit;
 
     public double Fill => Math.Max(IndexFill, SavedFill);
 

@@ -14,7 +14,7 @@ internal sealed class StateChanges
     /// <summary>About the size of a snapshot.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>The most that large changes will add to <see cref="Bytes"/> at the next commit. Their owners raise it.</summary>
+    /// <summary>The most that growing values will add to <see cref="Bytes"/> at the next commit. Their owners raise it.</summary>
     public long ExpectedBytes { get; set; }
 
     /// <summary>The last commit that somebody waits for.</summary>
