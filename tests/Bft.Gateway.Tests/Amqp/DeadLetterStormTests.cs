@@ -177,7 +177,7 @@ public sealed class DeadLetterStormTests
         long owed = delay.Store.Taken + ReadyIn("x0");
 
         Host.Topology.Delete(delay);
-        _simulated.Settle();
+        _simulated.SettleAndCommit();
         Assert.True(Assert.Single(Host.Topology.DeletedQueues).DeadLetters.IsHeld);
         for (int round = 0; round < owed; round++)
         {
@@ -188,23 +188,31 @@ public sealed class DeadLetterStormTests
     }
 
     /// <summary>Each letter names another queue, so it is far larger than the message was.</summary>
-    [Fact]
-    public void Letters_for_one_queue_keep_the_saved_state_within_its_retention_and_none_is_lost()
+    [Theory]
+    [InlineData(false, 1.3)]
+    [InlineData(true, 1.6)]
+    public void Letters_for_one_queue_keep_the_state_within_its_retention_and_none_is_lost(bool areTaken, double fillMax)
     {
         MessageQueue dead = Declare("dead", 1)[0];
         foreach (MessageQueue queue in Declare(new string('q', 200), 300, To("dead"), KeepsForASecond))
         {
-            Publish(queue.Name, 10);
+            Publish(queue.Name, 30);
         }
 
         _simulated.Commit();
         Host.Budget.SavedBytesMax = 2 * Host.Saved.Changes.Bytes;
         _simulated.Now += 1000;
-        _simulated.SettleAndCommit();
-        _simulated.Commit();
+        List<QueuedMessage> taken = [];
+        for (_simulated.SettleAndCommit(); areTaken && dead.Store.Peek() is { } letter; _simulated.SettleAndCommit())
+        {
+            dead.OnDelivered(letter, needsAck: true);
+            taken.Add(letter);
+        }
 
-        Assert.InRange(Host.Budget.Fill, 1.1, 1.21);
-        Assert.Equal((3000, 0, 0), (Drain(dead), Host.WaitingLetters, DroppedFor("")));
+        _simulated.Commit();
+        Assert.InRange(Host.Budget.Fill, 1.1, fillMax);
+        taken.ForEach(letter => dead.Settle(letter, Settlement.Requeue));
+        Assert.Equal((9000, 0, 0), (Drain(dead), Host.WaitingLetters, DroppedFor("")));
     }
 
     [Fact]
@@ -212,13 +220,17 @@ public sealed class DeadLetterStormTests
     {
         _simulated = Start(new Limits { IndexBytes = 4000 });
         MessageQueue work = Declare("work", 1, To("retry"))[0];
-        Publish(Declare("retry", 1, To("work"), KeepsForASecond)[0].Name, Delayed);
+        Publish(Declare("retry", 1, To("work"), KeepsForASecond)[0].Name, 3 * Delayed);
         PassASecond();
+        Assert.Equal(Page.MessagesMax, work.Store.Ready);
 
-        Take(work, Settlement.Reject);
+        for (int job = 0; job < Delayed; job++)
+        {
+            Take(work, Settlement.Reject);
+        }
 
         Assert.Equal(["retry0", "work0"], _simulated.Held.Order());
-        Assert.Equal(Delayed, Drain(work));
+        Assert.Equal(3 * Delayed, Drain(work));
     }
 
     [Fact]

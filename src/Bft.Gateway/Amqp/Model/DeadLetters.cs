@@ -155,12 +155,16 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             return false;
         }
 
-        // Empty queues always get their copies, or the consumers might have no way to make room.
-        bool lacksRoom = route.Targets.Count > 1 ? host.Budget.IsOverfull : host.Budget.IsExhausted;
-        if (lacksRoom && route.Targets.Find(HasBacklog) is { } full)
+        if (FindFull(route.Targets) is { } full)
         {
             WaitFor(full);
             return false;
+        }
+
+        if (IsHeld || _waiting.Count == 1)
+        {
+            // Other queues may have waited for the same room or commit.
+            host.Scheduler.RetryNextHeld();
         }
 
         RemoveOldest();
@@ -192,10 +196,21 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         host.Scheduler.Hold(queue);
     }
 
-    private bool HasBacklog(MessageQueue target) => target.Store.Ready > 0
-        || (target != queue && !target.DeadLetters.IsEmpty && (host.Budget.IsNearRetention || !IsAwaitedBy(target)));
+    /// <summary>Empty queues always get their copies, or the consumers might have no way to make room.</summary>
+    /// <remarks>A single queue gets a page of them, or a retry queue would pass only one letter in each of its delays.</remarks>
+    private MessageQueue? FindFull(List<MessageQueue> targets) => targets switch
+    {
+        _ when host.Budget.IsNearRetention =>
+            targets.Find(target => target.Store.Ready + target.Store.Taken > (target == queue ? _waiting.Count : 0)),
+        [var only] when host.Budget.IsExhausted => BacklogOf(only) >= Page.MessagesMax ? only : null,
+        [_, _, ..] when host.Budget.IsOverfull => targets.Find(target => BacklogOf(target) > 0),
+        _ => null,
+    };
 
-    /// <summary>Tells whether a queue's letters wait for this one. A queue and its retry queue must not both wait.</summary>
+    private long BacklogOf(MessageQueue target) =>
+        target.Store.Ready + (IsAwaitedBy(target) ? 0 : target.DeadLetters._waiting.Count);
+
+    /// <summary>Tells whether a queue is this one or waits for it. A queue and its retry queue must not both wait.</summary>
     private bool IsAwaitedBy(MessageQueue other)
     {
         MessageQueue? next = other;

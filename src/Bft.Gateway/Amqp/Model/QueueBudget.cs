@@ -58,7 +58,7 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     public bool IsExhausted => SavedFill > 1.1 || IndexFill > 2;
 
     /// <summary>Whether a larger state could lose its snapshot to retention, which holds four times the limit.</summary>
-    public bool IsNearRetention => SavedFill > 1.2;
+    public bool IsNearRetention => SavedFill > 1.5;
 
     /// <summary>Whether messages must wait for a commit, which measures how much the last ones have added.</summary>
     public bool NeedsCommit => saved.ExpectedBytes > Math.Max(SavedBytesMax / 10, SavedBytesMax - saved.Bytes);

@@ -37,6 +37,17 @@ internal sealed class QueueScheduler(QueueBudget budget, IHostEvents events)
     /// <summary>Lets a queue whose dead letters wait for room or a commit try again in later pumps.</summary>
     public void Hold(MessageQueue queue) => _held.TryAdd(queue, true);
 
+    public void RetryNextHeld()
+    {
+        // A purge or a deletion may have taken a queue's letters meanwhile.
+        for (bool hasLetters = false; !hasLetters && _held.Count > 0; _held.RemoveAt(0))
+        {
+            MessageQueue queue = _held.GetAt(0).Key;
+            hasLetters = !queue.DeadLetters.IsEmpty;
+            Schedule(queue);
+        }
+    }
+
     public void Pump() => Pump(BackgroundEffortPerPump);
 
     public void PumpBackground() => Pump(EffortPerPump);
@@ -85,8 +96,7 @@ internal sealed class QueueScheduler(QueueBudget budget, IHostEvents events)
         else if (!_isBehind)
         {
             // Its targets may be empty by now. Trying all queues in each pump would slow down the consumers.
-            Schedule(_held.GetAt(0).Key);
-            _held.RemoveAt(0);
+            RetryNextHeld();
         }
     }
 }

@@ -50,6 +50,10 @@ internal sealed class StateTopic
     /// <summary>Retention must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
     public long BytesMax => (Policy?.RetainBytes ?? (1L << 32)) / 4;
 
+    /// <summary>A state above its limit leaves less of the retention for the changes between two snapshots.</summary>
+    private long ChangeBytesMax =>
+        Changes.Bytes > BytesMax ? BytesMax / 2 : Math.Max(Math.Min(ChangeBytesMin, BytesMax), Changes.Bytes);
+
     private TopicPolicy? Policy => _hub.Client.Cluster.PolicyFor(Topic);
 
     /// <summary>Finds the earlier runs. The next two methods must run from then on.</summary>
@@ -96,7 +100,7 @@ internal sealed class StateTopic
     private async Task CommitAsync(bool isLast, CancellationToken cancellationToken)
     {
         (long number, List<KeyValuePair<string, byte[]?>> changes) = _hub.State.Locked(Changes.Take);
-        _needsSnapshot |= Lease.TakePurge() || _changeBytes > Math.Max(Math.Min(ChangeBytesMin, BytesMax), Changes.Bytes)
+        _needsSnapshot |= Lease.TakePurge() || _changeBytes > ChangeBytesMax
             || Environment.TickCount64 - _snapshotAt > Policy?.RetainAge?.TotalMilliseconds / 4;
         if (_needsSnapshot || changes.Count > 0 || isLast)
         {
