@@ -10,6 +10,12 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     public async Task OnMethodAsync(Method method, FieldReader arguments)
     {
+        if (method == Method.QueueDeclare)
+        {
+            // RabbitMQ's count has a dead letter at once, but the gateway may have to fetch that from the witnesses first.
+            await client.Hub.State.WaitUntilAsync(client.Feed.Progress, () => !client.Host.ExpectsLetters, client.Ended);
+        }
+
         Outcome outcome = default;
         _ = arguments.U16();
         client.Change(() => outcome = method switch

@@ -63,6 +63,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
         if (message.Content is not { } content)
         {
+            host.LettersFetchedSince ??= host.Now;
             host.RequestContents(queue);
             return false;
         }
@@ -128,7 +129,11 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private (QueuedMessage Message, DeathCause Cause) Dequeue()
     {
-        host.WaitingLetters--;
+        if (--host.WaitingLetters == 0)
+        {
+            host.LettersFetchedSince = null;
+        }
+
         _heldFor = null;
         return _waiting.Dequeue();
     }

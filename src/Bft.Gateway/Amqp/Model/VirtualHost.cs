@@ -46,6 +46,8 @@ internal enum Routing
 /// </remarks>
 internal sealed class VirtualHost
 {
+    private const int LetterFetchWaitMs = 2000;
+
     private readonly SortedSet<MessageQueue> _timers = // bound: the queues
         new(Comparer<MessageQueue>.Create((left, right) => (left.DueAt, left.Number).CompareTo((right.DueAt, right.Number))));
     private readonly List<MessageQueue> _targets = [];
@@ -89,6 +91,12 @@ internal sealed class VirtualHost
 
     /// <summary>The dead letters of all queues that are not forwarded yet.</summary>
     public int WaitingLetters { get; set; }
+
+    /// <summary>When one of them first lacked its content. It is null again once all are forwarded.</summary>
+    public long? LettersFetchedSince { get; set; }
+
+    /// <summary>Whether a queue's count may lack a dead letter that will come soon. A long flood is not waited for.</summary>
+    public bool ExpectsLetters => LettersFetchedSince is { } since && Math.Abs(Now - since) < LetterFetchWaitMs;
 
     public long Now => Events.Now;
 
