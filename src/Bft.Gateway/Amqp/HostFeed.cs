@@ -278,8 +278,8 @@ internal sealed class HostFeed : IHostEvents
             IsRedelivered = entry.IsPossibleRepeat,
         };
 
-        // Only the sender's clock can tell the age of a message that came while the gateway was down.
-        long arrivedAt = Host.IsRecovering && entry.Envelope.Time is { } sent
+        // Another sender's clock may be wrong, so it counts only for a message that came while the gateway was down.
+        long arrivedAt = (Host.IsRecovering || _mapping.IsFromOwnClient(entry)) && entry.Envelope.Time is { } sent
             ? Math.Min(Now, sent.ToUnixTimeMilliseconds())
             : Now;
         Routing routing = Host.Route(origin, content, arrivedAt);

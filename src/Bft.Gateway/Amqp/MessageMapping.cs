@@ -40,10 +40,16 @@ internal sealed class MessageMapping(Hub hub)
     /// <summary>The properties must fit one frame, also when the publisher and a dead letter's history are added.</summary>
     private const int PropertyBytesMax = Frame.BytesMax - (16 * 1024);
 
+    /// <summary>It keeps the place and the length of the time that <see cref="Stamp"/> sets.</summary>
+    private readonly MessageHeader _anyTime = new(TimeHeader, Now());
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
     private volatile Tuple<PublicKey, string?, FieldValue>? _lastPublisher;
 
     public int BodyBytesMax => Math.Min(hub.Limits.PacketBytes, hub.Client.Cluster.Limits.MessageBytesMax);
+
+    /// <summary>Sets the time from which a result of <see cref="ToPublication"/> ages.</summary>
+    public static void Stamp(Publication publication) =>
+        ((List<MessageHeader>)publication.Message.Headers!)[0] = new(TimeHeader, Now());
 
     /// <exception cref="AmqpException">The message is too large.</exception>
     public Publication ToPublication(Topic topic, Content sent, PublishMarks marks)
@@ -51,7 +57,7 @@ internal sealed class MessageMapping(Hub hub)
         byte[] key = WireText.ToBytes(sent.RoutingKey);
         List<MessageHeader> headers = new(OwnHeadersMax)
         {
-            new(TimeHeader, Now()),
+            _anyTime,
             new(Entry.ExchangeHeader, WireText.ToBytes(sent.Exchange)),
             new(Entry.RoutingKeyHeader, key),
             new(PropertiesHeader, sent.Properties.Bytes),
@@ -73,6 +79,10 @@ internal sealed class MessageMapping(Hub hub)
             : _judge.WhyIllegal(message);
         return problem is null ? new Publication(topic, message) : throw AmqpException.Precondition(problem);
     }
+
+    /// <summary>Tells whether an AMQP client of this gateway has sent a message, so that it has the gateway's time.</summary>
+    public bool IsFromOwnClient(Entry entry) =>
+        entry.Publisher == hub.Client.Identity && entry.FindHeader(PropertiesHeader) is not null;
 
     public PublishMarks MarksOf(Entry entry) =>
         entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && hub.IsOwn(entry.Publisher)

@@ -28,7 +28,13 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
     public bool IsRejected { get; set; }
 
     /// <summary>Hands the message over, so that it is not kept until the confirm.</summary>
-    public Publication? TakePublication() => Interlocked.Exchange(ref _publication, null);
+    /// <remarks>Its TTL begins only now, because the wait for a commit or for room does not count in RabbitMQ either.</remarks>
+    public Publication TakePublication()
+    {
+        Publication taken = Interlocked.Exchange(ref _publication, null)!;
+        MessageMapping.Stamp(taken);
+        return taken;
+    }
 
     public void Return(Outbox outbox)
     {

@@ -1,0 +1,66 @@
+using Bft.Amqp.Tests.Support;
+using static Bft.Gateway.Tests.Amqp.AmqpSteps;
+
+namespace Bft.Gateway.Tests.Amqp;
+
+/// <summary>Tests the time from which a message ages.</summary>
+[Collection(GatewayClusterCollection.Name)]
+public sealed class TimeToLiveTests(GatewayCluster cluster)
+{
+    [Fact]
+    public async Task A_message_ages_while_it_waits_for_its_certificate()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp client = await gateway.OpenAmqpAsync();
+        await client.DeclareAsync("q", ("x-message-ttl", 2900));
+        await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
+
+        await client.SendAsync(1, Publish("", "q", "stale"), new Command("basic.get", ("queue", "q")));
+        await gateway.LogsAsync("no quorum of witnesses answers"); // The gateway says so after 3 s.
+        await witnesses.StartWitnessAsync(0);
+
+        await client.ExpectAsync(1, "basic.ack");
+        await client.ExpectAsync(1, "basic.get-empty");
+    }
+
+    [Fact]
+    public async Task A_message_of_a_transaction_ages_from_the_commit()
+    {
+        const int TimeToLiveMs = 500;
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        using RawAmqp worker = await gateway.OpenAmqpAsync(), producer = await RawAmqp.OpenAsync(gateway.AmqpPort);
+        await worker.DeclareAsync("due");
+        await worker.DeclareAsync(
+            "q", ("x-message-ttl", TimeToLiveMs), ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "due"));
+        await worker.ConsumeAsync("due");
+        await producer.CallAsync(1, new Command("channel.open"));
+        await producer.CallAsync(1, new Command("tx.select"));
+        await producer.SendAsync(1, Publish("", "q", "delayed"));
+        await Task.Delay(TimeToLiveMs);
+
+        long committedAt = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        await producer.CallAsync(1, new Command("tx.commit"));
+        await worker.NextAsync();
+
+        Assert.InRange(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - committedAt, TimeToLiveMs, long.MaxValue);
+    }
+
+    [Fact]
+    public async Task The_slow_clock_of_another_publisher_does_not_expire_its_message()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        using RawAmqp client = await gateway.OpenAmqpAsync();
+        await client.DeclareAsync("q", ("x-message-ttl", 3_600_000));
+        await client.DeclareAsync("end");
+        await client.ConsumeAsync("end");
+
+        await gateway.PublishAsOtherAsync(
+            TestMessages.Of("", "", "amqp-key=q", "amqp-properties=\0\0", "bft-time=1000"),
+            TestMessages.Of("", "", "amqp-key=end"));
+        await client.NextAsync();
+
+        Assert.Equal(1, await client.DeclareAsync("q", ("x-message-ttl", 3_600_000)));
+    }
+}
