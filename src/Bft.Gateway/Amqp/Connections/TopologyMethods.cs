@@ -10,14 +10,13 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     public async Task OnMethodAsync(Method method, FieldReader arguments)
     {
+        _ = arguments.U16();
         if (method == Method.QueueDeclare)
         {
-            // RabbitMQ's count has a dead letter at once, but the gateway may have to fetch that from the witnesses first.
-            await client.Hub.State.WaitUntilAsync(client.Feed.Progress, () => !client.Host.ExpectsLetters, client.Ended);
+            await WhenLettersArrivedAsync(AmqpChannel.Strip(new FieldReader(arguments.Rest).ShortText()));
         }
 
         Outcome outcome = default;
-        _ = arguments.U16();
         client.Change(() => outcome = method switch
         {
             Method.ExchangeDeclare => DeclareExchange(arguments),
@@ -49,6 +48,11 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     private static string NotReserved(string kind, string name) => !name.StartsWith(ReservedPrefix, StringComparison.Ordinal)
         ? name
         : throw new AmqpException(ReplyCode.AccessRefused, $"{kind} name '{name}' contains reserved prefix 'amq.*'");
+
+    private Task WhenLettersArrivedAsync(string queue) => client.Hub.State.WaitUntilAsync(
+        client.Feed.Progress,
+        client.Hub.State.Locked(() => client.Host.LetterFetches.WatchFor(Topology.FindQueue(queue))),
+        client.Ended);
 
     private Exchange RequireExchange(string name) => Topology.FindExchange(name) ?? throw Topology.NotFound("exchange", name);
 

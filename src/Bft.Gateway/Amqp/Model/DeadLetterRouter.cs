@@ -47,7 +47,7 @@ internal sealed class DeadLetterRouter(VirtualHost host, MessageQueue queue)
     }
 
     /// <summary>Tells whether a queue can make a dead letter of a dead letter without any consumer.</summary>
-    private static bool PassesOn(MessageQueue target) =>
+    public static bool PassesOn(MessageQueue target) =>
         target.Settings is { DeadLetterExchange: not null } settings
         && (settings.TimeToLiveMs ?? settings.LengthMax ?? settings.BytesMax) is not null;
 

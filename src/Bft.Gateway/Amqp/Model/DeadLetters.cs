@@ -63,7 +63,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
         if (message.Content is not { } content)
         {
-            host.LettersFetchedSince ??= host.Now;
+            host.LetterFetches.OnBegun(queue);
             host.RequestContents(queue);
             return false;
         }
@@ -129,9 +129,10 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private (QueuedMessage Message, DeathCause Cause) Dequeue()
     {
-        if (--host.WaitingLetters == 0)
+        host.WaitingLetters--;
+        if (_waiting.Count == 1)
         {
-            host.LettersFetchedSince = null;
+            host.LetterFetches.OnEnded(queue);
         }
 
         _heldFor = null;

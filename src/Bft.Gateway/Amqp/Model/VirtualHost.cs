@@ -46,8 +46,6 @@ internal enum Routing
 /// </remarks>
 internal sealed class VirtualHost
 {
-    private const int LetterFetchWaitMs = 2000;
-
     private readonly SortedSet<MessageQueue> _timers = // bound: the queues
         new(Comparer<MessageQueue>.Create((left, right) => (left.DueAt, left.Number).CompareTo((right.DueAt, right.Number))));
     private readonly List<MessageQueue> _targets = [];
@@ -57,6 +55,7 @@ internal sealed class VirtualHost
     {
         (Name, Budget, Events, Saved) = (name, budget, events, new SavedValues(changes, topic));
         (Streams, Topology, Scheduler) = (new StreamTable(Saved, topic), new Topology(this), new QueueScheduler(budget, events));
+        LetterFetches = new LetterFetches(this);
         SavedTopology.Restore(this);
         HasCrashed = !Saved.IsClean;
         Saved.Mark(Saved.HasPosition, isClean: false);
@@ -92,11 +91,7 @@ internal sealed class VirtualHost
     /// <summary>The dead letters of all queues that are not forwarded yet.</summary>
     public int WaitingLetters { get; set; }
 
-    /// <summary>When one of them first lacked its content. It is null again once all are forwarded.</summary>
-    public long? LettersFetchedSince { get; set; }
-
-    /// <summary>Whether a queue's count may lack a dead letter that will come soon. A long flood is not waited for.</summary>
-    public bool ExpectsLetters => LettersFetchedSince is { } since && Math.Abs(Now - since) < LetterFetchWaitMs;
+    public LetterFetches LetterFetches { get; }
 
     public long Now => Events.Now;
 
