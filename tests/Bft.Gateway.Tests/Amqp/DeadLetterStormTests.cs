@@ -233,6 +233,52 @@ public sealed class DeadLetterStormTests
         Assert.Equal(3 * Delayed, Drain(work));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Rejections_that_wait_for_room_stop_the_deliveries_until_there_is_some(bool consumes)
+    {
+        const int Jobs = 8000;
+        _simulated = Start(new Limits { IndexBytes = 100_000 });
+        (MessageQueue work, MessageQueue[] dead) = (Declare("work", 1, To("dead"))[0], Declare("dead", 2));
+        Publish(work.Name, Jobs);
+        RejectAll();
+        Assert.InRange(Host.Budget.Fill, 3, 3.5);
+
+        long letters = 0;
+        for (; dead[0].Store.Ready > 0; RejectAll())
+        {
+            letters += dead[0].Store.Ready;
+            Array.ForEach(dead, queue => queue.Purge());
+        }
+
+        Assert.Equal((Jobs, 0), (letters, DroppedFor("")));
+
+        void RejectAll()
+        {
+            for (bool hasRejected = true; hasRejected; _simulated.Settle())
+            {
+                ChannelState channel = OpenChannel();
+                if (consumes)
+                {
+                    channel.SetPrefetch(10, isForChannel: false);
+                    channel.Consume(new(channel, work, "tag") { NeedsAck = true });
+                }
+
+                _simulated.Settle();
+                if (!consumes && Peek(work) is { } head)
+                {
+                    channel.Get(work, head, needsAck: true);
+                }
+
+                List<UnackedDelivery> taken = channel.Unacked.TakeAll();
+                hasRejected = taken.Count > 0;
+                channel.Settle(taken, Settlement.Reject);
+                channel.Close();
+            }
+        }
+    }
+
     [Fact]
     public void A_restart_does_not_revive_a_message_beyond_its_delivery_limit()
     {
@@ -317,10 +363,22 @@ public sealed class DeadLetterStormTests
 
     private ChannelState OpenChannel() => new(new ConnectionState(Host, new Outbox(new())), 1);
 
+    /// <summary>Like a get, it waits for a fetch.</summary>
+    private QueuedMessage? Peek(MessageQueue queue)
+    {
+        if (!queue.TryPeek(out QueuedMessage? head))
+        {
+            _simulated.Settle();
+            Assert.True(queue.TryPeek(out head));
+        }
+
+        return head;
+    }
+
     private void Take(MessageQueue queue, Settlement settlement)
     {
         ChannelState channel = OpenChannel();
-        Assert.True(queue.TryPeek(out QueuedMessage? head));
+        QueuedMessage? head = Peek(queue);
         Assert.NotNull(head);
         channel.Get(queue, head, needsAck: true);
         channel.Settle(channel.Unacked.TakeAll(), settlement);

@@ -21,6 +21,9 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     /// <summary>Whether the oldest waits for room in its targets.</summary>
     public bool IsHeld => _heldFor is not null;
 
+    /// <summary>Whether the queue must deliver nothing, because there is no room for what its consumers may reject.</summary>
+    public bool StopsDeliveries => _waiting.Count >= Page.MessagesMax && host.Budget.StopsRejections;
+
     public IEnumerable<QueuedMessage> Waiting => _waiting.Select(letter => letter.Message);
 
     public void Add(QueuedMessage message, DeathCause cause, bool mayForward = true)
@@ -213,8 +216,10 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         _ => null,
     };
 
-    private long BacklogOf(MessageQueue target) =>
-        target.Store.Ready + (IsAwaitedBy(target) ? 0 : target.DeadLetters._waiting.Count);
+    /// <summary>A target that waits for this queue cannot shrink while this one delivers nothing, so it then takes all.</summary>
+    private long BacklogOf(MessageQueue target) => !IsAwaitedBy(target) ? target.Store.Ready + target.DeadLetters._waiting.Count
+        : StopsDeliveries ? 0
+        : target.Store.Ready;
 
     /// <summary>Tells whether a queue is this one or waits for it. A queue and its retry queue must not both wait.</summary>
     private bool IsAwaitedBy(MessageQueue other)

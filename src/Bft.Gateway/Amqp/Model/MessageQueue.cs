@@ -79,7 +79,7 @@ internal sealed class MessageQueue : Declaration
         {
             DeadLetters.Add(message, DeathCause.TooLong, mayForward: Settings.Overflow == Overflow.RejectAndDeadLetter);
         }
-        else if (Store.Ready == 1 && Consumers.Peek() is { } consumer)
+        else if (Store.Ready == 1 && NextConsumer() is { } consumer)
         {
             // A message that goes straight to a consumer does not wait, so not even a TTL of 0 stops it.
             Deliver(consumer, message);
@@ -110,7 +110,7 @@ internal sealed class MessageQueue : Declaration
         }
 
         // Deliveries come first, or a dead letter that returns to this queue could push out a message with a consumer.
-        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer || !HasContent(head))
+        if (head is null || IsDead(head) || NextConsumer() is not { } consumer || !HasContent(head))
         {
             return DeadLetters.Step();
         }
@@ -127,13 +127,14 @@ internal sealed class MessageQueue : Declaration
         OnUsed();
         head = Store.Peek();
         _host.Schedule(this);
-        if (head is not null && IsDead(head) && DeadLetters is { IsHeld: true, HasRoom: false })
+        bool isBlocked = head is not null && (IsDead(head) || DeadLetters.StopsDeliveries);
+        if (isBlocked && DeadLetters is { IsHeld: true, HasRoom: false })
         {
             // The caller must not wait for room that only it may be able to make.
             head = null;
         }
 
-        return head is null || (!IsDead(head) && HasContent(head));
+        return head is null || (!isBlocked && HasContent(head));
     }
 
     /// <summary>Notes that a message was sent to a client.</summary>
@@ -305,6 +306,8 @@ internal sealed class MessageQueue : Declaration
         DeadLetters.HandOver();
         Store.Clear(includesTaken: true);
     }
+
+    private QueueConsumer? NextConsumer() => DeadLetters.StopsDeliveries ? null : Consumers.Peek();
 
     private void Deliver(QueueConsumer consumer, QueuedMessage message)
     {

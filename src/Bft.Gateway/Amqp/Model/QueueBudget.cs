@@ -57,6 +57,9 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     /// <remarks>The index may go further, because forwarding often shrinks it: a waiting letter keeps its page decoded.</remarks>
     public bool IsExhausted => SavedFill > 1.1 || IndexFill > 2;
 
+    /// <summary>Whether queues with many waiting dead letters must stop delivering, because each rejection adds one.</summary>
+    public bool StopsRejections => IndexFill > 3;
+
     /// <summary>Whether a larger state could lose its snapshot to retention, which holds four times the limit.</summary>
     public bool IsNearRetention => SavedFill > 1.5;
 
