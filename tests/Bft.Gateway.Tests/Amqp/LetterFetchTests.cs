@@ -23,6 +23,9 @@ public sealed class LetterFetchTests
         Func<bool>[] watches = [.. new[] { between, dead, source, other, null }.Select(Host.LetterFetches.WatchFor)];
 
         Assert.Equal([false, false, true, true, true], watches.Select(isOver => isOver()));
+        _simulated.Fetch();
+        Host.Pump();
+        Assert.Equal([true, false], watches[..2].Select(isOver => isOver())); // The queue between must fetch it again.
         _simulated.Settle();
         Assert.Equal((1, true), (dead.Store.Ready, watches.All(isOver => isOver())));
     }

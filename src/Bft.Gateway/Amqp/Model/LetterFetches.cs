@@ -17,17 +17,23 @@ internal sealed class LetterFetches(VirtualHost host)
     /// <summary>Notes that a queue has no dead letter left.</summary>
     public void OnEnded(MessageQueue source) => _beganAt.Remove(source);
 
-    /// <summary>Returns a test for the end of the present fetches that may add to a queue. Later ones do not count.</summary>
+    /// <summary>Returns a test that is true when no fetch may add to a queue, or when the wait has been too long.</summary>
     public Func<bool> WatchFor(MessageQueue? target)
     {
-        int effort = 0;
-        List<KeyValuePair<MessageQueue, long>> awaited =
-            [.. _beganAt.Where(fetch => target is not null && IsAwaited(fetch) && MayLeadTo(fetch.Key, target, ref effort))];
-        return () => !awaited.Exists(IsAwaited);
+        (long since, MessageQueue? awaited) = (host.Now, null);
+        return () => target is null || !IsRecent(since) || (!IsFetching(awaited) && (awaited = FindSourceOf(target)) is null);
     }
 
-    private bool IsAwaited(KeyValuePair<MessageQueue, long> fetch) =>
-        _beganAt.GetValueOrDefault(fetch.Key) == fetch.Value && Math.Abs(host.Now - fetch.Value) < WaitMs;
+    private bool IsRecent(long time) => Math.Abs(host.Now - time) < WaitMs;
+
+    private bool IsFetching(MessageQueue? source) =>
+        source is not null && _beganAt.TryGetValue(source, out long began) && IsRecent(began);
+
+    private MessageQueue? FindSourceOf(MessageQueue target)
+    {
+        int effort = 0;
+        return _beganAt.Keys.FirstOrDefault(source => IsFetching(source) && MayLeadTo(source, target, ref effort));
+    }
 
     private bool MayLeadTo(MessageQueue source, MessageQueue target, ref int effort)
     {
