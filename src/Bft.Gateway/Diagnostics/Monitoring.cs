@@ -16,6 +16,7 @@ internal sealed class Monitoring : IDisposable
     private readonly Lines _expiries = new("expired messages");
     private readonly Lines _gaps = new("deleted messages");
     private readonly Lines _failures = new("reading from the witnesses");
+    private readonly Lines _heldLetters = new("waiting dead letters");
     private long _skipped;
     private long _published;
     private long _delivered;
@@ -95,7 +96,7 @@ internal sealed class Monitoring : IDisposable
     }
 
     public void OnLettersHeld(Topic topic, string queue, string target) =>
-        Within(_refusals)?.LettersHeld(queue, topic.Name, target);
+        Within(_heldLetters)?.LettersHeld(queue, topic.Name, target);
 
     public void OnBlocked(string client, string reason) => Within(_refusals)?.Blocked(client, reason);
 
@@ -125,7 +126,7 @@ internal sealed class Monitoring : IDisposable
     /// <summary>Logs how many lines were over the rate since the last call.</summary>
     public void ReportOmitted()
     {
-        foreach (Lines lines in (Lines[])[_refusals, _losses, _expiries, _gaps, _failures])
+        foreach (Lines lines in (Lines[])[_refusals, _losses, _expiries, _gaps, _failures, _heldLetters])
         {
             if (lines.TakeOmitted() is > 0 and var count)
             {
@@ -141,6 +142,7 @@ internal sealed class Monitoring : IDisposable
         _expiries.Dispose();
         _gaps.Dispose();
         _failures.Dispose();
+        _heldLetters.Dispose();
         Meter.Dispose();
     }
 

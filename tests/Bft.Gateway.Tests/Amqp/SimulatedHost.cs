@@ -35,8 +35,8 @@ internal sealed class SimulatedHost : IHostEvents
     /// <summary>Counts the dropped messages by their reason. Without it, a drop fails the test.</summary>
     public Dictionary<string, long>? Dropped { get; init; }
 
-    /// <summary>The queues whose dead letters have had to wait for room.</summary>
-    public HashSet<string> Held { get; } = [];
+    /// <summary>The queues whose dead letters have had to wait for room, once for each line in the log.</summary>
+    public List<string> Held { get; } = [];
 
     /// <summary>Whether a confirm may leave for the messages that are routed.</summary>
     public bool MayConfirm => _changes.Committed >= _changes.Requested;

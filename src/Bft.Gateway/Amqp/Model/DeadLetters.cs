@@ -9,10 +9,13 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 {
     private const int WaitingMax = 16_384;
     private const int CycleLengthMax = 32;
+    private const int ReportAgainMs = 60_000;
+    private const int ReportOtherMs = 5000;
 
     private readonly Queue<(QueuedMessage Message, DeathCause Cause)> _waiting = new(); // bound: QueueBudget.IndexBytes
     private readonly DeadLetterRouter _router = new(host, queue);
     private MessageQueue? _heldFor;
+    private (string? Target, long At) _reported;
 
     public bool HasRoom => _waiting.Count < (host.Budget.IsIndexShort ? Page.MessagesMax : WaitingMax);
 
@@ -196,9 +199,10 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private void WaitFor(MessageQueue target)
     {
-        if (_heldFor != target)
+        _heldFor = target;
+        if (Math.Abs(host.Now - _reported.At) >= (target.Name == _reported.Target ? ReportAgainMs : ReportOtherMs))
         {
-            _heldFor = target;
+            _reported = (target.Name, host.Now);
             host.Events.OnLettersHeld(queue, target);
         }
 
