@@ -3,7 +3,7 @@ using static Bft.Gateway.Tests.Amqp.AmqpSteps;
 
 namespace Bft.Gateway.Tests.Amqp;
 
-/// <summary>Tests the time from which a message ages.</summary>
+/// <summary>Tests the times from which messages and queues age.</summary>
 [Collection(GatewayClusterCollection.Name)]
 public sealed class TimeToLiveTests(GatewayCluster cluster)
 {
@@ -23,6 +23,30 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
 
         await client.ExpectAsync(1, "basic.ack");
         await client.ExpectAsync(1, "basic.get-empty");
+    }
+
+    [Fact]
+    public async Task A_delay_queue_does_not_expire_while_its_message_or_its_declaration_waits_for_a_quorum()
+    {
+        (string, object?)[] delay =
+            [("x-message-ttl", 1), ("x-expires", 2500), ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "due")];
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp worker = await gateway.OpenAmqpAsync();
+        using RawAmqp transient = await gateway.OpenAmqpAsync(), durable = await gateway.OpenAmqpAsync();
+        await worker.DeclareAsync("due");
+        await worker.ConsumeAsync("due");
+        await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
+
+        Command declare = new("queue.declare", ("queue", "a"), ("arguments", new Table(delay)));
+        await transient.SendAsync(1, declare, Publish("", "a", "a"));
+        declare = new("queue.declare", ("queue", "b"), ("durable", true), ("arguments", new Table(delay)));
+        await durable.SendAsync(1, declare, Publish("", "b", "b"));
+        await gateway.LogsAsync("no quorum of witnesses answers");
+        await witnesses.StartWitnessAsync(0);
+
+        Assert.Equal(["a", "b"], new[] { await worker.NextAsync(), await worker.NextAsync() }.Select(one => one.Text()).Order());
     }
 
     [Fact]

@@ -18,6 +18,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     private readonly Queue<OutgoingMessage> _certified = new(); // under the lock; bound: Hub.PublishShare
     private readonly Queue<OutgoingMessage> _routed = new(); // under the lock; bound: Hub.PublishShare
+    private readonly Queue<LinkedListNode<(long Since, int Count)>> _pending = new(); // under the lock; bound: the unsettled
     private readonly Signal _room = new();
     private CancellationTokenSource? _publishing;
     private PublishPipeline<OutgoingMessage>? _pipeline;
@@ -58,6 +59,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         using (Hub.State.Enter())
         {
             _progressAt = _unsettled == 0 ? Environment.TickCount64 : _progressAt;
+            _pending.Enqueue(client.Host.Pending.Begin(client.Host.Now));
             Count(1);
             client.State.Settlements.OnPublished();
         }
@@ -225,6 +227,10 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     {
         Volatile.Write(ref _unsettled, _unsettled + messages);
         client.Feed.InFlight += messages;
+        while (_pending.Count > _unsettled)
+        {
+            client.Host.Pending.End(_pending.Dequeue());
+        }
     }
 
     private void CountCertified(long bytes)

@@ -29,9 +29,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         });
         if (!outcome.IsSilent)
         {
-            // A declaration that changes nothing makes no commit, which would have noticed a takeover.
-            await (outcome is { IsDurable: true, IsPassive: false } ? client.WhenLeasedAsync() : Task.CompletedTask);
-            await (outcome.IsDurable ? client.WhenCommittedAsync() : Task.CompletedTask);
+            await (outcome.IsDurable ? WhenDurableAsync(outcome) : Task.CompletedTask);
             channel.Send(outcome.Reply);
         }
     }
@@ -48,6 +46,25 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     private static string NotReserved(string kind, string name) => !name.StartsWith(ReservedPrefix, StringComparison.Ordinal)
         ? name
         : throw new AmqpException(ReplyCode.AccessRefused, $"{kind} name '{name}' contains reserved prefix 'amq.*'");
+
+    private async Task WhenDurableAsync(Outcome outcome)
+    {
+        LinkedListNode<(long Since, int Count)> request = client.Hub.State.Locked(() => client.Host.Pending.Begin(client.Host.Now));
+        try
+        {
+            // A declaration that changes nothing makes no commit, which would have noticed a takeover.
+            await (outcome.IsPassive ? Task.CompletedTask : client.WhenLeasedAsync());
+            await client.WhenCommittedAsync();
+        }
+        finally
+        {
+            using (client.Hub.State.Enter())
+            {
+                client.Host.Pending.End(request);
+                outcome.Declared?.OnUsed();
+            }
+        }
+    }
 
     private Task WhenLettersArrivedAsync(string queue) => client.Hub.State.WaitUntilAsync(
         client.Feed.Progress,
@@ -159,7 +176,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
             bits[4],
             queue.IsSaved,
-            IsPassive: bits[0]);
+            IsPassive: bits[0],
+            Declared: queue);
     }
 
     private MessageQueue FindOrAdd(string name, QueueSettings settings, bool isExclusive)
@@ -224,5 +242,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     /// Whether it tells of something that must outlive a crash. Another client's change of that may still be on its way.
     /// </param>
     /// <param name="IsPassive">Whether the client has only asked if something exists.</param>
-    private readonly record struct Outcome(FieldWriter Reply, bool IsSilent, bool IsDurable, bool IsPassive = false);
+    /// <param name="Declared">The queue whose x-expires counts from the answer.</param>
+    private readonly record struct Outcome(
+        FieldWriter Reply, bool IsSilent, bool IsDurable, bool IsPassive = false, MessageQueue? Declared = null);
 }

@@ -7,13 +7,12 @@ internal sealed class MessageQueue : Declaration
 {
     private const int WindowBytesMin = 64 * 1024;
     private const int FastDrainMs = 2000;
-    private const int ExpiryRetryMs = 50;
 
     private readonly VirtualHost _host;
     private readonly UnsavedSettlements? _unsaved;
+    private readonly QueueExpiry? _expiry;
     private long _windowBytes;
     private long _fetchedAt;
-    private long _usedAt;
     private long _untilReadAhead;
 
     public MessageQueue(VirtualHost host, long number, string name, QueueSettings settings, ConnectionState? owner)
@@ -23,6 +22,7 @@ internal sealed class MessageQueue : Declaration
         (Store, Consumers, DeadLetters) =
             (new(host, number, settings.IsDurable), new(settings.HasSingleConsumer), new(host, this));
         _unsaved = UnsavedSettlements.MatterFor(settings) ? new(Store, settings) : null;
+        _expiry = settings.UnusedMs is { } unused ? new(host, this, unused) : null;
     }
 
     public QueueSettings Settings { get; }
@@ -262,38 +262,18 @@ internal sealed class MessageQueue : Declaration
     /// <summary>Begins the time anew after which x-expires deletes an unused queue.</summary>
     public void OnUsed()
     {
-        _usedAt = _host.Now;
-        if (Settings.UnusedMs is { } unused && !IsDeleted)
+        if (!IsDeleted)
         {
-            _host.SetTimer(this, _usedAt + unused);
+            _expiry?.Restart();
         }
     }
 
     public void OnTimer()
     {
         _host.Schedule(this);
-        if (Settings.UnusedMs is not { } unused || Consumers.All.Count > 0)
+        if (Consumers.All.Count == 0)
         {
-            return;
-        }
-
-        if (_host.IsRecovering)
-        {
-            OnUsed();
-        }
-        else if (_usedAt + unused > _host.Now)
-        {
-            _host.SetTimer(this, _usedAt + unused);
-        }
-        else if (OwesLetters(_usedAt + unused))
-        {
-            // A delay queue expires just after its messages, and those must reach their next queue first.
-            _host.SetTimer(this, _host.Now + ExpiryRetryMs);
-        }
-        else
-        {
-            _host.Events.OnDropped(this, Store.Ready, "the queue was unused for longer than its x-expires");
-            _host.Topology.Delete(this);
+            _expiry?.OnTimer();
         }
     }
 
@@ -338,10 +318,6 @@ internal sealed class MessageQueue : Declaration
 
     /// <summary>A waiting message can be so too, because a restart returns the dead letters that were not forwarded.</summary>
     private bool IsOverDeliveryLimit(QueuedMessage message) => Settings.IsQuorum && message.Returns > Settings.ReturnsMax;
-
-    /// <summary>Tells whether messages that had expired by a time are still to be forwarded.</summary>
-    private bool OwesLetters(long time) => Settings.DeadLetterExchange is not null
-        && DeadLetters.Waiting.Concat(Store.Waiting.Take(1)).Any(message => message.ExpiresAt > 0 && message.ExpiresAt <= time);
 
     private bool DropOverflow()
     {

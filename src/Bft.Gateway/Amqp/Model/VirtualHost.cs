@@ -93,6 +93,8 @@ internal sealed class VirtualHost
 
     public LetterFetches LetterFetches { get; }
 
+    public PendingRequests Pending { get; } = new();
+
     public long Now => Events.Now;
 
     /// <summary>When <see cref="FireTimers"/> has something to do.</summary>
