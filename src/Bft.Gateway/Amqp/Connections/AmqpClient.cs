@@ -156,6 +156,11 @@ internal sealed class AmqpClient
     public void OnTick()
     {
         Tracker.OnTick();
+        if (Tracker.IsBlocked && Outbox.IsClosed)
+        {
+            State.Abandon([.. _channels.Values.Select(channel => channel.State)]);
+        }
+
         foreach (AmqpChannel channel in _channels.Values.Where(_ => State.ConsumerCount > 0))
         {
             // Other channels may have made room under the limit on all unacknowledged messages.

@@ -199,7 +199,7 @@ internal sealed class AmqpConnection : IDisposable
         }
         catch (Exception error) when (IsDisconnection(error))
         {
-            // A blocked client that has no message left to give must not keep its queues and deliveries from the others.
+            // There is no reason to wait for a blocked client that has no message left to give.
             bool isSpent = _client is { Tracker.IsBlocked: true, Current: not Method.BasicPublish }
                 && !_input.HasUnread && _transport.HasInput?.Invoke() != true;
             _reading.CancelAfter(isSpent ? TimeSpan.Zero : Transport.StallTimeout);

@@ -13,6 +13,11 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
             : Settlement.Reject;
         using (client.Hub.State.Enter())
         {
+            if (client.State.IsAbandoned)
+            {
+                return;
+            }
+
             List<UnackedDelivery> taken = State.Unacked.Take(tag, isMultiple: method != Method.BasicReject && bits[0]);
             if (channel.Transaction is { } transaction)
             {

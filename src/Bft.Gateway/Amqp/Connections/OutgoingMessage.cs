@@ -28,7 +28,7 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
     public bool IsRejected { get; set; }
 
     /// <summary>Hands the message over, so that it is not kept until the confirm.</summary>
-    /// <remarks>Its TTL begins only now, because the wait for a commit or for room does not count in RabbitMQ either.</remarks>
+    /// <remarks>Its TTL begins only now, because RabbitMQ does not count the time in a transaction or while blocked.</remarks>
     public Publication TakePublication()
     {
         Publication taken = Interlocked.Exchange(ref _publication, null)!;

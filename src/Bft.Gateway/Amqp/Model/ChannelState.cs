@@ -212,6 +212,13 @@ internal sealed class ChannelState
         _paused.RemoveRange(kept, _paused.Count - kept);
     }
 
+    /// <summary>Gives back what others may need. The consumer of replies stays, because unread messages may name it.</summary>
+    public void Abandon()
+    {
+        _consumers.Keys.Where(tag => tag != ReplyConsumer?.Tag).ToList().ForEach(Cancel);
+        Settle(Unacked.TakeAll(), Settlement.Requeue);
+    }
+
     public void Close()
     {
         _consumers.Keys.ToList().ForEach(Cancel);

@@ -24,6 +24,17 @@ internal sealed class ConnectionState(VirtualHost host, Outbox outbox)
     /// <summary>The channels whose consumers wait for room in the outbox.</summary>
     public List<ChannelState> Congested { get; } = []; // bound: the connection's channels
 
+    /// <summary>Whether its deliveries were taken back, so that its remaining acks and rejections mean nothing.</summary>
+    public bool IsAbandoned { get; private set; }
+
+    /// <summary>Frees the deliveries and queues of a client that has gone while its last messages must still wait.</summary>
+    public void Abandon(List<ChannelState> channels)
+    {
+        IsAbandoned = true;
+        channels.ForEach(channel => channel.Abandon());
+        ExclusiveQueues.Where(queue => queue.Consumers.All.Count == 0).ToList().ForEach(host.Topology.Delete);
+    }
+
     public void OnSent()
     {
         if (Congested.Count > 0 && outbox.HasRoom)
