@@ -17,7 +17,8 @@ public sealed class LetterFetchTests
         MessageQueue source = DeclareExpiring("source", "unbound", "any"), other = _simulated.Declare("other");
         Host.Topology.Add(
             new Exchange(Host.Saved.NextNumber(), "unbound", new(ExchangeType.Direct, true, false, false, "amq.fanout")));
-        Host.Topology.Add(new Binding(Host.Saved.NextNumber(), Host.Topology.FindExchange("amq.fanout")!, between, "", default));
+        Host.Topology.Add(
+            new Binding(Host.Saved.NextNumber(), Host.Topology.FindExchange("amq.fanout")!, between, "", default));
         _simulated.Fill(source.Name, 1);
 
         Func<bool>[] watches = [.. new[] { between, dead, source, other, null }.Select(Host.LetterFetches.WatchFor)];

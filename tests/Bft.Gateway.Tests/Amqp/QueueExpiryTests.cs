@@ -15,7 +15,7 @@ public sealed class QueueExpiryTests
     public void A_queue_ends_beside_endless_requests_and_gets_one_extension_if_they_are_slow(int requestMs, int min, int max)
     {
         (MessageQueue queue, long start) = (Declare("q"), _simulated.Now);
-        var request = Host.Pending.Begin(start);
+        PendingRequests.Request request = Host.Pending.Begin(start);
 
         for (int ms = 10; ms < 20_000 && !queue.IsDeleted; ms += 10)
         {

@@ -46,7 +46,8 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
         await gateway.LogsAsync("no quorum of witnesses answers");
         await witnesses.StartWitnessAsync(0);
 
-        Assert.Equal(["a", "b"], new[] { await worker.NextAsync(), await worker.NextAsync() }.Select(one => one.Text()).Order());
+        Command[] due = [await worker.NextAsync(), await worker.NextAsync()];
+        Assert.Equal(["a", "b"], due.Select(one => one.Text()).Order());
     }
 
     [Fact]

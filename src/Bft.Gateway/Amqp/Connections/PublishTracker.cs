@@ -18,7 +18,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     private readonly Queue<OutgoingMessage> _certified = new(); // under the lock; bound: Hub.PublishShare
     private readonly Queue<OutgoingMessage> _routed = new(); // under the lock; bound: Hub.PublishShare
-    private readonly Queue<LinkedListNode<(long Since, int Count)>> _pending = new(); // under the lock; bound: the unsettled
+    private readonly Queue<PendingRequests.Request> _pending = new(); // under the lock; bound: the unsettled
     private readonly Signal _room = new();
     private CancellationTokenSource? _publishing;
     private PublishPipeline<OutgoingMessage>? _pipeline;

@@ -49,7 +49,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     private async Task WhenDurableAsync(Outcome outcome)
     {
-        LinkedListNode<(long Since, int Count)> request = client.Hub.State.Locked(() => client.Host.Pending.Begin(client.Host.Now));
+        PendingRequests.Request request = client.Hub.State.Locked(() => client.Host.Pending.Begin(client.Host.Now));
         try
         {
             // A declaration that changes nothing makes no commit, which would have noticed a takeover.
@@ -66,10 +66,11 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         }
     }
 
-    private Task WhenLettersArrivedAsync(string queue) => client.Hub.State.WaitUntilAsync(
-        client.Feed.Progress,
-        client.Hub.State.Locked(() => client.Host.LetterFetches.WatchFor(Topology.FindQueue(queue))),
-        client.Ended);
+    private Task WhenLettersArrivedAsync(string queue)
+    {
+        Func<bool> haveArrived = client.Hub.State.Locked(() => client.Host.LetterFetches.WatchFor(Topology.FindQueue(queue)));
+        return client.Hub.State.WaitUntilAsync(client.Feed.Progress, haveArrived, client.Ended);
+    }
 
     private Exchange RequireExchange(string name) => Topology.FindExchange(name) ?? throw Topology.NotFound("exchange", name);
 

@@ -220,7 +220,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         _ => null,
     };
 
-    /// <summary>A target that waits for this queue cannot shrink while this one delivers nothing, so it then takes all.</summary>
+    /// <summary>A target that waits for this queue must take its letters once its deliveries have stopped.</summary>
     private long BacklogOf(MessageQueue target) => !IsAwaitedBy(target) ? target.Store.Ready + target.DeadLetters._waiting.Count
         : StopsDeliveries ? 0
         : target.Store.Ready;

@@ -7,19 +7,21 @@ internal sealed class PendingRequests
 
     public long? OldestSince => _byAge.First?.Value.Since;
 
-    /// <summary>Returns the argument for <see cref="End"/>. The requests of one millisecond share it.</summary>
-    public LinkedListNode<(long Since, int Count)> Begin(long now)
+    /// <summary>The requests of one millisecond share an entry.</summary>
+    public Request Begin(long now)
     {
-        LinkedListNode<(long Since, int Count)> request = _byAge.Last?.Value.Since == now ? _byAge.Last : _byAge.AddLast((now, 0));
-        request.ValueRef.Count++;
+        Request request = new(_byAge.Last?.Value.Since == now ? _byAge.Last : _byAge.AddLast((now, 0)));
+        request.Entry.ValueRef.Count++;
         return request;
     }
 
-    public void End(LinkedListNode<(long Since, int Count)> request)
+    public void End(Request request)
     {
-        if (--request.ValueRef.Count == 0)
+        if (--request.Entry.ValueRef.Count == 0)
         {
-            _byAge.Remove(request);
+            _byAge.Remove(request.Entry);
         }
     }
+
+    internal readonly record struct Request(LinkedListNode<(long Since, int Count)> Entry);
 }

@@ -1,7 +1,7 @@
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Deletes a queue that was unused for as long as its x-expires says.</summary>
-/// <remarks>A delay queue expires just after its messages, so those must first arrive in it and reach their next queue.</remarks>
+/// <remarks>A delay queue expires just after its messages, so those must first pass through it.</remarks>
 internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unusedMs)
 {
     private const int RetryMs = 50;
