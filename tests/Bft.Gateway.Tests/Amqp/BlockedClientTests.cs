@@ -21,8 +21,9 @@ public sealed class BlockedClientTests
         await heir.ConsumeAsync("q");
         await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
 
-        // The gateway reads nothing behind basic.qos until the first result is certified.
-        await worker.SendAsync(1, Publish("", "q", "first"), new Command("basic.qos"), ack, Publish("", "q", "second"));
+        // The gateway reads nothing behind the binding until the first result is certified.
+        Command bind = new("queue.bind", ("queue", "own"), ("exchange", "amq.fanout"));
+        await worker.SendAsync(1, Publish("", "q", "first"), bind, ack, Publish("", "q", "second"));
         await gateway.LogsAsync("no quorum of witnesses answers");
         worker.Dispose();
 

@@ -79,6 +79,13 @@ internal sealed class AmqpChannel
 
             return !IsClosed;
         }
+        catch (AmqpException error) when (error.Code is ReplyCode.NotFound or ReplyCode.ResourceLocked
+            && _client.State.IsAbandoned && Transaction is null)
+        {
+            // The gateway has ended this client's queues early, and that must not cost the client its later messages.
+            _client.Hub.Monitoring.OnRefused(_client.Name, WireText.ToUnicode(error.ReplyText));
+            return true;
+        }
         catch (AmqpException error) when (error.ClosesChannel)
         {
             await _client.Tracker.TrySettleAsync();
