@@ -10,8 +10,8 @@ public sealed class QueueExpiryTests
     private VirtualHost Host => _simulated.Host;
 
     [Theory]
-    [InlineData(100, 1100, 1200)]
-    [InlineData(3000, 6000, 7000)]
+    [InlineData(100, 1100, 1300)]
+    [InlineData(3000, 12_000, 13_000)]
     public void A_queue_ends_beside_endless_requests_and_gets_one_extension_if_they_are_slow(int requestMs, int min, int max)
     {
         (MessageQueue queue, long start) = (Declare("q"), _simulated.Now);

@@ -7,6 +7,10 @@ namespace Bft.Gateway.Tests.Amqp;
 [Collection(GatewayClusterCollection.Name)]
 public sealed class TimeToLiveTests(GatewayCluster cluster)
 {
+    private const int ExpiresMs = 2500;
+    private static readonly (string, object?)[] Delay =
+        [("x-message-ttl", 1), ("x-expires", ExpiresMs), ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "due")];
+
     [Fact]
     public async Task A_message_ages_while_it_waits_for_its_certificate()
     {
@@ -28,8 +32,6 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
     [Fact]
     public async Task A_delay_queue_does_not_expire_while_its_message_or_its_declaration_waits_for_a_quorum()
     {
-        (string, object?)[] delay =
-            [("x-message-ttl", 1), ("x-expires", 2500), ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "due")];
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
         await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
         await gateway.StartAsync();
@@ -39,15 +41,40 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
         await worker.ConsumeAsync("due");
         await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
 
-        Command declare = new("queue.declare", ("queue", "a"), ("arguments", new Table(delay)));
+        Command declare = new("queue.declare", ("queue", "a"), ("arguments", new Table(Delay)));
         await transient.SendAsync(1, declare, Publish("", "a", "a"));
-        declare = new("queue.declare", ("queue", "b"), ("durable", true), ("arguments", new Table(delay)));
+        declare = new("queue.declare", ("queue", "b"), ("durable", true), ("arguments", new Table(Delay)));
         await durable.SendAsync(1, declare, Publish("", "b", "b"));
         await gateway.LogsAsync("no quorum of witnesses answers");
         await witnesses.StartWitnessAsync(0);
 
         Command[] due = [await worker.NextAsync(), await worker.NextAsync()];
         Assert.Equal(["a", "b"], due.Select(one => one.Text()).Order());
+    }
+
+    [Fact]
+    public async Task A_delay_queue_does_not_expire_while_its_publisher_waits_for_room()
+    {
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { IndexBytes = 1024 } });
+        using RawAmqp worker = await gateway.OpenAmqpAsync(), producer = await gateway.OpenAmqpAsync();
+        string[] full = [.. Enumerable.Range(0, 12).Select(i => $"full{i}")];
+        foreach (string queue in full)
+        {
+            await worker.DeclareAsync(queue);
+            await worker.BindAsync(queue, "amq.fanout", "");
+        }
+
+        await worker.DeclareAsync("due");
+        await producer.ConfirmAsync(Publish("amq.fanout", "", "Its copies fill the index."));
+        await producer.SendAsync(
+            1, new Command("queue.declare", ("queue", "q"), ("arguments", new Table(Delay))), Publish("", "q", "delayed"));
+        await gateway.LogsAsync("because the queues are full");
+        await Task.Delay(ExpiresMs);
+        await worker.SendAsync(1, full.Select(queue => new Command("queue.delete", ("queue", queue), ("nowait", true))));
+
+        await worker.ConsumeAsync("due");
+        Assert.Equal("delayed", (await worker.NextAsync()).Text());
     }
 
     [Fact]

@@ -111,6 +111,23 @@ internal sealed class AmqpClient
         }
     }
 
+    /// <summary>Keeps x-expires from deleting queues while the gateway makes this client wait.</summary>
+    public async Task WhilePendingAsync(Func<Task> wait)
+    {
+        PendingRequests.Request request = Hub.State.Locked(() => Host.Pending.Begin(Host.Now));
+        try
+        {
+            await wait();
+        }
+        finally
+        {
+            using (Hub.State.Enter())
+            {
+                Host.Pending.End(request);
+            }
+        }
+    }
+
     /// <summary>Waits until the changes that have asked for a commit so far will survive the gateway.</summary>
     public Task WhenCommittedAsync()
     {

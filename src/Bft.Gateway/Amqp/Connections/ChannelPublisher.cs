@@ -45,9 +45,25 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     }
 
     /// <summary>Publishes a checked message, or returns it if it is mandatory and no queue would take it.</summary>
-    public async ValueTask SubmitAsync(OutgoingMessage message)
+    public ValueTask SubmitAsync(OutgoingMessage message)
+    {
+        if (!client.Tracker.HasRoom)
+        {
+            return new(SubmitWhenRoomAsync(message));
+        }
+
+        Submit(message);
+        return ValueTask.CompletedTask;
+    }
+
+    private Task SubmitWhenRoomAsync(OutgoingMessage message) => client.WhilePendingAsync(async () =>
     {
         await client.Tracker.WhenRoomAsync();
+        Submit(message);
+    });
+
+    private void Submit(OutgoingMessage message)
+    {
         bool isReturned = message.Returnable is { } sent && client.Broker.Mapping.AsDelivered(sent) is var content
             && !client.Hub.State.Locked(() => client.Host.Reaches(content));
         if (isReturned)

@@ -32,14 +32,14 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     public bool IsBlocked => _isBlocked;
 
+    public bool HasRoom => _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
+        && !(_waitsForQueues = client.Host.Budget.IsNearlyFull);
+
     private Hub Hub => client.Hub;
 
     private StateTopic State => client.Broker.State;
 
-    private bool HasRoom => _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
-        && !(_waitsForQueues = client.Host.Budget.IsNearlyFull);
-
-    public ValueTask WhenRoomAsync() => HasRoom ? ValueTask.CompletedTask : WaitAsync(() => HasRoom, client.Ended);
+    public ValueTask WhenRoomAsync() => WaitAsync(() => HasRoom, client.Ended);
 
     /// <summary>Completes when all messages so far are confirmed, or would be on a channel with confirms.</summary>
     public ValueTask WhenSettledAsync() => WhenSettledAsync(client.Ended);

@@ -47,24 +47,16 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         ? name
         : throw new AmqpException(ReplyCode.AccessRefused, $"{kind} name '{name}' contains reserved prefix 'amq.*'");
 
-    private async Task WhenDurableAsync(Outcome outcome)
+    private Task WhenDurableAsync(Outcome outcome) => client.WhilePendingAsync(async () =>
     {
-        PendingRequests.Request request = client.Hub.State.Locked(() => client.Host.Pending.Begin(client.Host.Now));
-        try
+        // A declaration that changes nothing makes no commit, which would have noticed a takeover.
+        await (outcome.IsPassive ? Task.CompletedTask : client.WhenLeasedAsync());
+        await client.WhenCommittedAsync();
+        using (client.Hub.State.Enter())
         {
-            // A declaration that changes nothing makes no commit, which would have noticed a takeover.
-            await (outcome.IsPassive ? Task.CompletedTask : client.WhenLeasedAsync());
-            await client.WhenCommittedAsync();
+            outcome.Declared?.OnUsed();
         }
-        finally
-        {
-            using (client.Hub.State.Enter())
-            {
-                client.Host.Pending.End(request);
-                outcome.Declared?.OnUsed();
-            }
-        }
-    }
+    });
 
     private Task WhenLettersArrivedAsync(string queue)
     {

@@ -1,6 +1,6 @@
 namespace Bft.Gateway.Amqp;
 
-/// <summary>Knows since when the messages and declarations of clients have been waiting for the witnesses.</summary>
+/// <summary>Knows since when the messages and declarations of clients have been waiting for room or the witnesses.</summary>
 internal sealed class PendingRequests
 {
     private readonly LinkedList<(long Since, int Count)> _byAge = []; // bound: the messages in flight, and the connections

@@ -4,12 +4,14 @@ namespace Bft.Gateway.Amqp;
 /// <remarks>A delay queue expires just after its messages, so those must first pass through it.</remarks>
 internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unusedMs)
 {
-    private const int RetryMs = 50;
+    private const int RetryMsMin = 50;
+    private const int RetryMsMax = 500;
 
     /// <summary>A client whose request has waited this long may have been kept from using the queue.</summary>
     private const int StallMs = 500;
 
     private long _endsAt;
+    private long? _secondRoundAt;
     private bool _hasStalled;
     private bool _isExtended;
 
@@ -18,11 +20,11 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
         .Concat(queue.Store.Waiting.Take(1)).Any(message => message.ExpiresAt > 0 && message.ExpiresAt <= _endsAt);
 
     /// <summary>Whether the pending messages may be waiting for the room that this queue's end would make.</summary>
-    private bool MustMakeRoom => host.Budget.IsFull && queue.Store.Ready > 0;
+    private bool MustMakeRoom => host.Budget.IsNearlyFull && queue.Store.Ready > 0;
 
     public void Restart()
     {
-        (_endsAt, _hasStalled, _isExtended) = (host.Now + unusedMs, false, false);
+        (_endsAt, _secondRoundAt, _hasStalled, _isExtended) = (host.Now + unusedMs, null, false, false);
         host.SetTimer(queue, _endsAt);
     }
 
@@ -38,10 +40,10 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
         {
             host.SetTimer(queue, _endsAt);
         }
-        else if (host.Pending.OldestSince is { } since && since <= _endsAt && !MustMakeRoom)
+        else if (FindAwaited(now) is { } since && !MustMakeRoom)
         {
             _hasStalled |= now - since >= StallMs;
-            host.SetTimer(queue, now + (_hasStalled ? StallMs : RetryMs));
+            host.SetTimer(queue, now + (_hasStalled ? RetryMsMax : RetryMsMin));
         }
         else if (_hasStalled && !_isExtended && !MustMakeRoom)
         {
@@ -51,7 +53,7 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
         }
         else if (OwesLetters)
         {
-            host.SetTimer(queue, now + RetryMs);
+            host.SetTimer(queue, now + RetryMsMin);
         }
         else
         {
@@ -59,4 +61,9 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
             host.Topology.Delete(queue);
         }
     }
+
+    /// <summary>Returns when the oldest request began, if it may have been sent in time.</summary>
+    /// <remarks>A message that has waited for room or behind a declaration begins later, so a second round follows.</remarks>
+    private long? FindAwaited(long now) =>
+        host.Pending.OldestSince is { } since && (since <= _endsAt || since <= (_secondRoundAt ??= now)) ? since : null;
 }
