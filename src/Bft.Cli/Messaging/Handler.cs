@@ -18,6 +18,9 @@ internal static class Handler
     /// <summary>A process that the command has left in the background may keep its output open for ever.</summary>
     private static readonly TimeSpan LastOutputTimeout = TimeSpan.FromSeconds(1);
 
+    /// <summary>A process that waits for a dead disk outlives even SIGKILL.</summary>
+    private static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(5);
+
     /// <summary>Runs the command, and kills it when its time is over.</summary>
     /// <param name="command">The shell command.</param>
     /// <param name="message">Its input.</param>
@@ -44,7 +47,7 @@ internal static class Handler
 
             // If this process was paused, the command may have ended in time although the timer fires first.
             await process.WaitForExitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!process.HasExited)
+            if (!process.HasExited && !await HadSucceededWhenKilledAsync(process, cancellationToken))
             {
                 throw new OperationCanceledException(limit.Token);
             }
@@ -88,6 +91,15 @@ internal static class Handler
             copying = CopyToErrorAsync(output);
             return Task.FromResult(new HandlerResult([]));
         }
+    }
+
+    /// <summary>The runtime learns of a child's end on another thread, so only the exit code shows whether it still ran.</summary>
+    private static async Task<bool> HadSucceededWhenKilledAsync(Process process, CancellationToken cancellationToken)
+    {
+        process.Kill(entireProcessTree: true);
+        await process.WaitForExitAsync(cancellationToken).WaitAsync(KillTimeout, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return process is { HasExited: true, ExitCode: 0 };
     }
 
     private static async Task CopyToErrorAsync(Stream output)
