@@ -9,19 +9,49 @@ fail() {
   exit 1
 }
 
-quietly() { # COMMAND…: shows the output of a build step only if it fails
-  local log
-  log=$(mktemp)
-  if ! "$@" >"$log" 2>&1; then
-    cat "$log" >&2
-    rm -f "$log"
-    fail "The build failed."
-  fi
-  rm -f "$log"
+progress() { printf 'bft: [%d:%02d] %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*" >&2; }
+
+show_build_progress() { # Reads the output of a build.
+  local line status
+  while true; do
+    status=0
+    read -r -t 30 line || status=$?
+    if [ "$status" -gt 128 ]; then
+      progress "still building …"
+    elif [ "$status" != 0 ]; then
+      return 0
+    fi
+    case $line in
+      *' -> '*.dll) progress "built ${line%% *}" ;;
+      'bft: '*) progress "${line#bft: } …" ;;
+      'Generating native code') progress "compiling the native program, which takes a few minutes …" ;;
+    esac
+  done
 }
 
-build() { # PROJECT [CONFIGURATION]
-  quietly dotnet build "$1" -c "${2:-Release}" -v q --nologo
+run_build() { # ARGUMENTS OF dotnet: shows the progress, and the whole output only if the build fails
+  local log
+  # A build ends before profile-guided compilation of the compiler has paid for itself.
+  if ! log=$({ DOTNET_TieredPGO=0 DOTNET_CLI_UI_LANGUAGE=en dotnet "$@" -v m --nologo -tl:off </dev/null 2>&1 |
+    tee /dev/fd/3 | show_build_progress; } 3>&1); then
+    say "$log"
+    fail "The build failed."
+  fi
+}
+
+build() { # PROJECT [CONFIGURATION]: leaves the analyzers to `./bft lint`
+  run_build build "$1" -c "${2:-Release}" -p:RunAnalyzers=false
+}
+
+# Two builds at once would overwrite each other's files.
+with_build_lock() { # COMMAND…
+  {
+    if command -v flock >/dev/null && ! flock -n 9; then
+      say "bft: waiting for another build in this checkout …"
+      flock 9
+    fi
+    "$@" 9<&- # The compiler's server outlives the build, and must not keep the lock.
+  } 9<"$root"
 }
 
 property() { # NAME: prints an MSBuild property of the command line's project
@@ -29,16 +59,14 @@ property() { # NAME: prints an MSBuild property of the command line's project
 }
 
 # `pack` and `install` build in a folder of their own, so that they leave the usual bin and obj folders as they are.
-# The normal build runs the analyzers, and its native code fits only this machine.
+# The normal build's native code fits only this machine.
 packaging=$root/obj/packaging
-release_options=(-c Release -v q --nologo -p:UseArtifactsOutput=true -p:RunAnalyzers=false -p:NativeCode=false
-  -p:Packaging=true)
-packaging_options=("${release_options[@]}" --artifacts-path "$packaging")
-# The native program is compiled again whenever an assembly is, so no build with other options shares its folder.
-native_options=("${release_options[@]}" --artifacts-path "$packaging/native" -p:PublishAot=true)
+packaging_options=(-c Release --artifacts-path "$packaging" -p:UseArtifactsOutput=true -p:RunAnalyzers=false
+  -p:NativeCode=false -p:Packaging=true)
+native_options=("${packaging_options[@]}" -p:NativeProgram=true)
 
 publish() { # PROJECT RUNTIME FOLDER: writes a precompiled program that needs no .NET installation
-  quietly dotnet publish "$1" "${packaging_options[@]}" --runtime "$2" --self-contained --output "$3" \
+  run_build publish "$1" "${packaging_options[@]}" --runtime "$2" --self-contained --output "$3" \
     "-p:PublishReadyToRun=${NativeCode:-true}" -p:PublishDocumentationFile=false -p:PublishReferencesDocumentationFiles=false
   rm -f "$3/bft-node" "$3/bft-node.runtimeconfig.json" # Users run `bft node`.
   cp "$root/LICENSE" "$root/README.md" "$3"
@@ -67,7 +95,6 @@ can_publish_native() { # Says why, if it cannot.
 }
 
 publish_native() { # RUNTIME FOLDER: writes bft as a native program
-  say "bft: compiling the native program, which takes several minutes after each change …"
-  quietly dotnet publish "$root/src/Bft.Cli" "${native_options[@]}" --runtime "$1" --output "$2"
+  run_build publish "$root/src/Bft.Cli" "${native_options[@]}" --runtime "$1" --output "$2"
   cp "$root/LICENSE" "$root/README.md" "$2"
 }

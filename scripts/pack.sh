@@ -37,27 +37,28 @@ pack_native_tool() { # RUNTIME
   # Systems with musl would otherwise get the package for glibc.
   local others=(any) other
   [[ $1 == linux-musl-* ]] || others+=("linux-musl-${1##*-}")
-  local pack=(env "ToolPackageRuntimeIdentifiers=$1$(printf ';%s' "${others[@]}")"
-    dotnet pack src/Bft.Cli --output "$stage/artifacts")
+  local pack=(pack src/Bft.Cli --output "$stage/artifacts")
+  local -x ToolPackageRuntimeIdentifiers
+  ToolPackageRuntimeIdentifiers=$1$(printf ';%s' "${others[@]}")
   rm "$stage"/artifacts/Bft.Cli.*
-  quietly "${pack[@]}" "${native_options[@]}" --runtime "$1" -p:IncludeSymbols=false \
+  run_build "${pack[@]}" "${native_options[@]}" --runtime "$1" -p:IncludeSymbols=false \
     -p:ValidateExecutableReferencesMatchSelfContained=false # bft uses bft-node only as a library.
   for other in "${others[@]}"; do
-    quietly "${pack[@]}" "${portable[@]}" --runtime "$other"
+    run_build "${pack[@]}" "${portable[@]}" --runtime "$other"
   done
   # With PublishAot, the SDK writes only the package that names the others.
-  quietly "${pack[@]}" "${portable[@]}" --no-build -p:PublishAot=true -p:IncludeSymbols=false
+  run_build "${pack[@]}" "${portable[@]}" --no-build -p:PublishAot=true -p:IncludeSymbols=false
 }
 
 say "bft: building the packages …"
 # The tools run on every platform, so they contain no Linux executable.
 portable=("${packaging_options[@]}" -p:UseAppHost=false)
 # A tool package takes everything in its publish folder, including files from earlier builds.
-rm -rf "$packaging/publish" "$packaging/native/publish"
-quietly dotnet build tools/Bft.Bench "${portable[@]}"
-quietly dotnet build src/Bft.Hosting "${portable[@]}"
+rm -rf "$packaging/publish"
+run_build build tools/Bft.Bench "${portable[@]}"
+run_build build src/Bft.Hosting "${portable[@]}"
 for project in src/*/*.csproj tools/*/*.csproj; do
-  quietly dotnet pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
+  run_build pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
 done
 
 say "bft: building the Linux archive …"
