@@ -11,6 +11,7 @@ internal static class Program
     public static async Task<int> Main(string[] args)
     {
         StandardDescriptors.SilenceThoseClosed();
+        OpenFileLimit.Raise();
         using Interruption interruption = new();
         args = HelpCommand.Rewrite(args);
         ParseResult parse = BftCommand.Parse(args.Length == 0 ? ["--help"] : args);

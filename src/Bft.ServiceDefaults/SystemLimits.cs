@@ -15,7 +15,7 @@ internal sealed record SystemLimits(long Descriptors, int DescriptorsInUse, long
         long heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
         try
         {
-            // The runtime has already raised the soft limit, in the first column, to the hard one.
+            // The soft limit, in the first column, is the one that applies. The program raises it at its start.
             string row = File.ReadLines("/proc/self/limits").First(line => line.StartsWith(DescriptorRow, StringComparison.Ordinal));
             string soft = row[DescriptorRow.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries)[0];
             int inUse = Directory.GetFileSystemEntries("/proc/self/fd")
