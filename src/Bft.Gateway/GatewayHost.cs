@@ -145,8 +145,9 @@ internal static class GatewayHost
     {
         GatewayOptions options = hub.Options;
         Readiness readiness = hub.Readiness;
-        using TelemetryExport? telemetry =
-            TelemetryExport.Start("bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector);
+        using TelemetryExport? telemetry = TelemetryExport.Start(
+            "bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector,
+            hub.Monitoring.Log.TelemetryFailed);
         await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, readiness.Probe);
         Task watching = hub.Run(readiness.RunAsync);
         await Task.WhenAll(options.NamedTopics.Where(hub.Writer.MayPublish).Take(hub.CallsForTopics)

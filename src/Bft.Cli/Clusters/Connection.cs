@@ -69,7 +69,7 @@ internal sealed class Connection : IAsyncDisposable
         return new Connection(BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
         {
             Interrupted = session.Interrupted,
-            Telemetry = exportsTelemetry && HostOptions.CollectorOf(session) is { } collector ? TelemetryExport.Start("bft", null, null, isScraped: false, collector) : null,
+            Telemetry = exportsTelemetry ? StartTelemetry(session) : null,
         };
     }
 
@@ -200,4 +200,17 @@ internal sealed class Connection : IAsyncDisposable
         : "The witnesses do not know this key, or it was removed. An admin adds a key with `bft client add`.";
 
     private string PatternList() => Cluster.Topics.Count == 0 ? "none" : string.Join(", ", Cluster.Topics.Select(policy => $"\"{policy.Pattern}\""));
+
+    private static TelemetryExport? StartTelemetry(Session session)
+    {
+        // Metrics and spans usually fail for the same reason, and one line is enough.
+        FailureCauses causes = new();
+        return TelemetryExport.Start("bft", null, null, isScraped: false, HostOptions.CollectorOf(session), problem =>
+        {
+            if (causes.IsNews(problem, Environment.TickCount64))
+            {
+                Session.Warn($"warning: telemetry: {problem}");
+            }
+        });
+    }
 }
