@@ -27,7 +27,7 @@ internal sealed class RecordFile : IDisposable
         _file = new FileStream(path, options);
         try
         {
-            Target = File.ResolveLinkTarget(_file.Name, returnFinalTarget: true)?.FullName ?? _file.Name;
+            Target = PathTarget.Of(_file.Name);
             if (options.UnixCreateMode is { } permissions && !OperatingSystem.IsWindows())
             {
                 // The umask may have removed some of them.

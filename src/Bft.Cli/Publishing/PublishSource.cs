@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using Bft.Cli.Files;
 using Bft.Messaging;
+using Bft.Storage;
 
 namespace Bft.Cli.Publishing;
 
@@ -40,7 +41,7 @@ internal sealed class PublishSource(Session session)
         if ((Lines ?? OneFile) is { } path and not StandardInput)
         {
             InputFile.CheckExists(path, Role);
-            if (session.Get(PublishOptions.Receipt) is { } receipt && Target(receipt) == Target(path))
+            if (session.Get(PublishOptions.Receipt) is { } receipt && PathTarget.Of(receipt) == PathTarget.Of(path))
             {
                 throw new CommandException(ExitCode.Usage, $"--receipt would overwrite the input file {path}. Choose another file.");
             }
@@ -76,9 +77,6 @@ internal sealed class PublishSource(Session session)
                 ExitCode.Usage, "standard input is empty, so there is nothing to publish. Pipe a message in, or use --message or --file.")
             : payload;
     }
-
-    /// <summary>The file that a path leads to over symbolic links.</summary>
-    private static string Target(string path) => (File.Exists(path) ? File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName : null) ?? Path.GetFullPath(path);
 
     private async Task<string?> SendLinesAsync(string path, PublishRun run, int messageBytesMax, CancellationToken cancellationToken)
     {

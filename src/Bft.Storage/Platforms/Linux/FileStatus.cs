@@ -49,12 +49,12 @@ internal readonly partial record struct FileStatus(uint Owner, int Mode, uint Na
         return Of(status);
     }
 
-    /// <summary>Of what has this name, and be it a symbolic link.</summary>
+    /// <summary>Of what has this name. That may be a symbolic link, unless links are followed.</summary>
     /// <returns>Null when it cannot be looked at; then the last system error says why.</returns>
-    public static FileStatus? TryOf(string path)
+    public static FileStatus? TryOf(string path, bool followsLinks = false)
     {
         Span<byte> status = stackalloc byte[StatusBytes];
-        return StatX(CurrentDirectory, path, LinkItself, BasicFields, status) == 0 ? Of(status) : null;
+        return StatX(CurrentDirectory, path, followsLinks ? 0 : LinkItself, BasicFields, status) == 0 ? Of(status) : null;
     }
 
     private static FileStatus Of(ReadOnlySpan<byte> status) => new(

@@ -17,7 +17,7 @@ internal static class PortableKeyFiles
             FileInfo key = new(path);
             if (key.LinkTarget is not null)
             {
-                key = isStrict ? throw KeyFileProblems.IsLink(path) : (FileInfo)key.ResolveLinkTarget(returnFinalTarget: true)!;
+                key = isStrict ? throw KeyFileProblems.IsLink(path) : new FileInfo(PathTarget.Of(path));
             }
 
             if (File.GetAttributes(key.FullName).HasFlag(FileAttributes.Directory))
