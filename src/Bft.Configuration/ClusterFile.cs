@@ -73,9 +73,12 @@ public sealed partial class ClusterFile
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
         ClusterFile file = Parse(SettingsFile.Read(path, "Check the path, or create a cluster with `bft init --out DIR`."), path);
-        string chain = Path.Combine(Path.GetDirectoryName(path) ?? "", ChainFileName);
+        string chain = ChainPathOf(path);
         return File.Exists(chain) ? file.With(CommitteeFiles.LoadChain(chain, file.Committee)) : file;
     }
+
+    /// <summary>Returns where the chain of a cluster.yaml is, if it has one.</summary>
+    internal static string ChainPathOf(string path) => Path.Combine(Path.GetDirectoryName(path) ?? "", ChainFileName);
 
     /// <summary>Parses and validates the text of a cluster.yaml file.</summary>
     /// <param name="text">The YAML text.</param>

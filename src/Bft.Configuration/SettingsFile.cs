@@ -1,3 +1,5 @@
+using Bft.Storage;
+
 namespace Bft.Configuration;
 
 /// <summary>Reads the text of cluster.yaml, or of a file with one of its entries.</summary>
@@ -35,6 +37,16 @@ internal static class SettingsFile
         catch (IOException error)
         {
             throw new ClusterFileException(path, 0, $"the file cannot be read: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Call it before a reload, which would wait for ever for a pipe's writer and miss all later changes.</summary>
+    /// <exception cref="ClusterFileException">One of the files is a pipe or a device.</exception>
+    public static void ThrowIfPipe(params string?[] paths)
+    {
+        if (paths.OfType<string>().FirstOrDefault(PathTarget.MayBePipe) is { } path)
+        {
+            throw new ClusterFileException(path, 0, "only a regular file with contents can be reloaded, and not a pipe.");
         }
     }
 

@@ -46,6 +46,9 @@ internal sealed record GatewayOptions
     /// <summary>Watches those files. It must have been made before they were read.</summary>
     public FileWatch? Secrets { get; init; }
 
+    /// <summary>Watches the gateway's own key from before it was read. If null, the watch begins after the start.</summary>
+    public FileWatch? KeyWatch { get; init; }
+
     public ReloadRequest Reload { get; init; } = new();
 
     public Limits Limits { get; init; } = new();

@@ -7,6 +7,7 @@ using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.ServiceDefaults;
+using Bft.Storage;
 
 namespace Bft.Cli.Clusters;
 
@@ -40,6 +41,9 @@ internal sealed class Connection : IAsyncDisposable
 
     public WitnessWatch Watch { get; }
 
+    /// <summary>Watches the key file from before it was read. It is null unless the command has asked for it.</summary>
+    public FileWatch? KeyWatch { get; private init; }
+
     private TelemetryExport? Telemetry { get; init; }
 
     private CancellationToken Interrupted { get; init; }
@@ -48,11 +52,12 @@ internal sealed class Connection : IAsyncDisposable
 
     public static Connection Open(
         Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true,
-        bool prefersAdmin = false)
+        bool prefersAdmin = false, bool watchesKey = false)
     {
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
         string identity = prefersAdmin ? folder.AdminIdentity(session, cluster) : folder.Identity(session);
+        FileWatch? keyWatch = watchesKey ? new FileWatch(identity) : null;
         string data = Path.GetFullPath(HostOptions.DataOf(session) ?? Path.GetDirectoryName(Path.GetFullPath(identity))!);
         EvidenceFolder evidence = new(Path.Combine(data, "evidence"));
         WitnessWatch watch = new(session, cluster, evidence);
@@ -69,6 +74,7 @@ internal sealed class Connection : IAsyncDisposable
         return new Connection(BftClient.Connect(connectTimeout is { } timeout ? options with { ConnectTimeout = timeout } : options), watch, evidence)
         {
             Interrupted = session.Interrupted,
+            KeyWatch = keyWatch,
             Telemetry = exportsTelemetry ? StartTelemetry(session) : null,
         };
     }

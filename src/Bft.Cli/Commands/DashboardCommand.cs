@@ -52,17 +52,17 @@ internal static class DashboardCommand
     {
         int? port = PortOf(session);
         ClusterFolder folder = ClusterFolder.Of(session);
-        FileWatch cluster = new(folder.ClusterFilePath, Path.Combine(folder.Root, ClusterFile.ChainFileName));
-        Connection connection = Connection.Open(session, StatusHistory.AnswerTime, reloads: false);
+        string[] files = [folder.ClusterFilePath, ClusterFile.ChainPathOf(folder.ClusterFilePath)];
+        FileWatch cluster = new(files);
+        Connection connection = Open(session);
         try
         {
-            FileWatch key = new(connection.Client.Options.KeyFile);
             await using DashboardServer server = await DashboardServer.StartAsync(connection.Client, port);
             Task waiting = AnnounceAndWaitAsync(session, server);
             while (await Task.WhenAny(waiting, Task.Delay(WatchInterval)) != waiting)
             {
                 // Both are asked each time, so that files that change together cause one reload.
-                if ((cluster.HasChanged() | key.HasChanged()) && TryOpenAgain(session) is { } next)
+                if ((cluster.HasChanged() | connection.KeyWatch!.HasChanged()) && TryOpenAgain(session, files) is { } next)
                 {
                     await using Connection previous = connection;
                     connection = next;
@@ -79,11 +79,15 @@ internal static class DashboardCommand
         }
     }
 
-    private static Connection? TryOpenAgain(Session session)
+    private static Connection Open(Session session) =>
+        Connection.Open(session, StatusHistory.AnswerTime, reloads: false, watchesKey: true);
+
+    private static Connection? TryOpenAgain(Session session, string[] files)
     {
         try
         {
-            return Connection.Open(session, StatusHistory.AnswerTime, reloads: false);
+            SettingsFile.ThrowIfPipe(files);
+            return Open(session);
         }
         catch (Exception error) when (Failures.Of(error) is (not ExitCode.Bug, string message))
         {

@@ -96,7 +96,7 @@ internal static class GatewayCommand
             signal.Cancel = true;
             reload.Set();
         });
-        await using Connection connection = Connection.Open(session, exportsTelemetry: false);
+        await using Connection connection = Connection.Open(session, exportsTelemetry: false, watchesKey: true);
         bool isDefault = !session.Has(Mqtt) && !session.Has(Http) && !session.Has(Amqp);
         Topic[] topics =
             [.. session.Get(Topics).Select(name => name.EndsWith('*') ? PatternOf(connection, name) : Usable(connection, name))];
@@ -108,6 +108,8 @@ internal static class GatewayCommand
             hosts = [new("/", usual)];
         }
 
+        // A relative path would stay with the old folder when the working directory is swapped for a new one.
+        string? FullPathOf(Option<string?> option) => session.Get(option) is { } path ? Path.GetFullPath(path) : null;
         GatewayOptions options = new()
         {
             Mqtt = isDefault ? new IPEndPoint(IPAddress.Loopback, 1883) : AddressOf(session, Mqtt),
@@ -117,11 +119,12 @@ internal static class GatewayCommand
             VirtualHosts = hosts,
             Topics = [.. topics, .. hosts.Select(host => host.Topic).Except(topics).Where(topic => topic != root)],
             Root = root,
-            Secrets = new FileWatch(session.Get(Users), session.Get(Certificate), session.Get(Key)),
+            KeyWatch = connection.KeyWatch,
+            Secrets = new FileWatch(FullPathOf(Users), FullPathOf(Certificate), FullPathOf(Key)),
             Users = session.Get(Users) is { } users ? UserFile.Load(users) : null,
             Certificates = CertificatesOf(session),
-            UsersPath = session.Get(Users),
-            CertificatePaths = session.Get(Certificate) is { } certificate ? (certificate, session.Get(Key)!) : null,
+            UsersPath = FullPathOf(Users),
+            CertificatePaths = FullPathOf(Certificate) is { } certificate ? (certificate, FullPathOf(Key)!) : null,
             Reload = reload,
             Limits = Parsed("--limit: ", () => session.Get(Limit).Aggregate(new Limits(), (limits, text) => limits.With(text))),
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],

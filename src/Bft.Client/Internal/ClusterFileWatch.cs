@@ -12,8 +12,8 @@ internal static class ClusterFileWatch
     {
         // Most commands end before this, and so pay nothing for the watch.
         await Task.Delay(Interval, disposed).ConfigureAwait(false);
-        FileWatch files = new(path, Path.Combine(Path.GetDirectoryName(path) ?? "", ClusterFile.ChainFileName));
-        if (files.HasContent)
+        FileWatch files = new(path, ClusterFile.ChainPathOf(path));
+        if (!PathTarget.MayBePipe(path))
         {
             // The file may have changed between its first reading and the start of the watch.
             Reload(client, path, unless: client.Options.Cluster);
@@ -33,6 +33,7 @@ internal static class ClusterFileWatch
     {
         try
         {
+            SettingsFile.ThrowIfPipe(path, ClusterFile.ChainPathOf(path));
             ClusterFile file = ClusterFile.Load(path);
             if (file.Committee.Epoch != unless?.Committee.Epoch || file.ToYaml() != unless.ToYaml())
             {

@@ -60,14 +60,14 @@ internal sealed class Access
     /// <summary>Reads the files again. What cannot be used stays as it was. Only one task may call it.</summary>
     public void Reload()
     {
-        if (_options.UsersPath is { } path && Try(path, () => _users = UserFile.Load(path).After(_users!)))
+        if (_options.UsersPath is { } path && Try([path], () => _users = UserFile.Load(path).After(_users!)))
         {
             Changed();
         }
 
         if (_options.CertificatePaths is var (certificate, key))
         {
-            Try(certificate, () => _certificate = ContextOf(LoadCertificates(certificate, key)));
+            Try([certificate, key], () => _certificate = ContextOf(LoadCertificates(certificate, key)));
         }
     }
 
@@ -84,17 +84,18 @@ internal sealed class Access
     private static SslStreamCertificateContext? ContextOf(X509Certificate2Collection? chain) =>
         chain is null ? null : SslStreamCertificateContext.Create(chain[0], chain, offline: true);
 
-    private bool Try(string path, Action load)
+    private bool Try(string[] paths, Action load)
     {
         try
         {
+            SettingsFile.ThrowIfPipe(paths);
             load();
-            _log.Reloaded(path);
+            _log.Reloaded(paths[0]);
             return true;
         }
         catch (Exception error) when (error is ClusterFileException or FormatException or CryptographicException)
         {
-            _log.ReloadFailed(path, error.Message);
+            _log.ReloadFailed(paths[0], error.Message);
             return false;
         }
     }

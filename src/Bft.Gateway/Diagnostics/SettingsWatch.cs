@@ -12,7 +12,7 @@ internal static class SettingsWatch
     public static async Task RunAsync(Hub hub)
     {
         GatewayOptions options = hub.Options;
-        FileWatch key = new(hub.Client.Options.KeyFile);
+        FileWatch key = options.KeyWatch ?? new(hub.Client.Options.KeyFile);
         ClusterFile applied = hub.Client.Options.Cluster;
         ReportUnused(hub);
         while (!hub.Stopping.IsCancellationRequested)

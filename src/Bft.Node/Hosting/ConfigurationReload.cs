@@ -23,7 +23,7 @@ internal sealed class ConfigurationReload(NodeOptions options, NodeIdentity iden
     public static FileWatch WatchFiles(NodeOptions options)
     {
         (string certificate, string key) = TlsCertificate.PathsOf(options);
-        string chain = Path.Combine(Path.GetDirectoryName(options.ClusterFile) ?? "", ClusterFile.ChainFileName);
+        string chain = ClusterFile.ChainPathOf(options.ClusterFile);
         return new FileWatch(
             options.ClusterFile, chain, certificate, key, options.KeyFile, options.KeyFile + NodeOptions.NextKeySuffix, options.TieringFile);
     }

@@ -80,6 +80,8 @@ internal sealed class NodeIdentity : IDisposable
     /// <exception cref="ClusterFileException">As when it is loaded.</exception>
     public void Reload(NodeOptions options)
     {
+        SettingsFile.ThrowIfPipe(
+            options.ClusterFile, ClusterFile.ChainPathOf(options.ClusterFile), TlsCertificate.PathsOf(options).Certificate);
         ClusterFile read = ClusterFile.Load(options.ClusterFile);
         if (read.Committee.Cluster != Committee.Cluster)
         {

@@ -29,12 +29,14 @@ internal sealed class TieringReload(TieringFile settings, Action<TieringFile> ap
         {
             try
             {
+                SettingsFile.ThrowIfPipe(settings.Path);
                 TieringFile next = TieringFile.Load(settings.Path);
                 _needsRestart = next.Location != settings.Location;
 
                 // The settings for another place wait for a restart, but the present place may have new secrets.
                 next = _needsRestart ? _applied ?? settings : next;
                 _secrets = new FileWatch(StoreCredentials.FilesOf(next));
+                SettingsFile.ThrowIfPipe(StoreCredentials.FilesOf(next));
                 apply(next);
                 _applied = next;
                 log.TieringReloaded(settings.Path);

@@ -20,9 +20,6 @@ internal sealed class FileWatch
     /// <summary>Whether the files differ from those at the start, or at the last change that was returned.</summary>
     public bool Differs => Fingerprint() != _applied;
 
-    /// <summary>Whether any of the files could be read. A pipe does not count.</summary>
-    public bool HasContent => !string.IsNullOrWhiteSpace(_applied);
-
     /// <summary>Returns true once for each change, when two calls in a row have read the same new contents.</summary>
     public bool HasChanged()
     {
@@ -36,14 +33,14 @@ internal sealed class FileWatch
         return true;
     }
 
-    private static string HashOf(string path)
+    /// <summary>Returns a text that changes with a file's contents and mode, or with the reason why it has none.</summary>
+    public static string StateOf(string path)
     {
         try
         {
-            // A pipe was read once already, and opening it again may wait for ever. It has no length.
-            if (new FileInfo(File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName ?? path).Length == 0)
+            if (PathTarget.MayBePipe(path))
             {
-                return "";
+                return "pipe";
             }
 
             using FileStream file = File.OpenRead(path);
@@ -54,10 +51,10 @@ internal sealed class FileWatch
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // The reload reports why the file cannot be read.
-            return "";
+            // The reload reports why the file cannot be read. An optional file may be missing, but not unreadable.
+            return error is FileNotFoundException or DirectoryNotFoundException ? "missing" : "unreadable";
         }
     }
 
-    private string Fingerprint() => string.Join(' ', _paths.Select(HashOf));
+    private string Fingerprint() => string.Join(' ', _paths.Select(StateOf));
 }
