@@ -63,8 +63,8 @@ internal sealed class KeyRing(string? folder, KeyPermissions permissions)
         {
             string[] files = Files();
 
-            // A file that was restored or copied in may replace another, so their number does not show every change.
-            string listing = string.Join('\n', files.Select(file => $"{file} {File.GetLastWriteTimeUtc(file).Ticks}"));
+            // A file that was restored or copied in may replace another, even with the same size and time.
+            string listing = string.Join('\n', files.Select(file => $"{file} {FileWatch.StateOf(file)}"));
             if (listing != _loaded.Files)
             {
                 (Dictionary<ulong, byte[]> keys, byte[]? newest) = ([], null);
