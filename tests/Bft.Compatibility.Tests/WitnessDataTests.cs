@@ -25,9 +25,10 @@ public sealed class WitnessDataTests
         });
     }
 
+    /// <summary>The parts share one cluster, because starting it takes longer than all of them.</summary>
     [Theory]
     [MemberData(nameof(Fixture.Releases), MemberType = typeof(Fixture))]
-    public async Task The_witnesses_keep_their_streams_floors_and_evidence(string release)
+    public async Task The_witnesses_and_their_client_keep_their_data_and_go_on(string release)
     {
         Fixture fixture = new(release);
         await using ProcessCluster cluster = fixture.Restore();
@@ -35,6 +36,17 @@ public sealed class WitnessDataTests
         StatusFrame[] statuses = await cluster.StartWitnessesAsync();
 
         Assert.All(statuses, status => Assert.Equal(fixture.Manifest.Streams, StoredStream.ListedIn(status)));
+        await AssertEvidenceIsKeptAsync(fixture, cluster);
+        await AssertMessagesAreServedAsync(fixture, cluster);
+        await ClientDataChecks.AssertCursorResumesAsync(fixture, cluster);
+
+        // These publish, so they come after the parts that expect the data as it was released.
+        await AssertExpiredStreamContinuesAsync(fixture, cluster);
+        await ClientDataChecks.AssertPublisherResumesAsync(fixture, cluster);
+    }
+
+    private static async Task AssertEvidenceIsKeptAsync(Fixture fixture, ProcessCluster cluster)
+    {
         await using BftClient client = cluster.Folder.Connect();
         string offender = fixture.Manifest.StreamOf("payments").Publisher;
         Assert.All(
@@ -42,16 +54,12 @@ public sealed class WitnessDataTests
             held => Assert.Equal(offender, Assert.Single(held.Evidence).Offender.ToString()));
     }
 
-    [Theory]
-    [MemberData(nameof(Fixture.Releases), MemberType = typeof(Fixture))]
-    public async Task The_witnesses_serve_all_retained_messages_and_report_the_deleted_ones(string release)
+    /// <summary>Each witness serves all retained messages and reports the deleted ones.</summary>
+    private static async Task AssertMessagesAreServedAsync(Fixture fixture, ProcessCluster cluster)
     {
-        Fixture fixture = new(release);
         (int orders, int trimmed) = (fixture.Manifest.CertifiedOrders, fixture.Manifest.Trimmed);
         int floor = (int)fixture.Manifest.StreamOf(Trimmed.Name).Floor;
         Assert.InRange(floor, 1, trimmed - 1);
-        await using ProcessCluster cluster = fixture.Restore();
-        await cluster.StartWitnessesAsync();
 
         foreach (int index in ClusterFolder.Witnesses)
         {
@@ -73,15 +81,10 @@ public sealed class WitnessDataTests
         Assert.All(statuses, status => Assert.Equal((0, 0), (status.DamagedCount, status.RepairedCount)));
     }
 
-    [Theory]
-    [MemberData(nameof(Fixture.Releases), MemberType = typeof(Fixture))]
-    public async Task A_stream_whose_messages_all_expired_continues(string release)
+    private static async Task AssertExpiredStreamContinuesAsync(Fixture fixture, ProcessCluster cluster)
     {
-        Fixture fixture = new(release);
         StoredStream stream = fixture.Manifest.StreamOf(Expired.Name);
         Assert.Equal(stream.Tip + 1, stream.Floor);
-        await using ProcessCluster cluster = fixture.Restore();
-        await cluster.StartWitnessesAsync();
         await using BftClient client = cluster.Folder.Connect();
         await using Publisher publisher = await client.OpenPublisherAsync(Expired, cancellationToken: cluster.Timeout);
 

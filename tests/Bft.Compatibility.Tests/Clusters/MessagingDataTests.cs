@@ -14,12 +14,20 @@ public sealed class MessagingDataTests
     /// <summary>The parts share one cluster, because starting it takes longer than all of them.</summary>
     [Theory]
     [MemberData(nameof(Fixture.ReleasesWithClusters), MemberType = typeof(Fixture))]
-    public async Task Messages_tables_and_the_progress_of_readers_and_consumers_are_kept(string release)
+    public async Task Messages_tables_progress_and_the_state_of_the_gateway_are_kept(string release)
     {
         await using ProcessCluster cluster = new Fixture(release).Restore("messaging");
+        await cluster.StartWitnessesAsync();
+
+        await AssertLibraryDataIsKeptAsync(cluster);
+        await using GatewayProcess gateway = await GatewayProcess.StartAsync(Programs.Bft, cluster.Folder, cluster.Timeout);
+        await AssertGatewayStateIsKeptAsync(cluster, gateway);
+    }
+
+    internal static async Task AssertLibraryDataIsKeptAsync(ProcessCluster cluster)
+    {
         FixtureKeys.WriteEncryptionKey(cluster.Folder, 1);
         FixtureKeys.WriteEncryptionKey(cluster.Folder, 2);
-        await cluster.StartWitnessesAsync();
         await using BftClient client = cluster.Folder.Connect();
         await using MessageBus bus = client.CreateBus();
 
@@ -31,15 +39,9 @@ public sealed class MessagingDataTests
         await AssertWorkResumesAsync(cluster, bus, new ConsumeOptions { Name = "alone" });
     }
 
-    [Theory]
-    [MemberData(nameof(Fixture.ReleasesWithClusters), MemberType = typeof(Fixture))]
-    public async Task The_gateway_keeps_its_sessions_shared_subscriptions_cursors_and_retained_messages(string release)
+    /// <summary>The gateway keeps its sessions, shared subscriptions, cursors and retained messages.</summary>
+    internal static async Task AssertGatewayStateIsKeptAsync(ProcessCluster cluster, GatewayProcess gateway)
     {
-        await using ProcessCluster cluster = new Fixture(release).Restore("messaging");
-        await cluster.StartWitnessesAsync();
-
-        await using GatewayProcess gateway = await GatewayProcess.StartAsync(Programs.Bft, cluster.Folder, cluster.Timeout);
-
         Assert.Empty(Directory.GetFiles(cluster.Folder.Root, "*.damaged", SearchOption.AllDirectories));
         foreach (string name in new[] { "reader", "worker" })
         {

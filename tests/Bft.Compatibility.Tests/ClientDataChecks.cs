@@ -5,19 +5,15 @@ using static Bft.Compatibility.Tests.FixtureMessages;
 namespace Bft.Compatibility.Tests;
 
 /// <summary>Today's client opens the publisher journal and the cursor of a released client.</summary>
-public sealed class ClientDataTests
+internal static class ClientDataChecks
 {
-    [Theory]
-    [MemberData(nameof(Fixture.Releases), MemberType = typeof(Fixture))]
-    public async Task A_publisher_sends_the_uncertified_batches_of_its_journal_and_continues_the_stream(string release)
+    /// <summary>A publisher sends the uncertified batches of its journal and continues the stream.</summary>
+    public static async Task AssertPublisherResumesAsync(Fixture fixture, ProcessCluster cluster)
     {
-        Fixture fixture = new(release);
         StoredStream stream = fixture.Manifest.StreamOf(Orders.Name);
         int journaled = fixture.Manifest.JournaledOrders;
         int uncertified = journaled - fixture.Manifest.CertifiedOrders;
         Assert.True(uncertified > 1);
-        await using ProcessCluster cluster = fixture.Restore();
-        await cluster.StartWitnessesAsync();
         ConcurrentQueue<ClientNotice> notices = new();
         await using BftClient client = cluster.Folder.Connect(onNotice: notices.Enqueue);
 
@@ -32,14 +28,10 @@ public sealed class ClientDataTests
             await Received.ReadAsync(client, Orders, journaled + 1, null, cluster.Timeout));
     }
 
-    [Theory]
-    [MemberData(nameof(Fixture.Releases), MemberType = typeof(Fixture))]
-    public async Task A_cursor_resumes_after_its_last_commit_and_marks_what_was_delivered_before(string release)
+    /// <summary>A cursor resumes after its last commit and marks what was delivered before.</summary>
+    public static async Task AssertCursorResumesAsync(Fixture fixture, ProcessCluster cluster)
     {
-        Fixture fixture = new(release);
         (StoredCursor cursor, int end) = (fixture.Manifest.Cursor, fixture.Manifest.CertifiedOrders);
-        await using ProcessCluster cluster = fixture.Restore();
-        await cluster.StartWitnessesAsync();
         await using BftClient client = cluster.Folder.Connect();
 
         SubscriptionOptions options = new() { CursorName = cursor.Name };
