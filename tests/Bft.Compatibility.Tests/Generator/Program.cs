@@ -17,7 +17,10 @@ using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(15));
 Dictionary<string, Func<Task>> parts = new()
 {
     ["base"] = WriteBaseAsync,
-#if CLUSTERS
+#if ORGANISATION
+    ["organisation"] = () => OrganisationData.WriteAsync(new(program, output, timeout.Token)),
+    ["reserved"] = () => TakeOverRecords.WriteAsync(new(program, output, timeout.Token)),
+#elif CLUSTERS
     ["messaging"] = () => MessagingData.WriteAsync(new(program, output, timeout.Token)),
     ["tiered"] = () => TieredData.WriteAsync(new(program, output, timeout.Token)),
     ["changed"] = () => CommitteeData.WriteChangedAsync(new(program, output, timeout.Token)),

@@ -35,10 +35,11 @@ internal sealed class StoredData(string program, string output, CancellationToke
         await RunWithSmallSegmentsAsync();
         foreach (int index in ClusterFolder.Witnesses)
         {
-            Witnesses.WriteCheckpointWithPages(_folder, index);
+            StoppedWitness.WriteCheckpointWithPages(_folder, index);
         }
 
         (await RunAfterCheckpointAsync()).Save(output);
+        BootIds.Replace(_folder);
         IEnumerable<string> witnesses = ClusterFolder.Witnesses.Select(index => $"witness-{index}/data");
         string[] kept = [.. witnesses, "clients/client/journal", "clients/client/cursors"];
         Array.ForEach(kept, part => Folders.Copy(_folder.PathOf(part), Path.Combine(saved, part)));

@@ -1,10 +1,5 @@
-using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Node;
 using Bft.Protocol;
-using Bft.Protocol.Membership;
-using Bft.Protocol.Roles;
-using Bft.Storage;
 
 namespace Bft.Compatibility.Tests;
 
@@ -30,29 +25,6 @@ internal sealed class Witnesses : IAsyncDisposable
         DataDirectory = folder.WitnessData(index),
         Edge = EdgeLimits.Default with { JournalSegmentBytes = segmentBytes },
     };
-
-    /// <summary>
-    /// Writes a checkpoint with small index pages into a stopped witness's journal. A running witness writes its first
-    /// page at 512 batches of one stream, which would make the fixture several times as large.
-    /// </summary>
-    public static void WriteCheckpointWithPages(ClusterFolder folder, int index)
-    {
-        Committee committee = ClusterFile.Load(folder.Yaml).Committee;
-        WitnessIndex self = new(index);
-        using Ed25519Signer signer = FixtureKeys.Signer($"witness-{index}");
-        WitnessRole role = new(committee, self, signer, NodeLimits.Default);
-        using WitnessJournal journal = WitnessJournal.Open(
-            FileDisk.At(folder.WitnessData(index)),
-            new JournalOptions { NewId = new JournalId(1) },
-            committee,
-            self,
-            Ed25519.Instance,
-            role,
-            new BatchStore(pageRows: 8));
-        JournalCommit checkpoint = journal.SealCheckpoint(role);
-        checkpoint.Perform();
-        journal.OnDurable(checkpoint);
-    }
 
     public async ValueTask DisposeAsync()
     {

@@ -32,7 +32,7 @@ internal static class FixtureKeys
     {
         foreach (string client in Clients)
         {
-            WritePrivate(folder.PathOf($"clients/{client}/identity.key"), SeedFile(client));
+            WriteClient(folder, client);
         }
 
         foreach (int index in ClusterFolder.Witnesses)
@@ -40,6 +40,9 @@ internal static class FixtureKeys
             WriteWitness(folder, index);
         }
     }
+
+    public static void WriteClient(ClusterFolder folder, string name) =>
+        WritePrivate(folder.PathOf($"clients/{name}/identity.key"), SeedFile(name));
 
     public static void WriteWitness(ClusterFolder folder, int index)
     {

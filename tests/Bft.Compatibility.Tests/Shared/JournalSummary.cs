@@ -6,6 +6,13 @@ namespace Bft.Compatibility.Tests;
 internal sealed class JournalSummary : IJournalReplay
 {
     // These are the numbers of record kinds on disk.
+    public const byte Ballot = 51;
+    public const byte Reserved = 60;
+    public const byte ForgottenMark = 61;
+    public const byte SetAside = 62;
+    public const byte Release = 63;
+    public const byte Purge = 64;
+    public const byte DirectoryPart = 65;
     private const byte Batch = 3;
     private const byte Forgotten = 8;
     private const byte Checkpoint = 35;
@@ -17,6 +24,7 @@ internal sealed class JournalSummary : IJournalReplay
     private const byte Barred = 49;
 
     private readonly List<byte> _kinds = [];
+    private readonly List<(ulong Mark, byte Kind, string Head)> _records = [];
 
     public bool StartsAtCheckpoint => _kinds is [Checkpoint, ..];
 
@@ -48,9 +56,18 @@ internal sealed class JournalSummary : IJournalReplay
         return summary;
     }
 
+    /// <summary>Returns the heads of the records of one kind, either of those in the checkpoint or of the others.</summary>
+    public string[] HeadsOf(byte kind, bool inCheckpoint) =>
+    [
+        .. _records
+            .Where(record => record.Kind == kind && inCheckpoint == (StartsAtCheckpoint && record.Mark == _records[0].Mark))
+            .Select(record => record.Head),
+    ];
+
     public void OnRecord(ulong mark, byte kind, ReadOnlySpan<byte> head, JournalPosition body)
     {
         _kinds.Add(kind);
+        _records.Add((mark, kind, Convert.ToHexString(head)));
 
         // A checkpoint has this record also before the first take-over, with the epoch 0.
         HasTakenOver |= kind == TakenOver && head.ContainsAnyExcept((byte)0);

@@ -68,7 +68,7 @@ internal static class CommitteeData
         $"  - index: {witness.Index}\n    address: https://{witness.Address.Authority}\n    key: \"{witness.Key}\"\n    pin: \"{witness.Pin}\"\n";
 
     /// <summary>Publishes the orders of epoch 0, proposes the replacement, and has witnesses 0 and 1 approve it.</summary>
-    private static async Task BeginAsync(ReleasedCluster cluster, string moreYaml = "")
+    public static async Task BeginAsync(ReleasedCluster cluster, string moreYaml = "")
     {
         cluster.Create(moreYaml + "followers:\n" + FollowerEntry(FixtureClusterFile.Witness(ClusterFolder.Newcomer)));
         FixtureKeys.WriteWitness(cluster.Folder, ClusterFolder.Newcomer);
@@ -92,7 +92,7 @@ internal static class CommitteeData
         }
     }
 
-    private static async Task FinishAsync(ReleasedCluster cluster, params int[] voters)
+    public static async Task FinishAsync(ReleasedCluster cluster, params int[] voters)
     {
         await ApproveAsync(cluster, voters);
         await cluster.BftAsync("committee", "status", "--wait", "2m", "--identity", "client");

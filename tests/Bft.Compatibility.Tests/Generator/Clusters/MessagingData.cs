@@ -16,26 +16,30 @@ internal static class MessagingData
         cluster.Create("""  "group/mill": { publish: [client], read: ["*"] }""" + "\n");
         cluster.Start(0, 1, 2, 3);
         await folder.WhenServingAsync(cluster.Timeout);
-        await EncryptAsync(cluster, keyNumber: 1);
-        await EncryptAsync(cluster, keyNumber: 2);
-        await using (BftClient client = folder.Connect())
-        await using (MessageBus bus = client.CreateBus())
-        {
-            await PublishLargeAsync(cluster, bus);
-            await FillTableAsync(cluster, bus);
-            await RememberIdAsync(cluster, bus);
-            for (int number = 0; number < ClusterContents.Jobs; number++)
-            {
-                await bus.PublishAsync("jobs", Text($"job {number}"), cancellationToken: cluster.Timeout);
-            }
-
-            await WorkAsync(cluster, bus, new ConsumeOptions { Group = "mill" });
-            await WorkAsync(cluster, bus, new ConsumeOptions { Name = "alone" });
-        }
-
-        await UseGatewayAsync(cluster);
+        await UseLibraryAsync(cluster);
+        await using GatewayProcess gateway = await GatewayProcess.StartAsync(cluster.Program, folder, cluster.Timeout);
+        await UseGatewayAsync(cluster, gateway);
+        await gateway.StopAsync();
         await cluster.WhenSettledAsync();
         await cluster.SaveAsync("messaging");
+    }
+
+    public static async Task UseLibraryAsync(ReleasedCluster cluster)
+    {
+        await EncryptAsync(cluster, keyNumber: 1);
+        await EncryptAsync(cluster, keyNumber: 2);
+        await using BftClient client = cluster.Folder.Connect();
+        await using MessageBus bus = client.CreateBus();
+        await PublishLargeAsync(cluster, bus);
+        await FillTableAsync(cluster, bus);
+        await RememberIdAsync(cluster, bus);
+        for (int number = 0; number < ClusterContents.Jobs; number++)
+        {
+            await bus.PublishAsync("jobs", Text($"job {number}"), cancellationToken: cluster.Timeout);
+        }
+
+        await WorkAsync(cluster, bus, new ConsumeOptions { Group = "mill" });
+        await WorkAsync(cluster, bus, new ConsumeOptions { Name = "alone" });
     }
 
     private static Message Text(string text) => new(Encoding.UTF8.GetBytes(text));
@@ -93,9 +97,8 @@ internal static class MessagingData
     }
 
     /// <summary>Leaves a retained message, and a session, a shared subscription and a cursor that lack only "rates/usd".</summary>
-    private static async Task UseGatewayAsync(ReleasedCluster cluster)
+    public static async Task UseGatewayAsync(ReleasedCluster cluster, GatewayProcess gateway)
     {
-        await using GatewayProcess gateway = await GatewayProcess.StartAsync(cluster.Program, cluster.Folder, cluster.Timeout);
         using IMqttClient writer = (await gateway.ConnectAsync("writer")).Client;
         await writer.PublishStringAsync("rates/eur", "1.08", MqttQualityOfServiceLevel.AtLeastOnce, retain: true, cluster.Timeout);
         (string id, _) = await gateway.FirstEventAsync();
@@ -109,6 +112,5 @@ internal static class MessagingData
 
         await writer.PublishStringAsync("rates/usd", "1.00", MqttQualityOfServiceLevel.AtLeastOnce, retain: false, cluster.Timeout);
         await writer.DisconnectAsync();
-        await gateway.StopAsync();
     }
 }

@@ -21,6 +21,9 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
 
     public CancellationToken Timeout => cancellationToken;
 
+    /// <summary>Small segments make the witnesses write checkpoints.</summary>
+    public long SegmentBytes { get; set; } = 64 * 1024;
+
     public Func<int, string?> TieringFileOf { get; set; } = _ => null;
 
     /// <summary>Writes the keys, and a cluster.yaml that ends with more text. Small messages keep a large message small.</summary>
@@ -44,9 +47,8 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
         File.AppendAllText(Folder.Yaml, moreYaml);
     }
 
-    /// <summary>Small segments make the witnesses write checkpoints.</summary>
     public void Start(params int[] indexes) => Array.ForEach(indexes, index => _running.Add(
-        index, new Witnesses([Witnesses.OptionsOf(Folder, index, segmentBytes: 64 * 1024) with { TieringFile = TieringFileOf(index) }])));
+        index, new Witnesses([Witnesses.OptionsOf(Folder, index, SegmentBytes) with { TieringFile = TieringFileOf(index) }])));
 
     public Task StopAsync(params int[] indexes) =>
         Task.WhenAll(indexes.Select(index => _running.Remove(index, out Witnesses? witness) ? witness.DisposeAsync().AsTask() : Task.CompletedTask));
@@ -92,6 +94,7 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
     public async Task SaveAsync(string name)
     {
         await StopAsync([.. _running.Keys]);
+        BootIds.Replace(Folder);
         string inUse = File.ReadAllText(Folder.Yaml);
         File.WriteAllText(Folder.Yaml, _yaml);
         string clusters = Directory.CreateDirectory(Path.Combine(output, "clusters")).FullName;

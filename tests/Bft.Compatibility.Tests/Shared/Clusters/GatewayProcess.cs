@@ -12,10 +12,19 @@ internal sealed partial class GatewayProcess(ChildProcess process, Match ready, 
 {
     public HttpClient Http { get; } = new(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(ready.Groups["http"].Value) };
 
-    public static async Task<GatewayProcess> StartAsync(string program, ClusterFolder folder, CancellationToken cancellationToken)
+    public int MqttPort => int.Parse(ready.Groups["mqtt"].Value, CultureInfo.InvariantCulture);
+
+    public int AmqpPort => int.Parse(ready.Groups["amqp"].Value, CultureInfo.InvariantCulture);
+
+    public static Task<GatewayProcess> StartAsync(string program, ClusterFolder folder, CancellationToken cancellationToken) =>
+        StartAsync(program, folder, ["--identity", "client"], cancellationToken);
+
+    public static async Task<GatewayProcess> StartAsync(
+        string program, ClusterFolder folder, string[] options, CancellationToken cancellationToken)
     {
         string[] addresses = ["--mqtt", "127.0.0.1:0", "--http", "127.0.0.1:0"];
-        ChildProcess process = new(program, folder.Root, ["gateway", "--identity", "client", "--topic", "rates", .. addresses, "--stop-with-input"]);
+        string[] arguments = ["gateway", .. options, "--topic", "rates", .. addresses, "--stop-with-input"];
+        ChildProcess process = new(program, folder.Root, arguments);
         while (!process.Output.Any(Addresses().IsMatch))
         {
             await (process.HasExited ? throw new InvalidOperationException($"The gateway ended: {process}") : Task.Delay(50, cancellationToken));
@@ -32,7 +41,7 @@ internal sealed partial class GatewayProcess(ChildProcess process, Match ready, 
         client.ApplicationMessageReceivedAsync += delivery => deliveries.Writer.WriteAsync(
             $"{delivery.ApplicationMessage.Topic} {Encoding.UTF8.GetString(delivery.ApplicationMessage.Payload.ToArray())}", cancellationToken).AsTask();
         MqttClientOptions options = new MqttClientOptionsBuilder()
-            .WithTcpServer("127.0.0.1", int.Parse(ready.Groups["mqtt"].Value, CultureInfo.InvariantCulture))
+            .WithTcpServer("127.0.0.1", MqttPort)
             .WithClientId(id).WithCleanStart(false).WithSessionExpiryInterval(uint.MaxValue).Build();
         return (client, (await client.ConnectAsync(options, cancellationToken)).IsSessionPresent, deliveries.Reader);
     }
@@ -63,6 +72,8 @@ internal sealed partial class GatewayProcess(ChildProcess process, Match ready, 
         return process.DisposeAsync();
     }
 
-    [GeneratedRegex(@"(?<http>http://127\.0\.0\.1:\d+) and mqtt://127\.0\.0\.1:(?<mqtt>\d+)", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(
+        @"(?<http>http://127\.0\.0\.1:\d+) and mqtt://127\.0\.0\.1:(?<mqtt>\d+)( and amqp://127\.0\.0\.1:(?<amqp>\d+))?",
+        RegexOptions.ExplicitCapture)]
     private static partial Regex Addresses();
 }
