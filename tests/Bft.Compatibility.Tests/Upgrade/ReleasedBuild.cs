@@ -14,7 +14,10 @@ internal sealed class ReleasedBuild(string commit)
     /// <summary>Release 0.2.0.</summary>
     public static ReleasedBuild Second { get; } = new("1b4969d6c9b9e77da00542425e412ded57ce04df");
 
-    public static IReadOnlyList<ReleasedBuild> All { get; } = [First, Second];
+    /// <summary>Release 0.3.0.</summary>
+    public static ReleasedBuild Third { get; } = new("c5e46e612fa711b0e6e6c79b8ed0c3b472bd8970");
+
+    public static IReadOnlyList<ReleasedBuild> All { get; } = [First, Second, Third];
 
     public static TheoryData<string> Names => [.. All.Select(release => release.Name)];
 
