@@ -9,11 +9,18 @@ internal sealed class Fixture(string release)
 
     public static TheoryData<string> Releases => [.. Directory.GetDirectories(Root).Select(path => Path.GetFileName(path))];
 
-    /// <summary>The releases from 0.2.0 on, whose fixtures also have packed clusters.</summary>
-    public static TheoryData<string> ReleasesWithClusters =>
-        [.. Directory.GetDirectories(Root).Where(path => Directory.Exists($"{path}/clusters")).Select(path => Path.GetFileName(path))];
+    /// <summary>The releases whose fixtures have the six packed clusters that came with 0.2.0.</summary>
+    public static TheoryData<string> ReleasesWithClusters => ReleasesWith("changed");
 
     public Manifest Manifest { get; } = Manifest.Load(Path.Combine(Root, release));
+
+    /// <summary>The releases whose fixtures have a packed cluster of this name.</summary>
+    public static TheoryData<string> ReleasesWith(string name) =>
+    [
+        .. Directory.GetDirectories(Root)
+            .Where(path => File.Exists($"{path}/clusters/{name}{ClusterArchive.Extension}"))
+            .Select(path => Path.GetFileName(path)),
+    ];
 
     public string PathOf(string relative) => Path.Combine(Root, release, relative);
 
