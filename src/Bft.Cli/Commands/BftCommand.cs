@@ -7,9 +7,12 @@ namespace Bft.Cli.Commands;
 /// <summary>The whole command line.</summary>
 internal static class BftCommand
 {
+    // The options are static and remember each command that has them, so every further tree would slow the parser down.
+    private static readonly RootCommand Root = Create();
+
     /// <summary>Reads a command line. A message, topic or name may begin with '@': no word stands for what is in a file.</summary>
     public static ParseResult Parse(IReadOnlyList<string> words) =>
-        Create().Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
+        Root.Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
 
     private static RootCommand Create()
     {
