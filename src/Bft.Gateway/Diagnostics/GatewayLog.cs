@@ -8,7 +8,7 @@ internal static partial class GatewayLog
     [LoggerMessage(109, LogLevel.Warning, "Dropped {Count} log lines, because the log could not be written.")]
     public static partial void LogLinesDropped(this ILogger log, long count);
 
-    [LoggerMessage(112, LogLevel.Warning, "Cannot send telemetry to {Problem}")]
+    [LoggerMessage(112, LogLevel.Warning, "Cannot send telemetry as configured: {Problem}")]
     public static partial void TelemetryFailed(this ILogger log, string problem);
 
     [LoggerMessage(700, LogLevel.Information, "ready on {Addresses}")]

@@ -56,7 +56,7 @@ internal static partial class LogEvents
         "A background task stopped because of an internal error. Restart the witness and report this bug:")]
     public static partial void TaskDefect(this ILogger log, Exception defect);
 
-    [LoggerMessage(112, LogLevel.Warning, "Cannot send telemetry to {Problem}")]
+    [LoggerMessage(112, LogLevel.Warning, "Cannot send telemetry as configured: {Problem}")]
     public static partial void TelemetryFailed(this ILogger log, string problem);
 
     [LoggerMessage(113, LogLevel.Warning, "{Use}.")]
