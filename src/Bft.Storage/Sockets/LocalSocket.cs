@@ -16,6 +16,8 @@ public sealed class LocalSocket(string path, Action<string> passOver)
 
     public string Path => path;
 
+    internal TimeProvider Clock { get; init; } = TimeProvider.System;
+
     /// <summary>Whether it is worth dialling. A file that was dialled in vain is passed over until there is another in its place.</summary>
     /// <remarks>Always false on the portable implementation, which cannot check who listens.</remarks>
     public bool IsThere()
@@ -76,7 +78,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
                 throw;
             }
 
-            if ((DateTime.UtcNow.Ticks - made) is long age && Math.Abs(age) > Youth.Ticks)
+            if ((Clock.GetUtcNow().UtcTicks - made) is long age && Math.Abs(age) > Youth.Ticks)
             {
                 Volatile.Write(ref _refused, made);
             }

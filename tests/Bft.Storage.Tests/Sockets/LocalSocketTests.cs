@@ -48,12 +48,13 @@ public sealed class LocalSocketTests : IDisposable
     public async Task One_that_nobody_listens_on_is_passed_over_until_there_is_another()
     {
         Abandon();
-        LocalSocket socket = New();
+        DateTime made = File.GetLastWriteTimeUtc(Place);
+        LocalSocket socket = new(Place, _notes.Add) { Clock = new StoppedClock(made) };
         Assert.True(socket.IsThere()); // as far as can be seen
         await Assert.ThrowsAsync<IOException>(async () => await socket.ConnectAsync(CancellationToken.None));
         Assert.True(socket.IsThere()); // as young as it is, its process may be about to listen
 
-        File.SetLastWriteTimeUtc(Place, DateTime.UtcNow.AddMinutes(-1));
+        File.SetLastWriteTimeUtc(Place, made.AddMinutes(-1));
         IOException refused = await Assert.ThrowsAsync<IOException>(async () => await socket.ConnectAsync(CancellationToken.None));
 
         Assert.Contains(Place, refused.Message, StringComparison.Ordinal);
@@ -153,5 +154,10 @@ public sealed class LocalSocketTests : IDisposable
         string first = Place + ".first";
         using Socket listener = Listen(first);
         File.Move(first, Place);
+    }
+
+    private sealed class StoppedClock(DateTime now) : TimeProvider
+    {
+        public override DateTimeOffset GetUtcNow() => new(now);
     }
 }
