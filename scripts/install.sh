@@ -57,7 +57,7 @@ done
 # The new files are built beside the old ones, so that a failed build leaves the old installation working.
 stage=$(mktemp -d "$prefix/lib/.bft-install-XXXXXX")
 trap 'rm -rf "$stage"' EXIT
-say "bft: building …"
+say "bft: building. The first installation takes several minutes."
 cd "$root"
 runtime=$(property NETCoreSdkPortableRuntimeIdentifier)
 publish tools/Bft.Bench "$runtime" "$stage/new" # This includes bft, which it references.

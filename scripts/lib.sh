@@ -31,9 +31,10 @@ show_build_progress() { # Reads the output of a build.
 
 run_build() { # ARGUMENTS OF dotnet: shows the progress, and the whole output only if the build fails
   local log
-  # A build ends before profile-guided compilation of the compiler has paid for itself.
-  if ! log=$({ DOTNET_TieredPGO=0 DOTNET_CLI_UI_LANGUAGE=en dotnet "$@" -v m --nologo -tl:off </dev/null 2>&1 |
-    tee /dev/fd/3 | show_build_progress; } 3>&1); then
+  local -x DOTNET_CLI_UI_LANGUAGE=en
+  local -x DOTNET_TieredPGO=0        # A build ends before profiling the compiler has paid for itself.
+  local -x MSBUILDDISABLENODEREUSE=1 # A process that outlives the build must not keep these pipes open.
+  if ! log=$({ dotnet "$@" -v m --nologo -tl:off </dev/null 2>&1 3>&- | tee /dev/fd/3 | show_build_progress; } 3>&1); then
     say "$log"
     fail "The build failed."
   fi

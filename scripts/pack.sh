@@ -17,6 +17,8 @@ Writes these files to artifacts/:
   Bft.Bench.VERSION.nupkg      the .NET tool bft-bench, which `bft bench` and `bft plan` start
   *.snupkg                     the symbols of each package
   bft-VERSION-RUNTIME.tar.gz   bft for Linux, which runs without .NET
+  dependencies.txt             the outside packages that these files contain or require, and the runtime, as package URLs
+  SHA256SUMS                   the checksums of these files
 
 Examples:
   dotnet tool install --global Bft.Cli --source artifacts
@@ -50,7 +52,7 @@ pack_native_tool() { # RUNTIME
   run_build "${pack[@]}" "${portable[@]}" --no-build -p:PublishAot=true -p:IncludeSymbols=false
 }
 
-say "bft: building the packages …"
+progress "building the packages …"
 # The tools run on every platform, so they contain no Linux executable.
 portable=("${packaging_options[@]}" -p:UseAppHost=false)
 # A tool package takes everything in its publish folder, including files from earlier builds.
@@ -61,7 +63,7 @@ for project in src/*/*.csproj tools/*/*.csproj; do
   run_build pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
 done
 
-say "bft: building the Linux archive …"
+progress "building the Linux archive …"
 runtime=$(property NETCoreSdkPortableRuntimeIdentifier)
 [[ $runtime == linux-* ]] || runtime=linux-x64
 name=bft-$(property Version)-$runtime
@@ -72,6 +74,14 @@ else
   publish src/Bft.Cli "$runtime" "$stage/$name"
 fi
 tar --owner=0 --group=0 -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
+
+{
+  sed -n 's|^ *"path": "\(.*\)/\(.*\)",$|pkg:nuget/\1@\2|p' "$packaging"/bin/Bft.{Bench,Hosting}/release/*.deps.json
+  for framework in netcore aspnetcore; do
+    echo "pkg:nuget/microsoft.$framework.app.runtime.$runtime@$(property BundledNETCoreAppPackageVersion)"
+  done
+} | LC_ALL=C sort -u >"$stage/artifacts/dependencies.txt"
+(cd "$stage/artifacts" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
 
 mkdir -p artifacts
 for file in "$stage"/artifacts/*; do

@@ -6,7 +6,7 @@ ENV DOTNET_CLI_TELEMETRY_OPTOUT=1
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev
 WORKDIR /source
 COPY . .
-# The normal build runs the analyzers.
+# `./bft lint` runs the analyzers.
 RUN dotnet publish src/Bft.Cli -c Release --use-current-runtime --output /opt/bft \
     -p:RunAnalyzers=false -p:Packaging=true -p:PublishAot=true
 

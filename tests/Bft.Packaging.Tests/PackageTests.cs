@@ -43,6 +43,37 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     }
 
     [CheckoutFact]
+    public void Each_package_requires_exactly_its_own_version_of_the_others()
+    {
+        List<string> ranges = [];
+        foreach (string file in Directory.GetFiles(release.Artifacts, "*.nupkg"))
+        {
+            using ZipArchive package = ZipFile.OpenRead(file);
+            ranges.AddRange(XDocument.Load(package.Entries.Single(entry => Path.GetExtension(entry.Name) == ".nuspec").Open())
+                .Descendants()
+                .Where(element => element.Name.LocalName == "dependency")
+                .Where(element => element.Attribute("id")!.Value.StartsWith("Bft.", StringComparison.Ordinal))
+                .Select(element => element.Attribute("version")!.Value));
+        }
+
+        Assert.Equal([$"[{VersionOf("Bft.Client")}]"], ranges.Distinct());
+    }
+
+    [CheckoutFact]
+    public async Task Every_file_has_a_checksum_and_the_dependencies_are_listed()
+    {
+        ProcessStartInfo check = new("sha256sum", ["--check", "SHA256SUMS"]) { WorkingDirectory = release.Artifacts };
+        string verified = await Child.RunAsync(check);
+        string dependencies = await File.ReadAllTextAsync(Path.Combine(release.Artifacts, "dependencies.txt"));
+
+        Assert.Equal(Directory.GetFiles(release.Artifacts).Length - 1, verified.Trim().Split('\n').Length);
+        foreach (string id in new[] { "libsodium", "nats.net", "microsoft.extensions.diagnostics.healthchecks" })
+        {
+            Assert.Contains($"pkg:nuget/{id}@", dependencies, StringComparison.Ordinal);
+        }
+    }
+
+    [CheckoutFact]
     public void The_tool_for_other_platforms_is_portable_and_contains_no_benchmark()
     {
         using ZipArchive package = ZipFile.OpenRead(PackageOf("Bft.Cli.any"));
@@ -84,6 +115,18 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     [CheckoutFact]
     public async Task The_archive_runs_the_demo_without_dotnet() =>
         await Child.RunAsync(WithoutDotnet(Path.Combine(release.Archive, "bft"), "demo"));
+
+    [CheckoutFact]
+    public async Task The_native_program_raises_its_soft_limit_on_open_files()
+    {
+        const string Limited = """ulimit -Sn 512 && ulimit -Hn 1000 && exec "$0" node -c "$1" --index 0 --stop-with-input""";
+        string bft = Path.Combine(release.Archive, "bft");
+
+        using Child witness = new(release.Command("bash", "-c", Limited, bft, await InitClusterAsync(bft)));
+        await witness.WaitForAsync("ready");
+
+        Assert.Matches("Max open files +1000 +1000 ", await File.ReadAllTextAsync($"/proc/{witness.Id}/limits"));
+    }
 
     [CheckoutFact]
     public async Task The_installation_runs_the_demo_and_a_benchmark()
