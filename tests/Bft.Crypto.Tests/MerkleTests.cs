@@ -62,7 +62,7 @@ public sealed class MerkleTests
     [Fact]
     public void Any_single_bit_changed_in_leaf_path_or_index_is_refused()
     {
-        for (int count = 1; count <= SizeMax; count++)
+        for (int count = 1; count <= TestRun.Size(17, SizeMax); count++)
         {
             Digest[] leaves = Leaves(count);
             MerkleTree tree = new(leaves);

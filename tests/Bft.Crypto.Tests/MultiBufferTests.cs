@@ -18,6 +18,16 @@ public sealed class MultiBufferTests
     public void The_native_program_has_the_same_kernels() =>
         Assert.Equal(MultiHash.Supported.Select(hash => hash.Name), Linked.Select(hash => hash.Name));
 
+    /// <summary>The quick tier has no C compiler, so it checks only the other kernels.</summary>
+    [ProgramFact("cc")]
+    public void The_kernels_of_the_native_program_match_too()
+    {
+        All_lengths_around_block_boundaries_match_alone_and_among_equals();
+        Neighbouring_lengths_end_in_different_blocks();
+        Seeded_random_pieces_of_unequal_length_match();
+        A_leaf_outside_the_data_is_refused();
+    }
+
     [Fact]
     public void All_lengths_around_block_boundaries_match_alone_and_among_equals()
     {

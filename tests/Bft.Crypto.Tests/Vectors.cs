@@ -32,7 +32,7 @@ internal static class Vectors
 
 /// <summary>A test that reads <see cref="Vectors"/>: skipped, with the reason, where they are missing.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-public sealed class VectorsFactAttribute : FactAttribute
+public sealed class VectorsFactAttribute : ProgramFactAttribute
 {
     public VectorsFactAttribute() => Skip = Vectors.WhyMissing;
 }

@@ -22,12 +22,13 @@ public sealed class ShellBlockTests : IDisposable
     {
         [Readme] = """
             unset XDG_DATA_HOME
-            bft dev --mqtt-port 1883 --http-port 8080 > dev.log &
+            ln -s "$(command -v bft)" .
+            ./bft dev --mqtt-port 1883 --http-port 8080 > dev.log &
             until grep -qs 'Press Ctrl-C' dev.log; do kill -0 $!; sleep 1; done
             """,
         ["docs/directory.md"] = $"bft init --out cluster\n{StartWitnesses}",
         ["docs/getting-started.md"] = "",
-        [Gateway] = $"bft init --out cluster\n{StartWitnesses}",
+        [Gateway] = $"PATH=${{PATH/:/:/usr/bin:}} # Debian's Python has the MQTT library.\nbft init --out cluster\n{StartWitnesses}",
         ["docs/messaging.md"] = $"""
             bft init --out cluster --client alice --client bob
             export BFT_IDENTITY=alice

@@ -22,7 +22,6 @@ public sealed class VisibleTypeTests
 
         IEnumerable<string> visible = engine.SelectMany(name => Assembly.Load(name).GetExportedTypes())
             .Where(type => !type.IsNested && type.GetCustomAttribute<EditorBrowsableAttribute>(inherit: false)?.State != EditorBrowsableState.Never)
-            .Where(type => type.Namespace is not null) // The web SDK generates a public Program.
             .Select(type => type.Name);
 
         Assert.Equal(NeededByUsers.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries), visible.Order(StringComparer.Ordinal));

@@ -47,6 +47,7 @@ public sealed partial class TextTests
     public void No_path_of_a_machine_stands_in_the_tree()
     {
         Assert.Empty(Matches(Folders, MachinePath(), "*.*"));
+        Assert.Empty(Matches(Folders, new Regex($@"(?<![\w.]){Regex.Escape(Repository.Root)}/(src|tests|sim|tools)/"), "*.*"));
     }
 
     private static IEnumerable<string> Matches(IEnumerable<string> folders, Regex pattern, string files = "*.cs") =>
@@ -66,6 +67,6 @@ public sealed partial class TextTests
     [GeneratedRegex(@"FaultyMax\s*[-+*/]|[-+*/]\s*\w*\.?FaultyMax|Size\.Count\s*\*\s*2|Quorum\s*[-+]\s*\d")]
     private static partial Regex Threshold();
 
-    [GeneratedRegex(@"/work/(wt|main|shared)|/root/|/home/\w+/")]
+    [GeneratedRegex(@"/root/|/home/\w+/")]
     private static partial Regex MachinePath();
 }

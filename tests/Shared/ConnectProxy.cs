@@ -7,7 +7,7 @@ using System.Text;
 namespace Bft.Testing;
 
 /// <summary>An HTTP CONNECT proxy on loopback that connects to loopback only, whatever host is named.</summary>
-internal sealed class ConnectProxy : IDisposable
+public sealed class ConnectProxy : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly string? _credentials;

@@ -5,7 +5,7 @@ using System.Net.Sockets;
 namespace Bft.Testing;
 
 /// <summary>A real MinIO or SeaweedFS on loopback, with one bucket.</summary>
-internal sealed class ObjectStoreServer : IAsyncDisposable
+public sealed class ObjectStoreServer : IAsyncDisposable
 {
     public const string Bucket = "history";
     public const string AccessKey = "test-access";

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace Bft.Testing;
 
 /// <summary>Decides what happens to a test that needs a program which the .NET SDK does not bring.</summary>
-internal static class OutsideProgram
+public static class OutsideProgram
 {
     /// <summary>Returns the reason to skip a test that needs these programs on the PATH, or null to run it.</summary>
     public static string? SkipReason(params string[] names) =>
@@ -31,18 +31,4 @@ internal static class OutsideProgram
         process.WaitForExit();
         return process.ExitCode == 0 ? null : error.Trim();
     }
-}
-
-/// <summary>A test that needs these programs on the PATH.</summary>
-[AttributeUsage(AttributeTargets.Method)]
-internal sealed class ProgramFactAttribute : FactAttribute
-{
-    public ProgramFactAttribute(params string[] names) => Skip = OutsideProgram.SkipReason(names);
-}
-
-/// <inheritdoc cref="ProgramFactAttribute"/>
-[AttributeUsage(AttributeTargets.Method)]
-internal sealed class ProgramTheoryAttribute : TheoryAttribute
-{
-    public ProgramTheoryAttribute(params string[] names) => Skip = OutsideProgram.SkipReason(names);
 }

@@ -2,7 +2,7 @@ namespace Bft.Testing;
 
 /// <summary>A test that needs strace and the right to trace. No package grants that right, so CI may lack it.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class StraceFactAttribute : FactAttribute
+public sealed class StraceFactAttribute : ProgramFactAttribute
 {
     public StraceFactAttribute() => Skip = SkipReason;
 
@@ -14,7 +14,7 @@ internal sealed class StraceFactAttribute : FactAttribute
 
 /// <inheritdoc cref="StraceFactAttribute"/>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class StraceTheoryAttribute : TheoryAttribute
+public sealed class StraceTheoryAttribute : ProgramTheoryAttribute
 {
     public StraceTheoryAttribute() => Skip = StraceFactAttribute.SkipReason;
 }

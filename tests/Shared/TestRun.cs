@@ -1,7 +1,7 @@
 namespace Bft.Testing;
 
 /// <summary>Tells tests whether this is the default run or <c>./bft test --long</c>.</summary>
-internal static class TestRun
+public static class TestRun
 {
     public static bool IsLong { get; } = Environment.GetEnvironmentVariable("BFT_TEST_LONG") == "1";
 

@@ -1,6 +1,6 @@
 namespace Bft.Testing;
 
-internal static class TestedProgram
+public static class TestedProgram
 {
     /// <summary>The `bft` that tests start in place of the built one, such as the native program, or null.</summary>
     public static string? Override { get; } =

@@ -122,14 +122,14 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
 
 /// <summary>A test that needs RabbitMQ, and perhaps these programs on the PATH.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class RabbitFactAttribute : FactAttribute
+internal sealed class RabbitFactAttribute : ProgramFactAttribute
 {
     public RabbitFactAttribute(params string[] names) => Skip = RabbitServer.SkipReason ?? OutsideProgram.SkipReason(names);
 }
 
 /// <inheritdoc cref="RabbitFactAttribute"/>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class RabbitTheoryAttribute : TheoryAttribute
+internal sealed class RabbitTheoryAttribute : ProgramTheoryAttribute
 {
     public RabbitTheoryAttribute(params string[] names) => Skip = RabbitServer.SkipReason ?? OutsideProgram.SkipReason(names);
 }

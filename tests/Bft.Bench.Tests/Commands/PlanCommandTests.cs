@@ -59,7 +59,7 @@ public sealed class PlanCommandTests : IDisposable
     public async Task A_plan_of_a_cluster_takes_witnesses_and_retention_from_its_file()
     {
         string cluster = Path.Combine(_folder.Root, "cluster");
-        Assert.Equal(0, (await BftProcess.RunAsync("init", "--witnesses", "5", "--out", cluster)).ExitCode);
+        Assert.Equal(0, (await BenchProgram.RunAsync("init", "--witnesses", "5", "--out", cluster)).ExitCode);
         string file = Path.Combine(cluster, "cluster.yaml");
         await File.WriteAllTextAsync(file, (await File.ReadAllTextAsync(file)).Replace("\"*\":\n", "\"*\":\n    retainBytes: 1234567\n", StringComparison.Ordinal));
 
@@ -79,7 +79,7 @@ public sealed class PlanCommandTests : IDisposable
         Assert.Contains("does not contain valid stage costs", result.Error, StringComparison.Ordinal);
     }
 
-    private Task<BftResult> RunAsync(params string[] arguments) => BftProcess.RunAsync(["plan", "--costs", Costs, .. arguments]);
+    private Task<BftResult> RunAsync(params string[] arguments) => BenchProgram.RunAsync(["plan", "--costs", Costs, .. arguments]);
 
     private static IEnumerable<JsonElement> EventsOf(BftResult result, string kind) => result.Events.Where(one => one.GetProperty("event").GetString() == kind);
 

@@ -100,7 +100,7 @@ public sealed class PlanSizingTests : IDisposable
     private async Task<BftResult> RunAsync(string arguments, StageCosts? costs = null)
     {
         await File.WriteAllTextAsync(_folder["costs.json"], (costs ?? Given.Costs).ToJson());
-        return await BftProcess.RunAsync(["plan", "--costs", _folder["costs.json"], .. arguments.Split(' ')]);
+        return await BenchProgram.RunAsync(["plan", "--costs", _folder["costs.json"], .. arguments.Split(' ')]);
     }
 
     private static IEnumerable<JsonElement> EventsOf(BftResult result, string kind) =>

@@ -33,7 +33,7 @@ public sealed class UsageTests
     [InlineData("plan --costs /nonexistent/costs.json", "folder does not exist")]
     public async Task What_is_wrong_with_the_command_line_is_said_with_exit_code_1(string arguments, string problem)
     {
-        BftResult result = await BftProcess.RunAsync(arguments.Split(' '));
+        BftResult result = await BenchProgram.RunAsync(arguments.Split(' '));
 
         Assert.Equal((int)ExitCode.Usage, result.ExitCode);
         Assert.Contains(problem, result.Error + result.Output, StringComparison.Ordinal);
@@ -44,7 +44,7 @@ public sealed class UsageTests
     [InlineData("plan")]
     public async Task Each_command_has_help_with_examples(string command)
     {
-        BftResult result = await BftProcess.RunAsync(command, "--help");
+        BftResult result = await BenchProgram.RunAsync(command, "--help");
 
         Assert.Equal(0, result.ExitCode);
         Assert.Contains($"  bft {command} ", result.Output[..result.Output.IndexOf("Options:", StringComparison.Ordinal)], StringComparison.Ordinal);

@@ -59,7 +59,7 @@ public sealed class FloorTests : IDisposable
         using LoopbackPair pair = new();
         foreach (int size in new[] { 0, 1, 32 * 1024, 1_000_003 })
         {
-            pair.Cross(new byte[size]);
+            Assert.Equal(size, pair.Cross(new byte[size]));
         }
     }
 

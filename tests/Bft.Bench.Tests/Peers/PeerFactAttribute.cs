@@ -4,7 +4,7 @@ namespace Bft.Bench.Tests.Peers;
 
 /// <summary>A test that runs a peer's servers.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class PeerFactAttribute : FactAttribute
+internal sealed class PeerFactAttribute : ProgramFactAttribute
 {
     /// <param name="package">Debian's name of it.</param>
     public PeerFactAttribute(string package) =>

@@ -29,7 +29,7 @@ public sealed class PeersWorkloadTests : IBenchOutput
         BenchCase bft = Assert.Single(_cases, one => one.Name == "bft");
         foreach ((string name, string id, bool isInstalled) in new[] { ("nats", "Nats", NatsServers.Program is not null), ("rabbitmq", "Rabbitmq", RabbitNodes.Program is not null) })
         {
-            Assert.Equal(isInstalled ? 0 : 1, _notes.Count(note => note.StartsWith($"{name} is left out", StringComparison.Ordinal) && note.Contains("apt-get install", StringComparison.Ordinal)));
+            Assert.Equal(isInstalled ? 0 : 1, _notes.Count(note => note.StartsWith($"{name} is left out", StringComparison.Ordinal) && note.Contains("is not installed", StringComparison.Ordinal)));
             if (isInstalled)
             {
                 BenchCase peer = Assert.Single(_cases, one => one.Name == name);

@@ -4,7 +4,7 @@ namespace Bft.Bench.Tests.Peers;
 
 /// <summary>A test that runs BFT-SMaRt; skipped unless BFT_SMART names a build of it.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class SmartFactAttribute : FactAttribute
+internal sealed class SmartFactAttribute : ProgramFactAttribute
 {
     public SmartFactAttribute() => Skip = Build is null ? "BFT_SMART names no build of BFT-SMaRt." : null;
 

@@ -95,7 +95,7 @@ public sealed class NodeHostingTests : IDisposable
     }
 
     [AttributeUsage(AttributeTargets.Method)]
-    private sealed class UserNamespaceFactAttribute : FactAttribute
+    private sealed class UserNamespaceFactAttribute : ProgramFactAttribute
     {
         public UserNamespaceFactAttribute() => Skip = OutsideProgram.SkipReason(
             "unshare with user namespaces", OutsideProgram.IsOnPath("unshare") && OutsideProgram.ErrorOf("unshare", "--map-user=54321", "true") is null);

@@ -3,7 +3,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Commands;
 
-/// <summary>The ordinary runtime raises the limit by itself, so only a native BFT_TEST_PROGRAM can fail here.</summary>
+/// <summary>The ordinary runtime raises the limit by itself, and PackageTests checks the native program.</summary>
 public sealed class OpenFileLimitTests
 {
     [Fact]

@@ -91,14 +91,14 @@ public sealed class PatternCrashTests(ITestOutputHelper log)
         }
 
         string[] subscribe = ["subscribe", "docs", "--cursor", "c", "-n", "1", "--raw", "-t", "180", "-o", cluster["out"], "-c", cluster.Yaml];
-        using BftProcess first = BftProcess.Start(subscribe);
-        using BftProcess writer = BftProcess.Start("publish", "docs", "--chunked", "--file", cluster["in"], "-c", cluster.Yaml);
+        using BftProcess first = StartMeasured(subscribe);
+        using BftProcess writer = StartMeasured("publish", "docs", "--chunked", "--file", cluster["in"], "-c", cluster.Yaml);
         Task<long[]> peaks = Task.WhenAll(PeakAsync(first), PeakAsync(writer));
         string spool = cluster["cluster/clients/client/spool"];
         await Deadline.UntilAsync(() => Directory.Exists(spool) && Directory.GetFiles(spool, "*", SearchOption.AllDirectories).Length > mebibytes / 4, () => "No parts were spooled.");
         Kill(first);
         await first.EndAsync();
-        using BftProcess second = BftProcess.Start(subscribe);
+        using BftProcess second = StartMeasured(subscribe);
         long[] kibibytes = [await PeakAsync(second), .. await peaks];
 
         log.WriteLine($"{mebibytes} MiB. Peak resident KiB of the second reader, the first reader and the writer: {string.Join(", ", kibibytes)}.");
@@ -106,6 +106,9 @@ public sealed class PatternCrashTests(ITestOutputHelper log)
         Assert.Equal(await HashAsync(cluster["in"]), await HashAsync(cluster["out"]));
         Assert.All(kibibytes, peak => Assert.InRange(peak, 1, 300 * 1024));
     }
+
+    /// <summary>The peak of memory belongs to a process, so the command gets a new one.</summary>
+    private static BftProcess StartMeasured(params string[] arguments) => BftProcess.Start(BftProcess.StartInfo(arguments));
 
     private static void Kill(BftProcess victim)
     {

@@ -6,9 +6,10 @@ namespace Bft.Cli.Tests.Gateway;
 
 public sealed class GatewayFaultTests
 {
-    [Fact]
+    [ProgramFact("curl")]
     public async Task Killing_the_gateway_and_a_witness_loses_nothing_and_without_a_quorum_only_pings_are_answered()
     {
+        int confirmed = TestRun.Size(6000, 19_000);
         using TestCluster cluster = new();
         await cluster.StartAsync(0, 1, 2, 3);
         using TestGateway gateway = await new TestGateway(cluster, "--topic", "t").StartAsync();
@@ -16,7 +17,7 @@ public sealed class GatewayFaultTests
         using (RawMqtt reader = await RawMqtt.ConnectAsync(gateway, "reader", isDurable: true), writer = await RawMqtt.ConnectAsync(gateway, "writer"))
         {
             await reader.SubscribeAsync("t");
-            for (int i = 1; i <= 20_000; i++)
+            for (int i = 1; i <= confirmed + 1000; i++)
             {
                 await writer.SendAsync(RawMqtt.Publish("t", $"{i}", i));
                 if (i > 1000)
@@ -32,12 +33,12 @@ public sealed class GatewayFaultTests
 
         await gateway.StartAsync();
         using RawMqtt back = await RawMqtt.ConnectAsync(gateway, "reader", isDurable: true), late = await RawMqtt.ConnectAsync(gateway, "writer");
-        while (!delivered.Contains("19000"))
+        while (!delivered.Contains($"{confirmed}"))
         {
             await TakeAsync(back);
         }
 
-        Assert.Equal(19_000, acknowledged.Count);
+        Assert.Equal(confirmed, acknowledged.Count);
         Assert.Subset(delivered, acknowledged);
 
         await BftProcess.ShellAsync($"kill -9 {cluster.Witness(2).Id}");

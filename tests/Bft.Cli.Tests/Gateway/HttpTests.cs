@@ -7,7 +7,7 @@ public sealed class HttpTests(RunningCluster running)
 {
     private readonly TestCluster _cluster = running.Cluster;
 
-    [ProgramFact("jq")]
+    [ProgramFact("curl", "jq")]
     public async Task Curl_publishes_with_a_receipt_and_resumes_at_a_committed_cursor()
     {
         using TestGateway gateway = await new TestGateway(_cluster, "--topic", "gw/curl").StartAsync();
@@ -26,7 +26,7 @@ public sealed class HttpTests(RunningCluster running)
         Assert.Equal("[\"one\",\"k1\",[{\"name\":\"ce-type\",\"value\":\"rate\"}]]\none\none\ntwo\n", output);
     }
 
-    [ProgramFact("jq")]
+    [ProgramFact("curl", "jq")]
     public async Task Refusals_are_problem_details_and_the_gateway_reports_its_health()
     {
         int metrics = Processes.FreePorts.Take(1)[0];
@@ -43,7 +43,7 @@ public sealed class HttpTests(RunningCluster running)
         Assert.Equal("403 403 404 400 400 405 413 410 422 403 serving\nbft_gateway_refused_total 10\n", output);
     }
 
-    [ProgramFact("jq")]
+    [ProgramFact("curl", "jq")]
     public async Task A_request_to_the_own_inbox_is_read_and_answered()
     {
         using TestGateway gateway = await new TestGateway(_cluster, "--topic", "gw-mail", "--data", _cluster["gateway-mail"]).StartAsync();

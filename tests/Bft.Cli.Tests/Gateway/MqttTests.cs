@@ -11,8 +11,9 @@ public sealed class MqttTests(RunningCluster running)
     private readonly TestCluster _cluster = running.Cluster;
 
     [Fact]
-    public async Task A_session_and_a_retained_message_survive_a_crash_and_100000_messages()
+    public async Task A_session_and_a_retained_message_survive_a_crash_and_a_backlog()
     {
+        int backlog = TestRun.Size(10_000, 100_000);
         using TestGateway gateway = await new TestGateway(_cluster, "--topic", "gw-durable").StartAsync();
         using (RawMqtt first = await RawMqtt.ConnectAsync(gateway, "reader", isDurable: true))
         {
@@ -23,12 +24,12 @@ public sealed class MqttTests(RunningCluster running)
         }
 
         await gateway.KillAsync();
-        await gateway.ShellAsync("seq 100000 | $BFT publish gw-durable --subject n --lines - -q");
+        await gateway.ShellAsync($"seq {backlog} | $BFT publish gw-durable --subject n --lines - -q");
         await gateway.StartAsync();
         using RawMqtt second = await RawMqtt.ConnectAsync(gateway, "reader", isDurable: true);
 
         Assert.True(second.Answer.IsSessionPresent);
-        for (int i = 1; i <= 100_000; i++)
+        for (int i = 1; i <= backlog; i++)
         {
             MqttPublishPacket message = await second.ReadAsync<MqttPublishPacket>();
             Assert.Equal($"{i}\n", RawMqtt.TextOf(message));

@@ -13,7 +13,7 @@ public sealed class RetainedTests(RunningCluster running)
 {
     private readonly TestCluster _cluster = running.Cluster;
 
-    [Fact]
+    [ProgramFact("curl")]
     public async Task A_late_old_message_replaces_no_newer_one_no_deletion_and_no_expired_one_even_after_a_restart()
     {
         const string Topic = "gw-newest";
@@ -74,7 +74,7 @@ public sealed class RetainedTests(RunningCluster running)
         await table.SeenAsync("third");
     }
 
-    [Fact]
+    [ProgramFact("curl")]
     public async Task The_gateway_logs_settings_that_have_no_effect_and_reloads_its_users_after_an_edit_and_on_SIGHUP()
     {
         string hash = (await BftProcess.RunAsync("secret\n"u8.ToArray(), ["gateway", "password", "--iterations", "10000"])).Output.Trim();

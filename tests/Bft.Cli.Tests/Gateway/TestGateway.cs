@@ -45,7 +45,7 @@ public sealed partial class TestGateway(TestCluster cluster, params string[] opt
     public void Dispose()
     {
         string log = Process.Written();
-        Process.Dispose();
+        BftProcess.StopWithInput(Process);
         Assert.DoesNotContain("Internal error", log, StringComparison.Ordinal);
     }
 

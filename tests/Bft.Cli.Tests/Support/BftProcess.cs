@@ -23,14 +23,14 @@ public sealed partial class BftProcess : IDisposable
     private const int SignalTerminate = 15;
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
-    private readonly Process _process;
+    private readonly IProgramRun _process;
     private readonly MemoryStream _output = new();
     private readonly StringBuilder _error = new();
     private readonly Task _reading;
 
-    private BftProcess(ProcessStartInfo start)
+    public BftProcess(IProgramRun process)
     {
-        _process = Process.Start(start)!;
+        _process = process;
         _reading = Task.WhenAll(ReadOutputAsync(), ReadErrorAsync());
     }
 
@@ -38,7 +38,7 @@ public sealed partial class BftProcess : IDisposable
 
     public int Id => _process.Id;
 
-    public StreamWriter Input => _process.StandardInput;
+    public StreamWriter Input => _process.Input;
 
     public static ProcessStartInfo StartInfo(IEnumerable<string> arguments, params (string Name, string Value)[] environment)
     {
@@ -64,16 +64,17 @@ public sealed partial class BftProcess : IDisposable
         return start;
     }
 
-    public static BftProcess Start(params string[] arguments) => new(StartInfo(arguments));
+    public static BftProcess Start(params string[] arguments) => new(PooledProcess.Start(StartInfo(arguments)));
 
-    public static BftProcess Start(ProcessStartInfo start) => new(start);
+    /// <summary>Always starts a new process, as a test of its memory or of its start needs.</summary>
+    public static BftProcess Start(ProcessStartInfo start) => new(new NewProcess(start));
 
     /// <summary>Runs it with an empty standard input until it ends.</summary>
     public static Task<BftResult> RunAsync(params string[] arguments) => RunAsync(ReadOnlyMemory<byte>.Empty, arguments);
 
     public static async Task<BftResult> RunAsync(ReadOnlyMemory<byte> input, string[] arguments, params (string Name, string Value)[] environment)
     {
-        using BftProcess process = new(StartInfo(arguments, environment));
+        using BftProcess process = environment is [] ? Start(arguments) : Start(StartInfo(arguments, environment));
         await process.FeedAsync(input);
         return await process.EndAsync();
     }
@@ -83,9 +84,24 @@ public sealed partial class BftProcess : IDisposable
     {
         ProcessStartInfo start = StartInfo(["-c", script], [("BFT", Program), .. environment]);
         start.FileName = "/bin/bash";
-        using BftProcess process = new(start);
+        using BftProcess process = Start(start);
         process.Input.Close();
         return await process.EndAsync();
+    }
+
+    /// <summary>Ends servers that run with --stop-with-input, so that the next test can use their processes.</summary>
+    public static void StopWithInput(params BftProcess[] servers)
+    {
+        foreach (BftProcess server in servers)
+        {
+            server.Input.BaseStream.Close();
+        }
+
+        Task.WaitAll([.. servers.Select(server => server._process.Ended)], PooledProcess.StopTime);
+        foreach (BftProcess server in servers)
+        {
+            server.Dispose();
+        }
     }
 
     public async Task FeedAsync(ReadOnlyMemory<byte> input)
@@ -110,20 +126,12 @@ public sealed partial class BftProcess : IDisposable
 
     public async Task<BftResult> EndAsync()
     {
-        await _process.WaitForExitAsync().WaitAsync(Limit);
+        int exitCode = await _process.Ended.WaitAsync(Limit);
         await _reading.WaitAsync(Limit);
-        return new BftResult(_process.ExitCode, _output.ToArray(), _error.ToString());
+        return new BftResult(exitCode, _output.ToArray(), _error.ToString());
     }
 
-    public void Dispose()
-    {
-        if (!_process.HasExited)
-        {
-            _process.Kill(entireProcessTree: true);
-        }
-
-        _process.Dispose();
-    }
+    public void Dispose() => _process.Dispose();
 
     public string Written()
     {
@@ -136,8 +144,9 @@ public sealed partial class BftProcess : IDisposable
     private async Task ReadOutputAsync()
     {
         byte[] buffer = new byte[64 * 1024];
+        await using Stream output = _process.Output;
         int read;
-        while ((read = await _process.StandardOutput.BaseStream.ReadAsync(buffer)) > 0)
+        while ((read = await output.ReadAsync(buffer)) > 0)
         {
             lock (_error)
             {
@@ -148,7 +157,8 @@ public sealed partial class BftProcess : IDisposable
 
     private async Task ReadErrorAsync()
     {
-        while (await _process.StandardError.ReadLineAsync() is { } line)
+        using StreamReader error = new(_process.Error);
+        while (await error.ReadLineAsync() is { } line)
         {
             lock (_error)
             {

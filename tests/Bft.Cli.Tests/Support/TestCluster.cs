@@ -59,11 +59,7 @@ public sealed class TestCluster : IDisposable
 
     public void Dispose()
     {
-        foreach (BftProcess witness in _witnesses.Values)
-        {
-            witness.Dispose();
-        }
-
+        BftProcess.StopWithInput([.. _witnesses.Values]);
         _directory.Dispose();
     }
 }

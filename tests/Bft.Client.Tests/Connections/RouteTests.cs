@@ -42,6 +42,10 @@ public sealed class RouteTests
         for (int i = 0; i <= Dialer.ConnectionsMax; i++)
         {
             await using Stream connection = await dialer.ConnectAsync(address, Clients.Deadline);
+            using TcpClient accepted = await witness.AcceptTcpClientAsync(Clients.Deadline);
+            connection.WriteByte((byte)i);
+            await connection.FlushAsync();
+            Assert.Equal((byte)i, accepted.GetStream().ReadByte());
         }
     }
 

@@ -75,7 +75,7 @@ public sealed class FullDiskTests : IAsyncLifetime
 
 /// <summary>Needs the right to mount a file system of a chosen size.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-public sealed class MountFactAttribute : FactAttribute
+public sealed class MountFactAttribute : ProgramFactAttribute
 {
     public MountFactAttribute(params string[] programs) => Skip = Why ?? OutsideProgram.SkipReason(programs);
 

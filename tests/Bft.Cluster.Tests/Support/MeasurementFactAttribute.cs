@@ -4,7 +4,7 @@ namespace Bft.Cluster.Tests.Support;
 
 /// <summary>A measurement of some minutes: runs when BFT_MEASURE names the file that its figures go to. BFT_MEASURE_NICE is the niceness of those who make the load, BFT_MEASURE_ROUNDS how often each is measured (5).</summary>
 [AttributeUsage(AttributeTargets.Method)]
-public sealed class MeasurementFactAttribute : FactAttribute
+public sealed class MeasurementFactAttribute : ProgramFactAttribute
 {
     public MeasurementFactAttribute() => Skip = ReportFile is null ? "BFT_MEASURE names no file for its figures." : null;
 

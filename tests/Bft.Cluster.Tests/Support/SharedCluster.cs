@@ -5,7 +5,12 @@ public sealed class SharedCluster : IAsyncLifetime
 {
     public ProcessCluster Cluster { get; private set; } = null!;
 
-    public async Task InitializeAsync() => Cluster = await ProcessCluster.StartedAsync();
+    public async Task InitializeAsync()
+    {
+        Cluster = await ProcessCluster.MadeAsync();
+        Cluster.Launch(0, before: "env"); // Tests measure this witness's memory, so it must not get a pooled process.
+        await Cluster.StartAsync();
+    }
 
     public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
 }

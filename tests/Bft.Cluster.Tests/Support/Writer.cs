@@ -12,7 +12,10 @@ namespace Bft.Cluster.Tests.Support;
 internal sealed class Writer
 {
     private const int ReceiptEach = 20; // each holds its chunk, up to 16 KiB
-    private const int MessagesPerBeat = 5;
+
+    // Each beat makes a batch. At the long tier's rate, four writers keep two cores busy.
+    private static readonly int BeatMs = TestRun.Size(100, 20);
+    private static readonly int MessagesPerBeat = BeatMs / 4;
 
     private readonly Publisher _publisher;
     private readonly CancellationTokenSource _enough = new();
@@ -72,7 +75,7 @@ internal sealed class Writer
     /// <summary>A load, not a flood: batches small and many.</summary>
     private async Task RunAsync()
     {
-        using PeriodicTimer beat = new(TimeSpan.FromMilliseconds(20));
+        using PeriodicTimer beat = new(TimeSpan.FromMilliseconds(BeatMs));
         while (!_enough.IsCancellationRequested)
         {
             for (int i = 0; i < MessagesPerBeat && !_enough.IsCancellationRequested; i++)

@@ -37,6 +37,7 @@ internal static class CSharpCompiler
         string[] arguments =
         [
             Tests.GetCustomAttributes<AssemblyMetadataAttribute>().Single(entry => entry.Key == "CSharpCompiler").Value!,
+            "-shared", // The build's compiler server is several times faster than a new process.
             "-nologo", "-nullable:enable", "-out:Program.dll", "Program.cs", "Usings.cs", .. options,
             .. assemblies.Select(path => $"-reference:{path}"),
         ];

@@ -109,13 +109,13 @@ internal sealed class ReleasedBuild(string commit)
 }
 
 /// <summary>Skips a test when a release cannot be built.</summary>
-public sealed class ReleasedBuildFactAttribute : FactAttribute
+public sealed class ReleasedBuildFactAttribute : ProgramFactAttribute
 {
     public ReleasedBuildFactAttribute() => Skip = ReleasedBuild.SkipReason;
 }
 
 /// <inheritdoc cref="ReleasedBuildFactAttribute"/>
-public sealed class ReleasedBuildTheoryAttribute : TheoryAttribute
+public sealed class ReleasedBuildTheoryAttribute : ProgramTheoryAttribute
 {
     public ReleasedBuildTheoryAttribute() => Skip = ReleasedBuild.SkipReason;
 }

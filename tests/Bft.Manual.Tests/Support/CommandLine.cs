@@ -16,7 +16,7 @@ internal static class CommandLine
         |(?<word>('[^']*'|"[^"]*"|[^\s;|&()<>'"$]|\$(?!\())+)
         """;
 
-    private static readonly string[] Scripts = ["test", "pack", "install"];
+    private static readonly string[] Scripts = ["test", "lint", "pack", "install"];
     private static readonly string[] BeforeCommand = ["do", "then", "if", "until", "while", "!", "sudo", "time", "--"];
 
     public static Command Root { get; } = Parse([]).RootCommandResult.Command;

@@ -47,7 +47,7 @@ internal sealed class Terminal
             [.. prefix, "bash", "-c", script.ToString()],
             ("HOME", folder),
             ("XDG_CONFIG_HOME", Path.Combine(folder, ".config")),
-            ("PATH", $"{AppContext.BaseDirectory}:/usr/bin:{Environment.GetEnvironmentVariable("PATH")}"));
+            ("PATH", $"{AppContext.BaseDirectory}:{Environment.GetEnvironmentVariable("PATH")}"));
         (start.FileName, start.WorkingDirectory) = ("env", folder);
         using BftProcess shell = BftProcess.Start(start);
         shell.Input.Close();

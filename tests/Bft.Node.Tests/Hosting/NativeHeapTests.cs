@@ -34,7 +34,7 @@ public sealed class NativeHeapTests
     }
 
     [AttributeUsage(AttributeTargets.Method)]
-    private sealed class GlibcFactAttribute : FactAttribute
+    private sealed class GlibcFactAttribute : ProgramFactAttribute
     {
         public GlibcFactAttribute() => Skip = OutsideProgram.SkipReason(
             "glibc", NativeLibrary.TryLoad("libc.so.6", out nint libc) && NativeLibrary.TryGetExport(libc, "malloc_trim", out _));

@@ -72,7 +72,7 @@ public sealed class SighupHandlerTests
 
     private static async Task SignalAsync()
     {
-        using Process kill = Process.Start("kill", ["-HUP", $"{Environment.ProcessId}"]);
+        using Process kill = Process.Start("sh", ["-c", $"kill -HUP {Environment.ProcessId}"]);
         await kill.WaitForExitAsync();
         Assert.Equal(0, kill.ExitCode);
     }

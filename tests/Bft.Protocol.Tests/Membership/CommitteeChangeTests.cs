@@ -117,7 +117,7 @@ public sealed class CommitteeChangeTests : IDisposable
         for (ulong i = 0; i < Streams; i++)
         {
             StreamHeader header = new(model.Cluster, model.Publisher, model.Topic, new Incarnation(i, 0));
-            role.Memory.RestoreStream(header, new BatchRef(header.Id, Sequence.Zero, default), isTipSigned: true);
+            role.Memory.RestoreStream(header, new BatchRef(header.Id, Sequence.Zero, header.Id.Digest), isTipSigned: true);
         }
 
         role.Start(new Run(1), new WitnessEffects());

@@ -11,6 +11,18 @@ public sealed class SliceTests(ITestOutputHelper output)
     private static readonly ulong LastSeed = TestRun.Size(200UL, 2_000UL);
     private static readonly TimeSpan GateLimit = TimeSpan.FromHours(1);
 
+    /// <summary>The profiles groups and exhaustive have tests of their own.</summary>
+    [Theory]
+    [MemberData(nameof(Profiles.ProfileTests.Names), MemberType = typeof(Profiles.ProfileTests))]
+    public void The_first_seeds_of_each_profile_hold(string profile)
+    {
+        for (ulong seed = FirstSeed; seed <= TestRun.Size(4UL, 50UL); seed++)
+        {
+            Violation? violation = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(profile, seed))).Violation;
+            Assert.True(violation is null, $"seed {seed}: {violation}");
+        }
+    }
+
     [Fact]
     public async Task Swarm_seeds_hold()
     {
@@ -103,10 +115,9 @@ public sealed class SliceTests(ITestOutputHelper output)
 
     private async Task ProveAsync(params string[] options)
     {
-        string program = Path.Combine(Repository.Root, "sim/Bft.Sim/bin/Planted/net10.0/Bft.Sim");
-        Assert.True(File.Exists(program), $"{program} is not there. Run: dotnet build sim/Bft.Sim -c Planted (./bft test does).");
-
-        (int code, string text, string error) = await SimProcess.RunAsync(program, Repository.Root, GateLimit, ["--prove", "--no-shrink", .. options]);
+        // The launcher builds the simulator with the planted bugs.
+        (int code, string text, string error) = await SimProcess.RunAsync(
+            Path.Combine(Repository.Root, "bft"), Repository.Root, GateLimit, ["sim", "--prove", "--no-shrink", .. options]);
 
         output.WriteLine(text);
         Assert.True(code == 0, text + error);

@@ -107,7 +107,9 @@ public sealed class KeyFileTests : IDisposable
         KeyFile.Create(path, Seed);
         ChangeMode(path, "400");
 
-        KeyFile.Load(path).Dispose();
+        using SecretBytes loaded = KeyFile.Load(path);
+
+        Assert.Equal(Seed, loaded.Span.ToArray());
     }
 
     [Fact]

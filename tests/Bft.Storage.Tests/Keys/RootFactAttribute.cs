@@ -2,7 +2,7 @@ namespace Bft.Storage.Tests;
 
 /// <summary>A test that needs root, to give a file to another user.</summary>
 [AttributeUsage(AttributeTargets.Method)]
-internal sealed class RootFactAttribute : FactAttribute
+internal sealed class RootFactAttribute : ProgramFactAttribute
 {
     public RootFactAttribute()
     {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Reflection;
 
 namespace Bft.Testing;
 
@@ -9,7 +10,14 @@ public sealed class ChildProcess : IAsyncDisposable
     /// <summary>Longer than any step takes on a slow machine; a test that waits so long has failed.</summary>
     public static readonly TimeSpan StepTimeout = TimeSpan.FromSeconds(120);
 
-    private readonly Process _process;
+    /// <summary>Today's bft, if the project file names it.</summary>
+    internal static readonly string? BuiltProgram = typeof(ChildProcess).Assembly
+        .GetCustomAttributes<AssemblyMetadataAttribute>()
+        .Where(entry => entry.Key == "BftProgram")
+        .Select(entry => Path.GetFullPath(entry.Value!))
+        .SingleOrDefault();
+
+    private readonly IProgramRun _process;
     private readonly Task _ended;
     private readonly ConcurrentQueue<string> _output = new();
     private readonly ConcurrentQueue<string> _log = new();
@@ -33,16 +41,12 @@ public sealed class ChildProcess : IAsyncDisposable
         // A bft command must use the cluster in its working directory, whatever the developer's shell has set.
         start.Environment["BFT_CLUSTER"] = "cluster.yaml";
         start.Environment.Remove("BFT_IDENTITY");
-        _process = new Process { StartInfo = start };
-        _process.OutputDataReceived += (_, line) => Pass(line, onLine ?? Collect);
-        _process.ErrorDataReceived += (_, line) => Pass(line, _log.Enqueue);
-        _process.Start();
-        _process.BeginOutputReadLine();
-        _process.BeginErrorReadLine();
-        _ended = _process.WaitForExitAsync(); // This also waits for the rest of the output.
+        _process = program == BuiltProgram ? PooledProcess.Start(start) : new NewProcess(start);
+        _ended = Task.WhenAll(
+            _process.Ended, ReadLinesAsync(_process.Output, onLine ?? Collect), ReadLinesAsync(_process.Error, _log.Enqueue));
     }
 
-    public StreamWriter Input => _process.StandardInput;
+    public StreamWriter Input => _process.Input;
 
     public string[] Output => [.. _output];
 
@@ -54,7 +58,11 @@ public sealed class ChildProcess : IAsyncDisposable
 
     public int Id => _process.Id;
 
-    public bool HasExited => _process.HasExited;
+    public bool HasExited => _process.Ended.IsCompleted;
+
+    public bool StopsWithInput => _command.Contains(" --stop-with-input", StringComparison.Ordinal);
+
+    public Task Ended => _ended;
 
     /// <summary>Runs a program to its end and returns the lines of its standard output.</summary>
     /// <exception cref="InvalidOperationException">It ended with another exit code.</exception>
@@ -72,9 +80,9 @@ public sealed class ChildProcess : IAsyncDisposable
     {
         Input.Close();
         await _ended.WaitAsync(cancellationToken);
-        if (_process.ExitCode != exitCode)
+        if (await _process.Ended != exitCode)
         {
-            throw new InvalidOperationException($"Expected exit code {exitCode}, but got {_process.ExitCode}: {this}");
+            throw new InvalidOperationException($"Expected exit code {exitCode}, but got {await _process.Ended}: {this}");
         }
     }
 
@@ -82,7 +90,7 @@ public sealed class ChildProcess : IAsyncDisposable
     public async Task<int> EndedAsync()
     {
         await _ended.WaitAsync(StepTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return _ended.IsCompleted ? _process.ExitCode : throw new TimeoutException($"It did not end: {this}");
+        return _ended.IsCompleted ? await _process.Ended : throw new TimeoutException($"It did not end: {this}");
     }
 
     public int CountOf(string words) => _log.Count(line => line.Contains(words, StringComparison.Ordinal));
@@ -122,7 +130,7 @@ public sealed class ChildProcess : IAsyncDisposable
     }
 
     /// <summary>Sends SIGKILL at once, without the search for children that <see cref="KillAsync"/> makes.</summary>
-    public void Kill() => _process.Kill();
+    public void Kill() => _process.Kill(entireProcessTree: false);
 
     public Task KillAsync()
     {
@@ -144,11 +152,12 @@ public sealed class ChildProcess : IAsyncDisposable
         _log.Enqueue(line);
     }
 
-    private static void Pass(DataReceivedEventArgs line, Action<string> take)
+    private static async Task ReadLinesAsync(Stream pipe, Action<string> take)
     {
-        if (line.Data is not null)
+        using StreamReader reader = new(pipe);
+        while (await reader.ReadLineAsync().ConfigureAwait(false) is { } line)
         {
-            take(line.Data);
+            take(line);
         }
     }
 }

@@ -112,12 +112,15 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
     /// <summary>Starts a witness with today's program unless it runs, and does not wait.</summary>
     /// <param name="index">Which.</param>
     /// <param name="before">What stands before the command: a program that runs it.</param>
-    /// <remarks>SIGHUP has its default meaning even under nohup, and the kernel writes no core file into the folder.</remarks>
-    public ChildProcess Launch(int index, params string[] before) => _witnesses[index] ??= Start("env",
-    [
-        "--default-signal=HUP", $"--chdir={AppContext.BaseDirectory}", .. before, Programs.Bft, .. NodeArguments(index),
-        "--cluster", _paths[index] ?? ClusterPath, "--data", DataOf(index), .. _options[index] ?? [],
-    ]);
+    /// <remarks>Under another program, it runs elsewhere, so that the kernel writes no core file into the folder.</remarks>
+    public ChildProcess Launch(int index, params string[] before)
+    {
+        string[] arguments =
+            [.. NodeArguments(index), "--cluster", _paths[index] ?? ClusterPath, "--data", DataOf(index), .. _options[index] ?? []];
+        return _witnesses[index] ??= before is []
+            ? Start(Programs.Bft, arguments)
+            : Start("env", [$"--chdir={AppContext.BaseDirectory}", .. before, Programs.Bft, .. arguments]);
+    }
 
     /// <summary>Starts those that do not run, of all four or of some, and waits until each is ready.</summary>
     public Task StartAsync(params int[] some) => Task.WhenAll(AllOr(some).Select(index => Launch(index).Ready));
@@ -171,6 +174,15 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
     public async ValueTask DisposeAsync()
     {
         await _timeout.CancelAsync();
+
+        // A witness that stops by itself leaves its process to the next test.
+        ChildProcess[] stopping = [.. _started.Where(process => process.StopsWithInput)];
+        foreach (ChildProcess witness in stopping)
+        {
+            witness.Input.BaseStream.Close();
+        }
+
+        await Task.WhenAny(Task.WhenAll(stopping.Select(witness => witness.Ended)), Task.Delay(PooledProcess.StopTime));
         await KillAsync();
         foreach (ChildProcess process in _started)
         {

@@ -21,20 +21,24 @@ internal sealed class LoopbackPair : IDisposable
         _to = listener.Accept();
     }
 
-    /// <summary>Sends the bytes and takes them.</summary>
-    public void Cross(ReadOnlySpan<byte> bytes)
+    /// <summary>Sends the bytes and takes them. Returns how many have arrived.</summary>
+    public int Cross(ReadOnlySpan<byte> bytes)
     {
+        int taken = 0;
         while (!bytes.IsEmpty)
         {
             ReadOnlySpan<byte> piece = bytes[..Math.Min(bytes.Length, PieceBytes)];
             int sent = _from.Send(piece);
-            for (int taken = 0; taken < sent;)
+            int end = taken + sent;
+            while (taken < end)
             {
-                taken += _to.Receive(_taken.AsSpan(0, sent - taken));
+                taken += _to.Receive(_taken.AsSpan(0, end - taken));
             }
 
             bytes = bytes[sent..];
         }
+
+        return taken;
     }
 
     public void Dispose()
