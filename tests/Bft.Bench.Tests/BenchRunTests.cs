@@ -24,6 +24,7 @@ public sealed class BenchRunTests : IBenchOutput
     void IBenchOutput.Measured(BenchCase measured) => _cases.Add(measured);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Throughput_says_what_went_through_and_what_it_cost()
     {
         await BenchRun.RunAsync(Options("throughput"), this, _deadline.Token);
@@ -36,6 +37,7 @@ public sealed class BenchRunTests : IBenchOutput
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_fault_is_measured_beside_runs_without_it()
     {
         await BenchRun.RunAsync(Options("faulty") with { Faults = ["dead"], Rounds = 1, Rate = 1000 }, this, _deadline.Token);
@@ -47,6 +49,7 @@ public sealed class BenchRunTests : IBenchOutput
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Distance_delays_a_certificate_only_when_a_quorum_is_distant()
     {
         await BenchRun.RunAsync(Options("wan") with { RoundTrips = [400], Time = TimeSpan.FromSeconds(1), WarmUp = TimeSpan.Zero }, this, _deadline.Token);
@@ -57,6 +60,7 @@ public sealed class BenchRunTests : IBenchOutput
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_single_message_has_a_floor_and_a_timeline()
     {
         await BenchRun.RunAsync(Options("latency") with { Loads = [0], Rate = 1000 }, this, _deadline.Token);
@@ -77,6 +81,7 @@ public sealed class BenchRunTests : IBenchOutput
     }
 
     [ProgramFact("mosquitto")]
+    [Trait("Category", "Long")]
     public async Task The_gateway_is_measured_beside_the_library_and_Mosquitto()
     {
         await BenchRun.RunAsync(Options("gateway") with { Counts = [20], HasPeers = true }, this, _deadline.Token);
@@ -108,6 +113,7 @@ public sealed class BenchRunTests : IBenchOutput
 
     /// <summary>A loop that waited for answers would send one message into the pause, and hide the rest: coordinated omission.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_pause_of_all_witnesses_shows_in_every_message_that_was_due_in_it()
     {
         const int pauseMs = 1000;
@@ -132,6 +138,7 @@ public sealed class BenchRunTests : IBenchOutput
     [InlineData("one message", 1e9, 0)]
     [InlineData("one message", 1e-9, 14)]
     [InlineData("another", 1e9, 1)]
+    [Trait("Category", "Long")]
     public async Task A_loss_against_what_was_published_has_an_exit_code(string name, double publishedMilliseconds, int exitCode)
     {
         string file = Path.GetTempFileName();
@@ -148,6 +155,7 @@ public sealed class BenchRunTests : IBenchOutput
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_run_that_is_ended_half_way_leaves_no_file_behind()
     {
         string folder = Directory.CreateTempSubdirectory("bft-ended-").FullName;

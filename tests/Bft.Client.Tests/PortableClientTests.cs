@@ -5,6 +5,7 @@ using Bft.Storage.Tests;
 namespace Bft.Client.Tests;
 
 [Trait("Platform", "Linux")]
+[Trait("Category", "Long")]
 public sealed class PortableClientTests
 {
     [Fact]

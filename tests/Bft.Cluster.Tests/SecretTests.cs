@@ -6,6 +6,7 @@ using Bft.Storage;
 namespace Bft.Cluster.Tests;
 
 /// <summary>Nothing that is printed, logged or left by a crash has a private key in it, in any of the forms in which keys are written.</summary>
+[Trait("Category", "CI")]
 public sealed class SecretTests : IAsyncLifetime
 {
     private readonly StringBuilder _printed = new();

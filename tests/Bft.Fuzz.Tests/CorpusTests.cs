@@ -45,6 +45,7 @@ public sealed class CorpusTests
 
     [Theory]
     [MemberData(nameof(Quick))]
+    [Trait("Category", "Long")]
     public void What_is_cut_breaks_nothing(string name)
     {
         Target target = AllTargets.Create(name)!;

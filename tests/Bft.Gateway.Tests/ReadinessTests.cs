@@ -2,6 +2,7 @@ using System.Net;
 
 namespace Bft.Gateway.Tests;
 
+[Trait("Category", "Long")]
 public sealed class ReadinessTests
 {
     [Fact]

@@ -23,6 +23,7 @@ public sealed class FourOrganisationsTests : IDisposable
     private readonly Page _page = new("docs/getting-started.md");
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Four_organisations_form_a_cluster_and_no_private_key_leaves_its_folder()
     {
         List<string> output = await RunAllAsync(_page.Blocks.Where(Runs));
@@ -33,6 +34,7 @@ public sealed class FourOrganisationsTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Organisations_add_rotate_and_remove_clients_under_load_with_a_witness_down_and_across_a_change_of_committee()
     {
         await RunAllAsync(_page.Blocks.Where(Runs).SkipLast(1));

@@ -64,6 +64,7 @@ public sealed class DeadLetterAdminTests : GroupTest
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_letter_that_was_published_twice_runs_its_job_once_and_junk_runs_nothing()
     {
         await PublishAsync("jobs", "bad");
@@ -112,6 +113,7 @@ public sealed class DeadLetterAdminTests : GroupTest
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Many_single_drops_do_not_push_the_progress_out_of_its_topic()
     {
         const int Count = 16;

@@ -16,6 +16,7 @@ public sealed class QueueProgressTests : ClusterTest
     };
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_member_without_work_stops_quietly_while_the_cluster_is_down()
     {
         Consumer idle = await Cluster.CreateBus("alice").OpenConsumerAsync("jobs", Workers);
@@ -90,6 +91,7 @@ public sealed class QueueProgressTests : ClusterTest
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task The_workers_of_one_topic_keep_the_progress_in_another_from_retention()
     {
         MessageBus bus = Cluster.CreateBus("alice");
@@ -108,6 +110,7 @@ public sealed class QueueProgressTests : ClusterTest
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_group_whose_progress_was_pushed_out_stops_and_reports_the_records_that_it_cannot_read()
     {
         ConcurrentQueue<BusNotice> notices = [];
@@ -127,6 +130,7 @@ public sealed class QueueProgressTests : ClusterTest
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Expired_jobs_and_a_delayed_job_that_retention_deleted_are_reported()
     {
         ConcurrentQueue<BusNotice> notices = [];

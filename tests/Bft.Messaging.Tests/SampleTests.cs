@@ -2,6 +2,7 @@ using System.Diagnostics;
 
 namespace Bft.Messaging.Tests;
 
+[Trait("Category", "CI")]
 public sealed class SampleTests
 {
     [Theory]

@@ -42,6 +42,7 @@ public sealed class StatefulReadingTests : ClusterTest
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_quiet_key_outlives_retention_while_its_writer_runs()
     {
         await Cluster.CreateBus("alice").PutAsync("short", "quiet", Text("1"));

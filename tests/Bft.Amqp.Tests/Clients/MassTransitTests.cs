@@ -13,6 +13,7 @@ public sealed record Price(string Article, int Cents);
 public sealed record BrokenOrder(string Article);
 
 /// <summary>MassTransit declares an exchange for each type, and binds it to an exchange for each queue.</summary>
+[Trait("Category", "CI")]
 public sealed class MassTransitTests(Brokers brokers) : ClientTests(brokers)
 {
     private readonly string _queue = $"masstransit-{Guid.NewGuid():N}";

@@ -3,6 +3,7 @@ using static Bft.Amqp.Tests.Clients.ClientPrograms;
 namespace Bft.Amqp.Tests.Clients;
 
 /// <summary>Each program makes its own assertions, and prints a line for each pattern that has passed.</summary>
+[Trait("Category", "CI")]
 public sealed class OtherLanguageTests(Brokers brokers) : ClientTests(brokers)
 {
     private static readonly string[] Patterns =

@@ -35,6 +35,7 @@ public sealed class FailureTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_standby_takes_over_from_a_running_and_from_a_frozen_gateway_and_the_older_one_stops()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();
@@ -72,6 +73,7 @@ public sealed class FailureTests(ITestOutputHelper output)
 
     /// <summary>The standby has deleted the transient exchanges, so a late message may reach none of its queues.</summary>
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_gateway_that_thaws_after_a_takeover_confirms_nothing()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();
@@ -102,6 +104,7 @@ public sealed class FailureTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Without_a_quorum_nothing_is_confirmed_and_heartbeats_go_on()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();

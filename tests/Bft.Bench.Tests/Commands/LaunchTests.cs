@@ -60,6 +60,7 @@ public sealed class LaunchTests : IDisposable
     [Theory]
     [InlineData((int)ExitCode.Interrupted)]
     [InlineData((int)ExitCode.Terminated)]
+    [Trait("Category", "Long")]
     public async Task A_signal_to_bft_stops_the_benchmark_and_leaves_no_file_behind(int code)
     {
         ProcessStartInfo start = BftProcess.StartInfo(["bench", "throughput", "--size", "100", "--seconds", "300"], ("TMPDIR", _folder.Root));
@@ -93,6 +94,7 @@ public sealed class LaunchTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_table_is_printed_once_and_before_the_next_workload_ends()
     {
         using BftProcess bft = BftProcess.Start(

@@ -66,6 +66,7 @@ public sealed class FloorTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Long")]
     public async Task The_transport_floor_moves_bytes_through_processes_and_leaves_none_of_them(bool hasSockets)
     {
         await using BenchCluster cluster = await BenchCluster.StartAsync(4, hasSlowLinks: false, _deadline.Token, hasSockets: hasSockets);

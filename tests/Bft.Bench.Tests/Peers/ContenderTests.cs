@@ -11,6 +11,7 @@ public sealed class ContenderTests
     private readonly Payloads _payloads = new(1, 100);
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Bft_sends_with_a_window_and_never_more() => await CheckAsync(await BftContender.StartAsync(4, _payloads, _deadline.Token));
 
     [PeerFact("nats-server")]

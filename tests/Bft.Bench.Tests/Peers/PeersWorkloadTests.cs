@@ -4,6 +4,7 @@ using Bft.Bench.Results;
 namespace Bft.Bench.Tests.Peers;
 
 /// <summary>A whole run, as short as it can be, with whatever peers are installed.</summary>
+[Trait("Category", "Long")]
 public sealed class PeersWorkloadTests : IBenchOutput
 {
     private readonly CancellationTokenSource _deadline = new(TimeSpan.FromMinutes(10));

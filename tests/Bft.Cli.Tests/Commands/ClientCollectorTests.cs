@@ -18,6 +18,7 @@ public sealed class ClientCollectorTests(RunningCluster running)
     [InlineData(Publish, "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT", false)]
     [InlineData(Publish, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", true)]
     [InlineData("gateway --topic collected --mqtt 127.0.0.1:0", "OTEL_EXPORTER_OTLP_ENDPOINT", false)]
+    [Trait("Category", "CI")]
     public async Task A_command_trusts_SSL_CERT_FILE_and_reports_a_failed_export(string command, string variable, bool isProxy)
     {
         using TemporaryDirectory directory = new();

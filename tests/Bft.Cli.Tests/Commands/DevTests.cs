@@ -2,6 +2,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Commands;
 
+[Trait("Category", "Long")]
 public sealed class DevTests : IDisposable
 {
     private readonly TemporaryDirectory _home = new();

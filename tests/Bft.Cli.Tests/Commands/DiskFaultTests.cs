@@ -49,6 +49,7 @@ public sealed class DiskFaultTests(RunningCluster running)
     [InlineData("refused", "trap '' XFSZ", "-o out")]
     [InlineData("redirected", "trap '' XFSZ", ">> out")]
     [InlineData("killed", "true", "-o out")]
+    [Trait("Category", "Long")]
     public async Task Half_a_message_is_not_appended_to(string name, string signal, string output)
     {
         BftResult result = await RunAsync($"torn-{name}", $"""

@@ -6,6 +6,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Cli.Tests.Commands;
 
+[Trait("Category", "CI")]
 public sealed class DoubleSigningTests
 {
     /// <summary>A second stream in a topic would show that the publisher had to try again.</summary>

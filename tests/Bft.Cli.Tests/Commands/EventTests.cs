@@ -49,6 +49,7 @@ public sealed class EventTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task What_retention_took_is_an_event_before_what_follows_it_and_is_said_though_quiet()
     {
         using TestCluster cluster = new();

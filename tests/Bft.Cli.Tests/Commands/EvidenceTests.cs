@@ -2,6 +2,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Commands;
 
+[Trait("Category", "CI")]
 public sealed class EvidenceTests
 {
     [Fact]

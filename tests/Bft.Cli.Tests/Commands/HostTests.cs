@@ -11,6 +11,7 @@ public sealed class HostTests(RunningCluster running)
     [Theory]
     [InlineData("linux")]
     [InlineData("portable")]
+    [Trait("Category", "CI")]
     public async Task A_key_mounted_like_a_Kubernetes_Secret_works_when_relaxed_and_nothing_is_written_beside_it(string platform)
     {
         string mount = _cluster[$"secret-{platform}"], data = _cluster[$"state-{platform}/bft"], key = Path.Combine(mount, "identity.key");

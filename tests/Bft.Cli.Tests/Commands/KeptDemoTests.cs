@@ -3,6 +3,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Commands;
 
+[Trait("Category", "CI")]
 public sealed class KeptDemoTests(KeptDemo demo) : IClassFixture<KeptDemo>
 {
     [Fact]

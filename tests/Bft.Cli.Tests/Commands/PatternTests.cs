@@ -89,6 +89,7 @@ public sealed class PatternTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_command_that_succeeds_while_its_worker_is_paused_has_not_taken_too_long()
     {
         await _cluster.OkAsync("publish", "paused", "job");
@@ -101,6 +102,7 @@ public sealed class PatternTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_closed_output_ends_the_worker_and_fails_no_job()
     {
         await _cluster.OkAsync("publish", "piped", "job");

@@ -4,6 +4,7 @@ namespace Bft.Cli.Tests.Commands;
 
 /// <summary>The client commands on the implementation that Windows and macOS use.</summary>
 [Collection(RunningClusterCollection.Name)]
+[Trait("Category", "CI")]
 public sealed class PortableCommandTests(RunningCluster running)
 {
     private readonly TestCluster _cluster = running.Cluster;

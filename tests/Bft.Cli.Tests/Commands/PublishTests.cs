@@ -111,6 +111,7 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task All_is_certified_though_whoever_reads_the_events_has_seen_enough()
     {
         string lines = _cluster.Write("unread", Encoding.UTF8.GetBytes(string.Concat(Enumerable.Range(0, 400_000).Select(number => $"a line with a number: {number}\n"))));
@@ -125,6 +126,7 @@ public sealed class PublishTests(RunningCluster running)
 
     [Fact]
     [Trait("Platform", "Linux")]
+    [Trait("Category", "CI")]
     public async Task Empty_or_closed_standard_input_ends_at_once()
     {
         BftResult empty = await _cluster.RunAsync("publish", "empty");
@@ -140,6 +142,7 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_line_above_the_limit_is_refused_with_its_number_and_what_was_certified()
     {
         byte[] tooLong = new byte[2_200_000];

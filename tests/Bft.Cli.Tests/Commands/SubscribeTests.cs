@@ -10,6 +10,7 @@ public sealed class SubscribeTests(RunningCluster running)
 
     [Fact]
     [Trait("Platform", "Linux")]
+    [Trait("Category", "CI")]
     public async Task A_closed_output_ends_it_quietly()
     {
         await _cluster.RunAsync(Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("a line of some length\n", 20_000))), "publish", "head", "--lines", "-");
@@ -85,6 +86,7 @@ public sealed class SubscribeTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_cursor_inside_a_batch_goes_on_there_with_and_without_a_count()
     {
         string lines = string.Concat(Enumerable.Range(0, 1000).Select(number => $"{number}\n"));
@@ -152,6 +154,7 @@ public sealed class SubscribeTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_reader_that_takes_its_time_is_not_taken_for_a_silent_topic()
     {
         byte[] lines = Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("a line of some length\n", 20_000)));
@@ -166,6 +169,7 @@ public sealed class SubscribeTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Nothing_to_read_ends_with_the_time()
     {
         BftResult result = await _cluster.RunAsync("subscribe", "silence", "--timeout", "9500ms");

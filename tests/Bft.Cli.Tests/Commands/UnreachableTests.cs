@@ -6,6 +6,7 @@ namespace Bft.Cli.Tests.Commands;
 public sealed class UnreachableTests
 {
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Without_a_timeout_a_cluster_that_is_not_there_is_given_up_soon()
     {
         using TestCluster cluster = new();
@@ -30,6 +31,7 @@ public sealed class UnreachableTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task What_was_signed_and_not_certified_is_finished_by_the_next_run_as_it_was_said()
     {
         using TestCluster cluster = new();
@@ -65,6 +67,7 @@ public sealed class UnreachableTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Notes_are_written_with_json_too_and_not_when_quiet()
     {
         using TestCluster cluster = new();

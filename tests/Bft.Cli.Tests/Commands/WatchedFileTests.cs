@@ -16,6 +16,7 @@ public sealed class WatchedFileTests : IDisposable
     [Theory]
     [InlineData("node --index 0 --reload-on-change", "ready on")]
     [InlineData("dashboard --port 0", "The dashboard is at")]
+    [Trait("Category", "CI")]
     public async Task A_pipe_in_place_of_the_cluster_file_is_reported_and_the_next_change_applies(string command, string ready)
     {
         using BftProcess program = BftProcess.Start([.. command.Split(' '), "--cluster", _cluster.Yaml]);
@@ -29,6 +30,7 @@ public sealed class WatchedFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task The_gateway_notices_a_key_that_changes_during_its_start_and_users_in_a_swapped_working_directory()
     {
         await ShellAsync("""

@@ -136,6 +136,7 @@ public sealed class DashboardTests : IAsyncLifetime
     }
 
     [ProgramFact("chromium")]
+    [Trait("Category", "Long")]
     public async Task The_demo_has_load_readers_and_evidence_and_cleans_up()
     {
         await OpenAsync("demo", "--dashboard");

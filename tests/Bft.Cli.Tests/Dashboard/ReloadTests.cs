@@ -3,6 +3,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Dashboard;
 
+[Trait("Category", "CI")]
 public sealed class ReloadTests
 {
     [Fact]

@@ -8,6 +8,7 @@ using Xunit.Abstractions;
 
 namespace Bft.Cli.Tests.Gateway;
 
+[Trait("Category", "Long")]
 public sealed class FleetTests(ITestOutputHelper output)
 {
     private const int Filters = 20;

@@ -4,6 +4,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Gateway;
 
+[Trait("Category", "CI")]
 public sealed class UnadmittedKeyTests
 {
     [Fact]

@@ -25,6 +25,7 @@ public sealed class FullWitnessesTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Who_opens_more_than_a_key_may_have_is_told_and_the_others_go_on()
     {
         await using LocalCluster cluster = new();
@@ -49,6 +50,7 @@ public sealed class FullWitnessesTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_hundred_topics_of_one_key_are_published_to_at_once()
     {
         await using LocalCluster cluster = await LocalCluster.StartedAsync();

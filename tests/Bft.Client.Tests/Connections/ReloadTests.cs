@@ -63,6 +63,7 @@ public sealed class ReloadTests(SharedCluster shared)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_watched_file_is_applied_and_each_cause_of_a_rejection_is_reported()
     {
         string path = shared.Folder($"{Guid.NewGuid():n}.yaml");

@@ -17,6 +17,7 @@ public sealed class RouteTests
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_witness_that_takes_no_second_call_on_a_connection_does_not_get_one_more_each_time()
     {
         await using MiserlyWitness witness = new();

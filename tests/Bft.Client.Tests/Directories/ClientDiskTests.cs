@@ -45,6 +45,7 @@ public sealed class ClientDiskTests : DirectoryCluster
     [InlineData("acme/a", false)]
     [InlineData("inbox/alice@acme", true)]
     [InlineData("group/mill@acme", true)]
+    [Trait("Category", "Long")]
     public async Task An_uncertified_message_outlasts_a_removal_except_in_a_mailbox_or_group(string topic, bool drops)
     {
         BftClient writer = await AddAsync("alice@acme");
@@ -68,6 +69,7 @@ public sealed class ClientDiskTests : DirectoryCluster
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task X5_the_new_owner_of_a_mailbox_that_was_empty_gets_no_mail_of_the_old_one()
     {
         const string Inbox = "inbox/bob@acme";
@@ -111,6 +113,7 @@ public sealed class ClientDiskTests : DirectoryCluster
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Small_batches_and_frequent_starts_do_not_pile_up()
     {
         BftClient writer = Cluster.Connect("listed");

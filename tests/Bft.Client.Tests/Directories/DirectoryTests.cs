@@ -65,6 +65,7 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task D6_a_witness_that_was_down_catches_up_and_a_restart_keeps_the_rules()
     {
         await Cluster.StopWitnessAsync(3);

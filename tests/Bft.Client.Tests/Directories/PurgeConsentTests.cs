@@ -3,6 +3,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Client.Tests;
 
+[Trait("Category", "CI")]
 public sealed class PurgeConsentTests : DirectoryCluster
 {
     private const string Orders = "acme/orders";

@@ -16,6 +16,7 @@ public sealed class InquiryTests
     private static readonly PublisherOptions NoJournal = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromMilliseconds(300) };
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task P7_nothing_is_signed_before_n_minus_f_witnesses_have_answered()
     {
         await using LocalCluster cluster = new();

@@ -119,6 +119,7 @@ public sealed class JournalTests(SharedCluster shared)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task P2_a_journal_that_was_cut_many_times_is_short_and_goes_on()
     {
         using TemporaryFolder data = new();

@@ -48,6 +48,7 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task P9_commands_that_overlap_on_one_data_directory_need_few_streams()
     {
         await using BftClient client = shared.Cluster.Connect(data: shared.Folder(_topic.Name));
@@ -79,6 +80,7 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task P8_a_release_does_not_wait_until_the_keys_rate_has_paid_for_the_last_batch()
     {
         await using LocalCluster cluster = new();
@@ -102,6 +104,7 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
 
     /// <summary>One run in a thousand ends as if killed: without a release, and with a second message on its way.</summary>
     [Fact]
+    [Trait("Category", "CI")]
     public async Task P9_many_short_runs_of_one_key_need_few_streams_and_lose_nothing()
     {
         (int runs, int atOnce) = TestRun.Size((400, 8), (100_000, 50));

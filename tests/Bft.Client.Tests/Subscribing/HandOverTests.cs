@@ -153,6 +153,7 @@ public sealed class HandOverTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_witness_that_floods_the_call_is_read_as_far_as_it_may_cost()
     {
         await using LocalCluster cluster = new();

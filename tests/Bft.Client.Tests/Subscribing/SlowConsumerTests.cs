@@ -5,6 +5,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Client.Tests.Subscribing;
 
+[Trait("Category", "CI")]
 public sealed class SlowConsumerTests
 {
     [Fact]

@@ -41,6 +41,7 @@ public sealed class SubjectTests(SharedCluster shared)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task R8_a_cursor_moves_over_other_subjects_but_never_over_an_uncommitted_message()
     {
         await using BftClient client = shared.Cluster.Connect(data: shared.Folder(_topic.Name));

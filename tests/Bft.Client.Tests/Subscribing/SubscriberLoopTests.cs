@@ -89,6 +89,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task R4_who_waits_for_its_turn_at_one_witness_for_long_is_served_by_the_next()
     {
         await using ByzantineWitness next = await ByzantineWitness.StartAsync(_cluster, 1);

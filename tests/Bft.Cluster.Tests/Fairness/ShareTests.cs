@@ -3,6 +3,7 @@ using Bft.Protocol.Model;
 namespace Bft.Cluster.Tests.Fairness;
 
 /// <summary>Publishers share witnesses by their weights. A rate for all makes the witnesses what is short, on any machine.</summary>
+[Trait("Category", "Long")]
 public sealed class ShareTests
 {
     private const int BatchBytes = 64 * 1024;

@@ -8,6 +8,7 @@ using Bft.Wire.Frames;
 namespace Bft.Cluster.Tests.Faults;
 
 /// <summary>What becomes of a witness whose data folder was damaged, lost, put back or exchanged while it was down: docs/operations.md, row by row.</summary>
+[Trait("Category", "CI")]
 public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
 {
     private const int Broken = 3;

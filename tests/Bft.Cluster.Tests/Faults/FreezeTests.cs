@@ -49,6 +49,7 @@ public sealed class FreezeTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task With_two_of_four_frozen_publishing_waits_and_then_goes_on()
     {
         await Task.WhenAll(_cluster[0].FreezeAsync(), _cluster[1].FreezeAsync());

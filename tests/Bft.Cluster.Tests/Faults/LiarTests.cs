@@ -6,6 +6,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Cluster.Tests.Faults;
 
 /// <summary>A Byzantine witness and a Byzantine publisher at once, among three processes that are honest.</summary>
+[Trait("Category", "CI")]
 public sealed class LiarTests : IAsyncLifetime
 {
     private const int Liar = 3;

@@ -32,6 +32,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task One_witness_200_ms_away_is_on_nobodys_way()
     {
         Weather far = new(Delay: TimeSpan.FromMilliseconds(200));
@@ -66,6 +67,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_witness_into_which_packets_vanish_is_on_nobodys_way_and_one_that_hears_but_is_not_heard_neither()
     {
         Set(_network.Of(Slow), Weather.Blackhole);
@@ -89,6 +91,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Two_and_two_that_do_not_hear_one_another_wait_and_all_is_delivered_within_seconds_of_the_heal()
     {
         // Writers are with the one half, readers with the other: neither has a quorum.
@@ -108,6 +111,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Links_that_come_and_go_lose_nothing()
     {
         Random random = new();

@@ -136,6 +136,7 @@ public sealed class ConnectionTests(SharedCluster shared)
         grownMax: 128);
 
     [Fact]
+    [Trait("Category", "Long")]
     public Task Idle_connections_take_nobodys_place() => AttackAsync(
         async () =>
         {

@@ -13,6 +13,7 @@ public sealed class SessionTests(SharedCluster shared)
     private ProcessCluster Cluster => shared.Cluster;
 
     [Fact]
+    [Trait("Category", "CI")]
     public Task Without_a_hello_the_call_ends_in_ten_seconds() =>
         AttackAsync(StatusCode.Unauthenticated, "Timed out after 10 s waiting for the hello.", (_, _, _) => Task.CompletedTask);
 

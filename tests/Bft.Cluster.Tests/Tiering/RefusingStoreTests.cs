@@ -11,6 +11,7 @@ namespace Bft.Cluster.Tests.Tiering;
 public sealed class RefusingStoreTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_refused_deletion_does_not_end_the_audit_and_is_tried_again()
     {
         await using MockStore store = await MockStore.StartedAsync();
@@ -73,6 +74,7 @@ public sealed class RefusingStoreTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_witness_with_nothing_to_upload_reports_that_its_readers_are_refused()
     {
         await using MockStore store = await MockStore.StartedAsync();
@@ -88,6 +90,7 @@ public sealed class RefusingStoreTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task One_object_that_keeps_failing_holds_up_no_other_segment()
     {
         await using MockStore store = await MockStore.StartedAsync();
@@ -106,6 +109,7 @@ public sealed class RefusingStoreTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_status_warns_for_as_long_as_segments_cannot_be_read_although_all_else_works()
     {
         await using MockStore store = await MockStore.StartedAsync();
@@ -127,6 +131,7 @@ public sealed class RefusingStoreTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_store_that_is_in_maintenance_or_empty_for_the_moment_costs_no_history()
     {
         await using MockStore store = await MockStore.StartedAsync();
@@ -149,6 +154,7 @@ public sealed class RefusingStoreTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_object_that_comes_back_is_served_again_although_no_peer_could_repair_it()
     {
         await using MockStore store = await MockStore.StartedAsync();

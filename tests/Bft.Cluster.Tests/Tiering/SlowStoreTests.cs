@@ -4,6 +4,7 @@ using Bft.Wire.Frames;
 namespace Bft.Cluster.Tests.Tiering;
 
 [Collection(TieredCluster.Collection)]
+[Trait("Category", "Long")]
 public sealed class SlowStoreTests
 {
     [Fact]

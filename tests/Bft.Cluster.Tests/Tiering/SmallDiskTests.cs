@@ -66,6 +66,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
     }
 
     [MountFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_a_witness_takes_no_more_than_its_disk_holds_while_uploads_lag_and_catches_up_afterwards()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
@@ -89,6 +90,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
     }
 
     [MountFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_a_witness_whose_disk_filled_during_an_outage_starts_again_when_the_store_is_back()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();

@@ -10,6 +10,7 @@ namespace Bft.Cluster.Tests.Tiering;
 public sealed class TieringTests
 {
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_publishing_live_reading_and_starts_need_no_store_and_uploads_resume()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync(tiered: 4);
@@ -49,6 +50,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_readers_that_wait_for_a_frozen_store_hold_up_nobody()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
@@ -153,6 +155,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_turning_tiering_off_is_refused_until_the_segments_are_brought_back()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
@@ -183,6 +186,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_another_witnesses_prefix_is_refused_and_the_bucket_does_not_replace_a_lost_disk()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync(tiered: 2);

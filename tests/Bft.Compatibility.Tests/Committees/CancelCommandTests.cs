@@ -5,6 +5,7 @@ using Bft.Protocol.Membership;
 
 namespace Bft.Compatibility.Tests;
 
+[Trait("Category", "Long")]
 public sealed class CancelCommandTests
 {
     [Fact]

@@ -37,6 +37,7 @@ public sealed class CommitteeCommandTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Bad_proposals_change_nothing_and_a_split_vote_is_resolved_in_a_higher_attempt()
     {
         await using ProcessCluster cluster = Released.Restore();

@@ -3,6 +3,7 @@ using static Bft.Gateway.Tests.Amqp.AmqpSteps;
 
 namespace Bft.Gateway.Tests.Amqp;
 
+[Trait("Category", "Long")]
 public sealed class BlockedClientTests
 {
     [Fact]

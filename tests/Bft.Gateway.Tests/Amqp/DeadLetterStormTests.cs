@@ -191,6 +191,7 @@ public sealed class DeadLetterStormTests
     [Theory]
     [InlineData(false, 1.3)]
     [InlineData(true, 1.6)]
+    [Trait("Category", "CI")]
     public void Letters_for_one_queue_keep_the_state_within_its_retention_and_none_is_lost(bool areTaken, double fillMax)
     {
         MessageQueue dead = Declare("dead", 1)[0];

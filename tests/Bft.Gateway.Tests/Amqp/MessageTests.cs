@@ -84,6 +84,7 @@ public sealed class MessageTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_queue_beyond_the_memory_comes_from_the_witnesses_in_order_also_after_a_restart()
     {
         const int Count = 3000;
@@ -210,6 +211,7 @@ public sealed class MessageTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task What_retention_deletes_from_a_queue_is_logged_without_a_consumer()
     {
         await using LocalGateway gateway = await cluster.StartAsync(

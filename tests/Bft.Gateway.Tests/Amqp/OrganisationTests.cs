@@ -80,6 +80,7 @@ public sealed class OrganisationTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task An_ack_is_saved_only_with_the_results_that_its_worker_has_published_before()
     {
         await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));

@@ -12,6 +12,7 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
         [("x-message-ttl", 1), ("x-expires", ExpiresMs), ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "due")];
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_message_ages_while_it_waits_for_its_certificate()
     {
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
@@ -30,6 +31,7 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_delay_queue_does_not_expire_while_its_message_or_its_declaration_waits_for_a_quorum()
     {
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
@@ -53,6 +55,7 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_delay_queue_does_not_expire_while_its_publisher_waits_for_room()
     {
         await using LocalGateway gateway =

@@ -69,6 +69,7 @@ public sealed class DirectoryTests : IAsyncLifetime
     [InlineData(Site, true)]
     [InlineData("acme/*", false)]
     [InlineData("acme/*", true)]
+    [Trait("Category", "CI")]
     public async Task A_purge_takes_retained_and_waiting_messages_once_and_sessions_go_on(string served, bool isDown)
     {
         await AllowAsync(Site);
@@ -126,6 +127,7 @@ public sealed class DirectoryTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Topics_that_come_and_go_use_up_no_limit_and_leave_no_state()
     {
         await using LocalGateway gateway = await StartAsync("acme/*", new() { Topics = 1, Cursors = 1 });

@@ -9,6 +9,7 @@ namespace Bft.Gateway.Tests;
 public sealed class TopicTests(GatewayCluster cluster)
 {
     [Fact]
+    [Trait("Category", "CI")]
     public async Task More_topics_than_the_key_has_calls_for_work_at_once_and_keep_one_stream_each()
     {
         const int Topics = 70;
@@ -75,6 +76,7 @@ public sealed class TopicTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Retained_messages_sessions_and_what_waits_for_them_outlast_the_retention_of_their_topic()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options with
@@ -105,6 +107,7 @@ public sealed class TopicTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Messages_that_are_deleted_while_the_gateway_is_down_are_reported_after_those_that_it_has()
     {
         await using LocalGateway gateway =

@@ -8,6 +8,7 @@ namespace Bft.Gateway.Tests;
 public sealed class RequestTests(GatewayCluster cluster)
 {
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_body_that_comes_slower_than_Kestrel_allows_by_default_is_published()
     {
         await using LocalGateway gateway = await cluster.StartAsync();

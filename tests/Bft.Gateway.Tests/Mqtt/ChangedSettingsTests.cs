@@ -5,6 +5,7 @@ namespace Bft.Gateway.Tests;
 
 /// <summary>What sessions and retained messages keep when the gateway's topics or a user's rights change.</summary>
 [Collection(GatewayClusterCollection.Name)]
+[Trait("Category", "CI")]
 public sealed class ChangedSettingsTests(GatewayCluster cluster) : IDisposable
 {
     private static readonly string[] Jobs = [.. Enumerable.Range(0, 200).Select(number => $"{number}")];

@@ -67,6 +67,7 @@ public sealed class OrderTests(GatewayCluster cluster)
     [Theory]
     [InlineData("taken-same", "taken-same")]
     [InlineData("taken-data", "taken-status")]
+    [Trait("Category", "CI")]
     public async Task A_takeover_comes_after_the_old_connections_messages_and_its_will(string data, string status)
     {
         await using LocalGateway gateway = await StartAsync(data, status);

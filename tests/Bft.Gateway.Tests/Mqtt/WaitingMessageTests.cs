@@ -39,6 +39,7 @@ public sealed class WaitingMessageTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Expired_messages_give_up_their_room_while_the_session_is_offline()
     {
         await using LocalGateway gateway = await StartWithOfflineSessionAsync();

@@ -5,6 +5,7 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Messaging.Tests;
 
+[Trait("Category", "CI")]
 public sealed class DirectoryPurgeTests : DirectoryTest
 {
     private const string Progress = "group/mill@acme";

@@ -11,6 +11,7 @@ public sealed class GroupStartTests : DirectoryTest
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Category", "Long")]
     public async Task A_member_skips_old_records_only_if_a_recent_snapshot_covers_them(bool hasSnapshot)
     {
         MessageBus ann = Start("ann");

@@ -4,6 +4,7 @@ namespace Bft.Messaging.Tests;
 public sealed class QueueMemberTests
 {
     [Fact]
+    [Trait("Category", "CI")]
     public void A_group_with_65536_finished_streams_works_under_a_retention_of_4_MB()
     {
         const int Streams = 65_536;

@@ -53,6 +53,7 @@ public sealed class HealthTests
 
     /// <summary>Who watches one witness learns that it acks nothing, though it answers.</summary>
     [Fact]
+    [Trait("Category", "CI")]
     public async Task W9_a_witness_is_healthy_when_it_acks_and_its_server_when_it_answers()
     {
         await using LocalCluster cluster = new();
@@ -70,6 +71,7 @@ public sealed class HealthTests
 
     /// <summary>The core flushes a small commit itself, and hands a large one to the journal's thread.</summary>
     [Fact]
+    [Trait("Category", "CI")]
     public Task A_witness_whose_flush_hangs_is_stalled_until_the_flush_returns() =>
         Task.WhenAll(StallAsync(messageBytes: 10), StallAsync(messageBytes: 200_000));
 

@@ -55,6 +55,7 @@ public sealed class LogQueueTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "CI")]
     public async Task A_witness_whose_log_is_blocked_or_full_serves_and_stops(bool isFull)
     {
         _sink.IsFull = isFull;

@@ -54,6 +54,7 @@ public sealed class AdversaryTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public void More_than_f_colluders_and_an_equivocator_make_a_fork_that_is_seen()
     {
         int seen = 0;

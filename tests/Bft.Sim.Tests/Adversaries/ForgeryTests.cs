@@ -73,6 +73,7 @@ public sealed class ForgeryTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public void Runs_send_every_forgery_and_no_correct_party_accepts_one()
     {
         RunPlan plan = new()

@@ -36,6 +36,7 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("--seed", "1", "--log", "--json")]
     [InlineData("--log")]
     [InlineData("--seeds", "1..2", "--failures", "0")]
+    [Trait("Category", "CI")]
     public async Task A_slip_exits_with_1_and_one_sentence(params string[] arguments)
     {
         (int code, string output, string error) = await RunAsync(arguments);
@@ -46,6 +47,7 @@ public sealed class CommandLineTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task One_seed_gives_one_hash_in_two_processes()
     {
         (int code, string output, string error) = await RunAsync("--seed", "11", "--profile", "quick", "--check-determinism");
@@ -68,6 +70,7 @@ public sealed class CommandLineTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_printed_plan_runs_and_a_picture_is_drawn()
     {
         (_, string plan, _) = await RunAsync("--print-plan", "--seed", "5", "--profile", "quick");

@@ -18,6 +18,7 @@ public sealed class ExhaustiveTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void One_broadcast_holds_along_every_interleaving()
     {
         ExhaustiveReport report = Search(OneBroadcast with { IsReduced = false, Crashes = 0 });
@@ -61,6 +62,7 @@ public sealed class ExhaustiveTests
     [InlineData(SmallFault.ForgetsAcks, SmallPublisher.Forking, "W1", 7)]
     [InlineData(SmallFault.ForgetsCertificates, SmallPublisher.Correct, "Durability", 12)]
     [InlineData(SmallFault.TellsPeersNothing, SmallPublisher.Correct, "Validity|Totality", 12)]
+    [Trait("Category", "Long")]
     public void A_mistake_is_found_and_told_in_few_steps(SmallFault fault, SmallPublisher publisher, string rule, int steps)
     {
         ExhaustiveReport report = Search(OneBroadcast with { Fault = fault, Publisher = publisher });

@@ -47,6 +47,7 @@ public sealed class CommitteeTests
     [Theory]
     [InlineData("committee")]
     [InlineData("committee-storage")]
+    [Trait("Category", "CI")]
     public void Seeds_with_changes_of_committee_pass(string profile)
     {
         for (ulong seed = 1; seed <= TestRun.Size(20UL, 600UL); seed++)

@@ -1,5 +1,6 @@
 namespace Bft.Sim.Tests.Scenarios;
 
+[Trait("Category", "CI")]
 public sealed class ReleaseTests
 {
     [Fact]

@@ -8,6 +8,7 @@ public sealed class ScenarioTests
 
     [Theory]
     [MemberData(nameof(Names))]
+    [Trait("Category", "CI")]
     public void Shows_its_danger_and_what_checkers_find_is_what_it_expects(string name)
     {
         Scenario scenario = Sim.Scenarios.Find(name)!;

@@ -24,6 +24,7 @@ public sealed class SliceTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Swarm_seeds_hold()
     {
         Campaign campaign = new((request, withTrace) => Run.Perform(request, withTrace), seed => new RunRequest(seed, Sim.Profiles.Draw("swarm", seed)) { Profile = "swarm" });
@@ -111,6 +112,7 @@ public sealed class SliceTests(ITestOutputHelper output)
     [InlineData("quorum-2f")]
     [InlineData("ack-before-flush")]
     [InlineData("last-ack-wins")]
+    [Trait("Category", "CI")]
     public Task A_planted_bug_is_found(string bug) => ProveAsync("--plant", bug);
 
     private async Task ProveAsync(params string[] options)

@@ -1,6 +1,7 @@
 namespace Bft.Storage.Tests;
 
 [Trait("Platform", "Linux")]
+[Trait("Category", "CI")]
 public sealed class PortableStorageTests
 {
     [Fact]

@@ -21,6 +21,7 @@ public sealed class IdleStreamTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public void S2_an_idle_stream_takes_less_than_1600_bytes_of_memory()
     {
         const int Streams = 4096;

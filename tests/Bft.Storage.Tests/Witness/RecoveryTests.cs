@@ -16,6 +16,7 @@ public sealed class RecoveryTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Fact]
+    [Trait("Category", "CI")]
     public void S2_a_start_reads_a_small_share_of_a_long_journal()
     {
         const int Batches = 400;
