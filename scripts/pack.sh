@@ -43,8 +43,7 @@ pack_native_tool() { # RUNTIME
   local -x ToolPackageRuntimeIdentifiers
   ToolPackageRuntimeIdentifiers=$1$(printf ';%s' "${others[@]}")
   rm "$stage"/artifacts/Bft.Cli.*
-  run_build "${pack[@]}" "${native_options[@]}" --runtime "$1" -p:IncludeSymbols=false \
-    -p:ValidateExecutableReferencesMatchSelfContained=false # bft uses bft-node only as a library.
+  run_build "${pack[@]}" "${native_options[@]}" --runtime "$1" -p:IncludeSymbols=false
   for other in "${others[@]}"; do
     run_build "${pack[@]}" "${portable[@]}" --runtime "$other"
   done
