@@ -54,6 +54,8 @@ for program in "${programs[@]}"; do
   fi
 done
 
+lock_builds
+
 # The new files are built beside the old ones, so that a failed build leaves the old installation working.
 stage=$(mktemp -d "$prefix/lib/.bft-install-XXXXXX")
 trap 'rm -rf "$stage"' EXIT

@@ -34,7 +34,9 @@ run_build() { # ARGUMENTS OF dotnet: shows the progress, and the whole output on
   local -x DOTNET_CLI_UI_LANGUAGE=en
   local -x DOTNET_TieredPGO=0        # A build ends before profiling the compiler has paid for itself.
   local -x MSBUILDDISABLENODEREUSE=1 # A process that outlives the build must not keep these pipes open.
-  if ! log=$({ dotnet "$@" -v m --nologo -tl:off </dev/null 2>&1 3>&- | tee /dev/fd/3 | show_build_progress; } 3>&1); then
+  # The compiler's server outlives the build, so it must not get the locks, which are the descriptors 8 and 9.
+  if ! log=$({ dotnet "$@" -v m --nologo -tl:off </dev/null 2>&1 3>&- 8<&- 9<&- |
+    tee /dev/fd/3 | show_build_progress; } 3>&1); then
     say "$log"
     fail "The build failed."
   fi
@@ -44,15 +46,13 @@ build() { # PROJECT [CONFIGURATION]: leaves the analyzers to `./bft lint`
   run_build build "$1" -c "${2:-Release}" -p:RunAnalyzers=false
 }
 
-# Two builds at once would overwrite each other's files.
-with_build_lock() { # COMMAND…
-  {
-    if command -v flock >/dev/null && ! flock -n 9; then
-      say "bft: waiting for another build in this checkout …"
-      flock 9
-    fi
-    "$@" 9<&- # The compiler's server outlives the build, and must not keep the lock.
-  } 9<"$root"
+# Two builds at once would overwrite each other's files. The lock lasts until this shell or subshell ends.
+lock_builds() {
+  exec 9<"$root"
+  if command -v flock >/dev/null && ! flock -n 9; then
+    say "bft: waiting for another build in this checkout …"
+    flock 9
+  fi
 }
 
 property() { # NAME: prints an MSBuild property of the command line's project

@@ -10,7 +10,7 @@ case ${1:-} in
 Usage: ./bft lint [PROJECT]
 
 Builds everything, or one project, with the analyzers and the compiler's checks for null. Each warning is an error.
-The other commands build without these checks, which is several times faster.
+The other commands build without these checks, to save time.
 
 Example:
   ./bft lint src/Bft.Protocol
@@ -21,5 +21,6 @@ HELP
 esac
 [ $# -le 1 ] || fail "Name at most one project. Try: ./bft lint --help"
 
-with_build_lock run_build build "${1:-$root/Bft.sln}" -c Release -p:RunAnalyzers=true
+lock_builds
+run_build build "${1:-$root/Bft.sln}" -c Release -p:RunAnalyzers=true
 echo "The analyzers found nothing."

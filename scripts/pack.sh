@@ -31,6 +31,7 @@ HELP
 esac
 
 cd "$root"
+lock_builds
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
@@ -74,10 +75,11 @@ else
 fi
 tar --owner=0 --group=0 -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
 
+runtime_version=$(property BundledNETCoreAppPackageVersion)
 {
   sed -n 's|^ *"path": "\(.*\)/\(.*\)",$|pkg:nuget/\1@\2|p' "$packaging"/bin/Bft.{Bench,Hosting}/release/*.deps.json
   for framework in netcore aspnetcore; do
-    echo "pkg:nuget/microsoft.$framework.app.runtime.$runtime@$(property BundledNETCoreAppPackageVersion)"
+    echo "pkg:nuget/microsoft.$framework.app.runtime.$runtime@$runtime_version"
   done
 } | LC_ALL=C sort -u >"$stage/artifacts/dependencies.txt"
 (cd "$stage/artifacts" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)

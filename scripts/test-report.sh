@@ -24,7 +24,10 @@ summarize() { # Prints the last line. Succeeds if tests ran and none failed.
   local project passed=0 failed=0 skipped=0 failures
   for project in "${projects[@]}"; do
     failures=$(count "$project" failed)
-    if [ ! -e "$results/$project.ok" ] && [ "$failures" = 0 ]; then
+    if [ ! -e "$results/$project.log" ]; then
+      echo "$project did not start, which counts as one failure."
+      failures=1
+    elif [ ! -e "$results/$project.ok" ] && [ "$failures" = 0 ]; then
       echo "$project did not run to its end, which counts as one failure. See ${results#"$root"/}/$project.log."
       failures=1
     fi

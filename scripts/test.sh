@@ -15,7 +15,7 @@ Builds and runs the quick tests, which need only the SDK. The run ends with its 
 counts the tests that passed, failed and were skipped.
 
   --quick              Run the quick tests. This is the default, unless there is a filter.
-  --ci                 Run instead the tests that CI adds. Most need an outside program, and are skipped without it.
+  --ci                 Run instead the slower tests that CI adds. Those that lack an outside program are skipped.
   --long               Run the tests of all tiers, with every campaign at its full size. This takes hours.
   --filter EXPRESSION  Run only the tests that match: a part of a name, or a filter of dotnet test.
                        Without a tier, it selects among the tests of --quick and --ci.
@@ -156,7 +156,7 @@ trap 'stop 143' TERM
 
 if [ ${#projects[@]} != 0 ]; then
   progress "building …"
-  (exec 8<&- && with_build_lock build_projects) || { echo "0 passed, 1 failed"; exit 1; }
+  (lock_builds && build_projects) || { echo "0 passed, 1 failed"; exit 1; }
 fi
 
 progress "running the tests …"

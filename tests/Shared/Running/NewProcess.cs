@@ -31,7 +31,14 @@ public sealed class NewProcess : IProgramRun
         }
     }
 
-    public void Dispose() => Kill(entireProcessTree: true);
+    public void Dispose()
+    {
+        Kill(entireProcessTree: true);
+        if (_process.StartInfo.RedirectStandardInput)
+        {
+            Input.BaseStream.Dispose();
+        }
+    }
 
     private async Task<int> WaitAsync()
     {
