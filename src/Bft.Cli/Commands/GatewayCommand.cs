@@ -5,6 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
 using Bft.Configuration;
 using Bft.Gateway;
 using Bft.Node;
@@ -90,6 +91,7 @@ internal static class GatewayCommand
 
     private static async Task RunAsync(Session session)
     {
+        Sighup.StopIgnoring();
         ReloadRequest reload = new();
         using PosixSignalRegistration? hangUp = OperatingSystem.IsWindows() ? null : PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
         {

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Net;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
@@ -137,6 +138,7 @@ internal static class NodeCommand
                 _ = StopWithInputAsync(stop);
             }
 
+            Sighup.StopIgnoring();
             await NodeHost.RunAsync(options, stop.Token);
             return ExitCode.Ok;
         }

@@ -34,6 +34,19 @@ public sealed class NodeHostingTests : IDisposable
     }
 
     [Fact]
+    public async Task It_reloads_on_SIGHUP_under_nohup()
+    {
+        using BftProcess witness = Shell("""exec nohup "$BFT" node --index 1""");
+        await witness.SeenAsync("ready on");
+
+        await BftProcess.ShellAsync($"kill -HUP {witness.Id}");
+        await witness.SeenAsync("Reloaded ");
+        witness.Terminate();
+
+        Assert.Equal(0, (await witness.EndAsync()).ExitCode);
+    }
+
+    [Fact]
     public async Task A_relative_path_in_a_deleted_directory_is_explained()
     {
         using BftProcess init = Shell("""mkdir gone; cd gone; rmdir ../gone; exec "$BFT" init""");
