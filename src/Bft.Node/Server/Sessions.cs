@@ -181,7 +181,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             limiter.Offend(call, Offence.Unfinished, "opened calls without authenticating");
             throw Refused(StatusCode.Unauthenticated, timeout.Token.IsCancellationRequested
                 ? $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello."
-                : "The caller hung up before its hello. A caller with another cluster id does that.");
+                : "The caller hung up before its hello. It has ended just then, or it has another cluster id.");
         }
     }
 }
