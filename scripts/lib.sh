@@ -11,21 +11,22 @@ fail() {
 
 progress() { printf 'bft: [%d:%02d] %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*" >&2; }
 
+sdk_root() { # Prints the folder of the real dotnet. The one on the PATH may be a version manager's script.
+  (cd "$root" && dotnet --list-sdks) | sed -n '$s|.* \[\(.*\)/sdk\]$|\1|p'
+}
+
 show_build_progress() { # Reads the output of a build.
-  local line status
-  while true; do
-    status=0
-    read -r -t 30 line || status=$?
-    if [ "$status" -gt 128 ]; then
-      progress "still building …"
-    elif [ "$status" != 0 ]; then
-      return 0
-    fi
+  local line shown=$SECONDS
+  while read -r -t 5 line || [ $? -gt 128 ]; do # A code above 128 is the timeout.
     case $line in
       *' -> '*.dll) progress "built ${line%% *}" ;;
       'bft: '*) progress "${line#bft: } …" ;;
       'Generating native code') progress "compiling the native program, which takes a few minutes …" ;;
+      *)
+        [ $((SECONDS - shown)) -ge 30 ] || continue
+        progress "still building …" ;;
     esac
+    shown=$SECONDS
   done
 }
 
@@ -34,6 +35,7 @@ run_build() { # ARGUMENTS OF dotnet: shows the progress, and the whole output on
   local -x DOTNET_CLI_UI_LANGUAGE=en
   local -x DOTNET_TieredPGO=0        # A build ends before profiling the compiler has paid for itself.
   local -x MSBUILDDISABLENODEREUSE=1 # A process that outlives the build must not keep these pipes open.
+  [[ ${TMPDIR:-/tmp} =~ ^/[^[:space:]]*$ ]] || local -x TMPDIR=/tmp # MSBuild needs an absolute path without spaces.
   # The compiler's server outlives the build, so it must not get the locks, which are the descriptors 8 and 9.
   if ! log=$({ dotnet "$@" -v m --nologo -tl:off </dev/null 2>&1 3>&- 8<&- 9<&- |
     tee /dev/fd/3 | show_build_progress; } 3>&1); then

@@ -83,8 +83,7 @@ build_projects() {
 hide_outside_programs() {
   local name path
   mkdir -m 755 "$temporary/bin"
-  # The dotnet on the PATH may be a version manager's script, which needs other programs.
-  path=$(dotnet --list-sdks | sed -n '$s|.* \[\(.*\)/sdk\]$|\1|p')/dotnet
+  path=$(sdk_root)/dotnet
   [ -x "$path" ] || path=$(type -P dotnet)
   ln -s "$path" "$temporary/bin/"
   for name in awk base64 basename bash cat chmod cmp cp cut date dd diff dirname echo env false find flock grep \
