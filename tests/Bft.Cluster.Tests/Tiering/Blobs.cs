@@ -20,6 +20,8 @@ internal sealed class Blobs(ProcessCluster cluster)
 
     public Topic Topic { get; } = ProcessCluster.NewTopic();
 
+    public int SentMiB => _count / PerMiB;
+
     public async Task PublishAsync(int mebibytes)
     {
         await using BftClient client = cluster.Connect("publisher");

@@ -27,10 +27,20 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         Random random = new(seed);
         Blobs blobs = new(cluster);
         (int witnessKills, int storeKills, int fullDisks) = (0, 0, 0);
+        int nextKillMiB = 0;
         Task publishing = blobs.PublishAsync(publishedMiB);
         while (!publishing.IsCompleted || witnessKills == 0 || storeKills == 0)
         {
             await Wait.PassAsync(TimeSpan.FromMilliseconds(random.Next(200, 6_000)));
+            fullDisks += await RestartFullAsync(cluster);
+
+            // On a slow machine, kills that follow the clock alone would end every upload, and so stop the publisher.
+            if (blobs.SentMiB < nextKillMiB && !publishing.IsCompleted)
+            {
+                continue;
+            }
+
+            nextKillMiB = blobs.SentMiB + 64;
             int victims = random.Next(1, 4);
             if ((victims & 1) != 0)
             {
@@ -45,8 +55,6 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
                 await tiered.Server.KillAsync();
                 await tiered.Server.StartAsync();
             }
-
-            fullDisks += await RestartFullAsync(cluster);
         }
 
         await publishing;
