@@ -10,7 +10,10 @@ internal static class Levels
     /// <summary>Waits until each witness has stored, of every stream, what any of them had when this began.</summary>
     /// <param name="cluster">Of which.</param>
     /// <param name="of">Of these witnesses. Default: of all.</param>
-    public static async Task ReachedAsync(ProcessCluster cluster, params int[] of)
+    public static Task ReachedAsync(ProcessCluster cluster, params int[] of) =>
+        ReachedAsync(cluster, ProcessCluster.Patience, of);
+
+    public static async Task ReachedAsync(ProcessCluster cluster, TimeSpan patience, params int[] of)
     {
         await using BftClient client = cluster.Connect("reader");
         Dictionary<StreamId, Sequence> highest = [];
@@ -39,7 +42,8 @@ internal static class Levels
                 lacking = string.Join("; ", now.Where(health => of.Length == 0 || of.Contains(health.Witness.Value)).Select(health => health.Problem ?? Lacking(health.Status!, highest)).Where(words => words.Length > 0));
                 return lacking.Length == 0;
             },
-            () => $"all witnesses have stored what one had: {lacking}");
+            () => $"all witnesses have stored what one had: {lacking}",
+            patience);
     }
 
     private static string Lacking(StatusFrame status, Dictionary<StreamId, Sequence> highest)

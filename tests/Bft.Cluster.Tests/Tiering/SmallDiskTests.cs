@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Bft.Cluster.Tests.Faults;
 using Bft.Cluster.Tests.Support;
 using Bft.Node;
@@ -28,6 +29,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         Blobs blobs = new(cluster);
         (int witnessKills, int storeKills, int fullDisks) = (0, 0, 0);
         int nextKillMiB = 0;
+        Stopwatch publishingTime = Stopwatch.StartNew();
         Task publishing = blobs.PublishAsync(publishedMiB);
         while (!publishing.IsCompleted || witnessKills == 0 || storeKills == 0)
         {
@@ -58,7 +60,9 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         }
 
         await publishing;
-        Task level = Levels.ReachedAsync(cluster);
+
+        // The killed witness can be gigabytes behind, so it gets as much time as the others took.
+        Task level = Levels.ReachedAsync(cluster, ProcessCluster.Patience + publishingTime.Elapsed);
         while (!level.IsCompleted)
         {
             fullDisks += await RestartFullAsync(cluster);
