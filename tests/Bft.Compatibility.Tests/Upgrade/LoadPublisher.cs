@@ -5,8 +5,9 @@ internal sealed class LoadPublisher(ProcessCluster cluster, string name)
 {
     public const string Topic = "load";
 
-    private const int LinesPerStep = 20;
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(20);
+    // Each step is a batch. Many small ones would fill two cores, and a new command could not connect in time.
+    private const int LinesPerStep = 100;
+    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
 
     private readonly List<string> _runs = [];
     private Task _feeding = Task.CompletedTask;
