@@ -116,22 +116,34 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
     public async Task Many_messages_are_exported_and_verified_in_bounded_memory()
     {
         int count = TestRun.Size(300_000, 10_000_000);
-        BftResult result = await BftProcess.ShellAsync(
-            $$"""
-            set -e -o pipefail; cd {{_cluster.Root}}
-            peak() { python3 -c 'import resource, subprocess, sys
-            subprocess.run(sys.argv[1:], check=True); print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss // 1024)' "$@"; }
-            seq -f '%099.0f' {{count}} | $BFT publish audited --lines - -q
-            peak $BFT export audited --out many.bft -q
-            peak $BFT verify many.bft -q
-            $BFT verify - --show --raw -q < many.bft | cmp - <(seq -f '%099.0f' {{count}})
-            rm many.bft
-            """,
-            ("BFT_CLUSTER", _cluster.Yaml));
+        string lines = $"seq -f '%099.0f' {count}";
 
+        // Each step is a process of its own, because the time limit of a process is meant for one command.
+        await ShellAsync($"{lines} | $BFT publish audited --lines - -q");
+        Assert.InRange(await PeakMebibytesAsync("export audited --out many.bft -q"), 1, 299);
+        Assert.InRange(await PeakMebibytesAsync("verify many.bft -q"), 1, 299);
+        await ShellAsync($"$BFT verify - --show --raw -q < many.bft | cmp - <({lines})");
+        File.Delete(Path.Combine(_cluster.Root, "many.bft"));
+    }
+
+    private async Task<int> PeakMebibytesAsync(string arguments)
+    {
+        string peak = await ShellAsync(
+            $"""
+            python3 -c 'import resource, subprocess, sys
+            subprocess.run(sys.argv[1:], check=True)
+            print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss // 1024)' $BFT {arguments}
+            """);
+        output.WriteLine($"Peak MiB of {arguments}: {peak}");
+        return int.Parse(peak, CultureInfo.InvariantCulture);
+    }
+
+    private async Task<string> ShellAsync(string command)
+    {
+        BftResult result = await BftProcess.ShellAsync(
+            $"set -e -o pipefail; cd {_cluster.Root}; {command}", ("BFT_CLUSTER", _cluster.Yaml));
         Assert.True(result.ExitCode == 0, result.ToString());
-        output.WriteLine($"Peak MiB of export and verify: {result.Output}");
-        Assert.All(result.Output.Trim().Split('\n'), mebibytes => Assert.InRange(int.Parse(mebibytes, CultureInfo.InvariantCulture), 1, 299));
+        return result.Output;
     }
 
     private static IReadOnlyList<ExportProblem> ProblemsIn(byte[] export, Committee committee)
