@@ -11,6 +11,7 @@ namespace Bft.Cli.Tests.Soak;
 public sealed class SoakTests(ITestOutputHelper output) : IDisposable
 {
     private const string Retention = "--retain-age 2m --retain-history-age 2m";
+    private const int SegmentMebibytes = 64;
 
     private readonly TestCluster _cluster = new("client", "loader", "reader", "worker", "responder", "gateway", "spare");
     private readonly Dictionary<string, BftProcess> _clients = [];
@@ -49,7 +50,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
             await _clients["worker"].SeenAsync(jobs[^1]);
             Assert.Equal(jobs, LinesOf("reader").Where(IsJob));
             Assert.Empty(jobs.Except(LinesOf("worker")));
-            Assert.Empty(_growth.Results.Where(result => !result.IsFlat).Select(result => result.Line).ToArray());
+            Assert.All(_growth.Results, result => Assert.True(result.IsFlat, result.Line));
         }
         finally
         {
@@ -159,17 +160,19 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    /// <summary>A journal can fill and be replaced within a round, so one sample a round would miss its peak.</summary>
+    /// <summary>A journal can fill and be replaced within a round, so one sample a round would see a random part.</summary>
     private async Task SampleDisksAsync()
     {
         using PeriodicTimer seconds = new(TimeSpan.FromSeconds(1));
         while (await seconds.WaitForNextTickAsync() && !_growth.IsOver)
         {
-            for (int index = 0; index < 4; index++)
+            for (int index = 0; index < 3; index++)
             {
                 _growth.SampleFolder($"witness {index}", _cluster.Folder.WitnessDirectory(index));
             }
 
+            // Compaction leaves a sparse segment alone once a sixteenth of it is in use. Kills decide when that happens.
+            _growth.SampleFolder("witness 3", _cluster.Folder.WitnessDirectory(3), SegmentMebibytes);
             foreach (string name in _clients.Keys.Concat(["gateway", "spare"]))
             {
                 _growth.SampleFolder(name, Path.GetDirectoryName(_cluster.Folder.ClientKey(name))!);
