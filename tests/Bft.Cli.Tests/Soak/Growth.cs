@@ -10,6 +10,7 @@ internal sealed class Growth(TimeSpan length)
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentBag<(Series Series, int Quarter, double Value)> _samples = [];
+    private TimeSpan _referenceStart;
 
     public bool IsOver => _clock.Elapsed >= length;
 
@@ -29,19 +30,24 @@ internal sealed class Growth(TimeSpan length)
         Add(new Series($"{name}: open files", 4), process.HandleCount);
     }
 
-    public void SampleFolder(string name, string folder, double noiseMebibytes = 1)
+    public void SampleFolder(string name, string folder)
     {
         FileSystemInfo[] entries = new DirectoryInfo(folder).GetFileSystemInfos("*", SearchOption.AllDirectories);
         Add(new Series($"{name}: files on disk", 4), entries.Length);
         long bytes = entries.OfType<FileInfo>().Sum(file => file.Exists ? file.Length : 0);
-        Add(new Series($"{name}: disk, MiB", noiseMebibytes, UsesMean: true), bytes / MiB);
+        Add(new Series($"{name}: disk, MiB", 1, UsesMean: true), bytes / MiB);
     }
 
-    /// <summary>Takes the processor time, which depends less on the machine's other work than the time that passes.</summary>
-    public void OnStarted(string name, int id)
+    /// <summary>A machine's speed drifts, so starts are compared with the latest start of a witness that has no data.</summary>
+    public void OnReferenceStarted(int id) => _referenceStart = ProcessorTimeOf(id);
+
+    public void OnStarted(string name, int id) =>
+        Add(new Series($"{name}: start, ratio", 0.2, UsesMean: true), ProcessorTimeOf(id) / _referenceStart);
+
+    private static TimeSpan ProcessorTimeOf(int id)
     {
         using Process process = Process.GetProcessById(id);
-        Add(new Series($"{name}: start, processor s", 0.3, UsesMean: true), process.TotalProcessorTime.TotalSeconds);
+        return process.TotalProcessorTime;
     }
 
     private void Add(Series series, double value) =>

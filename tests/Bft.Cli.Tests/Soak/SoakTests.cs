@@ -11,7 +11,6 @@ namespace Bft.Cli.Tests.Soak;
 public sealed class SoakTests(ITestOutputHelper output) : IDisposable
 {
     private const string Retention = "--retain-age 2m --retain-history-age 2m";
-    private const int SegmentMebibytes = 64;
 
     private readonly TestCluster _cluster = new("client", "loader", "reader", "worker", "responder", "gateway", "spare");
     private readonly Dictionary<string, BftProcess> _clients = [];
@@ -39,6 +38,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         {
             for (int round = 0; !load.IsCompleted; round++, await rounds.WaitForNextTickAsync())
             {
+                await StartReferenceAsync();
                 await ComeAndGoAsync(round, gateway);
                 Sample(gateway, spare);
                 await (round % 2 == 0 ? RestartWitnessAsync() : RestartAsync(spare));
@@ -77,8 +77,8 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         await OkAsync($"topic add jobs --publish gateway --read * {Retention}");
         await OkAsync("group add mill --members worker,client");
 
-        // Every retention must be full by the second half, and a group's default is as long as the run.
-        await OkAsync("topic add group/mill --retain-history-age 10m");
+        // Every retention must be full by the second half, and a group's default size takes most of the run.
+        await OkAsync("topic add group/mill --retain-bytes 200000 --retain-history-age 2m");
         _clients["loader"] = Start("publish bulk --lines - --quiet --identity loader");
         _clients["reader"] = Start("subscribe jobs --cursor soak --raw --identity reader");
         _clients["worker"] = Start("consume jobs --group mill --raw --identity worker");
@@ -127,6 +127,13 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         await OkAsync($"client remove {guest}");
     }
 
+    private async Task StartReferenceAsync()
+    {
+        using TestCluster empty = new();
+        await empty.StartAsync(0);
+        _growth.OnReferenceStarted(empty.Witness(0).Id);
+    }
+
     private async Task RestartWitnessAsync()
     {
         using (BftProcess old = _cluster.Witness(3))
@@ -166,13 +173,11 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         using PeriodicTimer seconds = new(TimeSpan.FromSeconds(1));
         while (await seconds.WaitForNextTickAsync() && !_growth.IsOver)
         {
-            for (int index = 0; index < 3; index++)
+            for (int index = 0; index < 4; index++)
             {
                 _growth.SampleFolder($"witness {index}", _cluster.Folder.WitnessDirectory(index));
             }
 
-            // Compaction leaves a sparse segment alone once a sixteenth of it is in use. Kills decide when that happens.
-            _growth.SampleFolder("witness 3", _cluster.Folder.WitnessDirectory(3), SegmentMebibytes);
             foreach (string name in _clients.Keys.Concat(["gateway", "spare"]))
             {
                 _growth.SampleFolder(name, Path.GetDirectoryName(_cluster.Folder.ClientKey(name))!);
