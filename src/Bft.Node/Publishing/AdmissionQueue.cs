@@ -41,6 +41,9 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private RateLimiter _bytes;
     private bool _isPaused;
 
+    /// <summary>Measures the rates.</summary>
+    public TimeProvider Clock { get; init; } = TimeProvider.System;
+
     public NodeInstruments? Instruments { get; init; }
 
     /// <summary>Null if tiering is off.</summary>
@@ -67,7 +70,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     {
         ClusterFile now = cluster();
         ClientEntry? client = now.ClientOf(publisher);
-        ClientQuota quota = _quotas.GetOrAdd(publisher, static _ => new ClientQuota());
+        ClientQuota quota = _quotas.GetOrAdd(publisher, static (_, clock) => new ClientQuota(clock), Clock);
         bool isSeldom = await quota.PayAsync(cost, client, cancellationToken);
         // An admin's changes do not wait behind the clients that it may be about to remove.
         Organisation? organisation = cost.IsOrdinaryBatch || now.Directory.ManagedBy(publisher) is null
@@ -75,7 +78,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             : null;
         OrganisationQuota? shared = organisation is null
             ? null
-            : _organisations.GetOrAdd(organisation.Name, static _ => new OrganisationQuota());
+            : _organisations.GetOrAdd(organisation.Name, static (_, clock) => new OrganisationQuota(clock), Clock);
         if (shared is not null)
         {
             isSeldom &= await shared.PayAsync(cost, organisation!, cancellationToken) || now.Directory.Organisations.Count == 1;
@@ -85,7 +88,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         Admission admission = new(this, quota, cost) { Shared = together is null ? null : shared };
         lock (_lock)
         {
-            bound.OnAsked(publisher, NowMicroseconds());
+            bound.OnAsked(publisher, NowMicroseconds(Clock));
             int weight = client?.Weight ?? 1;
             long charged = cost.By(now.Sharing.By, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
             admission.Turn = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Turn);
@@ -131,12 +134,12 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private static bool HasRateLimit(ClientEntry? client) =>
         client is { MessagesPerSecond: not null } or { BytesPerSecond: not null };
 
-    private static long NowMicroseconds() => (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds;
+    private static long NowMicroseconds(TimeProvider clock) => (long)clock.GetElapsedTime(0).TotalMicroseconds;
 
     private void Admit()
     {
         SharingPolicy all = cluster().Sharing;
-        long now = NowMicroseconds();
+        long now = NowMicroseconds(Clock);
         while (true)
         {
             long wait = Math.Max(_messages.Wait(now), _bytes.Wait(now));
@@ -174,7 +177,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         }
 
         _isPaused = true;
-        _ = Task.Delay(TimeSpan.FromMicroseconds(microseconds)).ContinueWith(
+        _ = Task.Delay(TimeSpan.FromMicroseconds(microseconds), Clock).ContinueWith(
             _ =>
             {
                 lock (_lock)
@@ -192,7 +195,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         admission.ClientQuota.Charge(bytes, now.ClientOf(admission.Turn!.Party));
         lock (_lock)
         {
-            _bytes.Take(bytes, now.Sharing.BytesPerSecond, NowMicroseconds());
+            _bytes.Take(bytes, now.Sharing.BytesPerSecond, NowMicroseconds(Clock));
         }
     }
 
@@ -246,7 +249,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     /// Enforces one client key's limits on messages and bytes per second, and tracks how often it sends batches.
     /// </summary>
 #pragma warning disable CA1001 // A semaphore whose wait handle nobody asks for holds nothing.
-    internal sealed class ClientQuota
+    internal sealed class ClientQuota(TimeProvider clock)
 #pragma warning restore CA1001
     {
         /// <summary>Batches a second that count by their bytes alone: someone who sends one for each message, and a few hundred bytes in it, takes some hundredths of a processor.</summary>
@@ -264,7 +267,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             {
                 lock (_lock)
                 {
-                    long now = NowMicroseconds();
+                    long now = NowMicroseconds(clock);
                     return TimeSpan.FromMicroseconds(Math.Max(_messages.Wait(now), _bytes.Wait(now)));
                 }
             }
@@ -284,7 +287,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             {
                 if (Debt is { Ticks: > 0 } debt)
                 {
-                    await Task.Delay(debt, cancellationToken);
+                    await Task.Delay(debt, clock, cancellationToken);
                 }
 
                 return Take(cost, client);
@@ -300,7 +303,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         {
             lock (_lock)
             {
-                _bytes.Take(bytes, client?.BytesPerSecond, NowMicroseconds());
+                _bytes.Take(bytes, client?.BytesPerSecond, NowMicroseconds(clock));
             }
         }
 
@@ -308,7 +311,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         {
             lock (_lock)
             {
-                long now = NowMicroseconds();
+                long now = NowMicroseconds(clock);
                 _messages.Take(cost.Messages, client?.MessagesPerSecond, now);
                 _bytes.Take(cost.Bytes - cost.Answer, client?.BytesPerSecond, now);
                 bool isSeldom = _batches.Wait(now) == 0;

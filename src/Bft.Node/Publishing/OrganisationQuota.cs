@@ -6,9 +6,9 @@ namespace Bft.Node;
 /// <summary>
 /// D8: the rates and the weight that all clients of one organisation share, so that more keys gain it nothing.
 /// </summary>
-internal sealed class OrganisationQuota
+internal sealed class OrganisationQuota(TimeProvider clock)
 {
-    private readonly AdmissionQueue.ClientQuota _rates = new();
+    private readonly AdmissionQueue.ClientQuota _rates = new(clock);
     private readonly Dictionary<PublicKey, (int Frames, int Weight)> _active = []; // bound: the open calls
     private long _weights;
 

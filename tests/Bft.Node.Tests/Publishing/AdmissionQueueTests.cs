@@ -20,7 +20,7 @@ public sealed class AdmissionQueueTests
     private readonly PublicKey[] _keys = [.. Enumerable.Range(1, 6).Select(KeyOf)];
     private WaitingMemory _memory = new(long.MaxValue);
     private ClusterFile _cluster;
-    private readonly AdmissionQueue _gate;
+    private AdmissionQueue _gate;
 
     public AdmissionQueueTests()
     {
@@ -267,6 +267,9 @@ public sealed class AdmissionQueueTests
     [Fact]
     public async Task Few_batches_count_by_what_is_in_them_and_many_by_what_they_cost_too()
     {
+        // On the real clock, a pause of a few milliseconds would make the frequent publisher a seldom one again.
+        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Clock = new StoppedClock() };
+
         // Both ask for 20 batches of which nothing is content; those of the one come after so many that it is no longer seldom.
         for (int i = 0; i < 100; i++)
         {
@@ -283,8 +286,8 @@ public sealed class AdmissionQueueTests
             (await batch.WaitAsync(Patience)).Dispose();
         }
 
-        // What the last ones left free, and one that came 5 ms after another.
-        Assert.InRange(often.Count(batch => batch.IsCompleted), 0, FairOrder<int>.TurnsMin + 4);
+        // The frequent publisher gets only what the last ones left free.
+        Assert.InRange(often.Count(batch => batch.IsCompleted), 0, FairOrder<int>.TurnsMin);
 
         Task<IDisposable> SendAsync(int client) => EnterAsync(_gate, _keys[client], new PublishCost(1_000_000, 1, PerBatch: 999_999));
     }
@@ -503,5 +506,10 @@ public sealed class AdmissionQueueTests
         seed[0] = (byte)number;
         using Ed25519Signer signer = new(seed);
         return signer.PublicKey;
+    }
+
+    private sealed class StoppedClock : TimeProvider
+    {
+        public override long GetTimestamp() => TimestampFrequency;
     }
 }
