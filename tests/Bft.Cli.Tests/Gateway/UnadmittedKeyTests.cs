@@ -12,6 +12,9 @@ public sealed class UnadmittedKeyTests
     {
         using TestCluster cluster = new();
         await cluster.StartAsync(0, 1, 2, 3);
+
+        // Witnesses that have just started may answer too late, and then the gateway waits for them instead of exiting.
+        await cluster.OkAsync("publish", "warm", "one");
         await cluster.OkAsync("identity", "late", "--out", cluster["late"]);
         string key = Path.Combine(cluster["late"], "identity.key");
         Assert.Equal(10, (await cluster.RunAsync("gateway", "--http", "127.0.0.1:0", "--topic", "t", "-i", key)).ExitCode);
