@@ -120,6 +120,7 @@ public sealed class AdmissionQueueTests
     [InlineData("bytesPerSecond: 10")]
     public async Task An_identity_above_its_rate_waits_and_others_do_not(string rate)
     {
+        StopClock();
         _cluster = Cluster(rate, "");
         (await EnterAsync(0)).Dispose();
         using CancellationTokenSource over = new();
@@ -140,9 +141,9 @@ public sealed class AdmissionQueueTests
     {
         _cluster = Cluster("messagesPerSecond: 1000", "");
         PublishCost batch = new(1, 1500);
+        long begun = Stopwatch.GetTimestamp();
         (await EnterAsync(_gate, _keys[0], batch).WaitAsync(Patience)).Dispose();
 
-        long begun = Stopwatch.GetTimestamp();
         using CancellationTokenSource over = new();
         Task<IDisposable>[] given = [.. Enumerable.Range(0, 20).Select(_ => EnterAsync(_gate, _keys[0], batch, over.Token))];
         await over.CancelAsync();
@@ -171,7 +172,7 @@ public sealed class AdmissionQueueTests
     public async Task A_small_frame_does_not_wait_for_what_a_large_one_took_of_the_rate_of_all_but_many_of_them_do()
     {
         _cluster = Cluster("", "sharing:\n  bytesPerSecond: 1000000\n");
-        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(10_000_000, 10_000_000));
+        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(10_000_000, 10_000_000)) { Clock = new StoppedClock() };
         using IDisposable large = await EnterAsync(admissions, _keys[0], new PublishCost(190_000, 1)); // to be paid for 90 ms
 
         AdmissionQueue.Admission[] small = new AdmissionQueue.Admission[3000];
@@ -268,7 +269,7 @@ public sealed class AdmissionQueueTests
     public async Task Few_batches_count_by_what_is_in_them_and_many_by_what_they_cost_too()
     {
         // On the real clock, a pause of a few milliseconds would make the frequent publisher a seldom one again.
-        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Clock = new StoppedClock() };
+        StopClock();
 
         // Both ask for 20 batches of which nothing is content; those of the one come after so many that it is no longer seldom.
         for (int i = 0; i < 100; i++)
@@ -442,6 +443,9 @@ public sealed class AdmissionQueueTests
         Assert.InRange(ofOne, 900, 1100);
     }
 
+    private void StopClock() =>
+        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Clock = new StoppedClock() };
+
     /// <summary>A batch of another key than the call's.</summary>
     private BatchFrame Refused(ReadOnlyMemory<byte> body)
     {
@@ -511,5 +515,8 @@ public sealed class AdmissionQueueTests
     private sealed class StoppedClock : TimeProvider
     {
         public override long GetTimestamp() => TimestampFrequency;
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 }
