@@ -203,7 +203,7 @@ internal static class GatewayHost
     }
 
     /// <summary>Waits for work for as long as what is left of it gets less. A fleet's wills in many topics take long.</summary>
-    private static async Task WaitWhileFallingAsync(Task work, Func<int> left)
+    internal static async Task WaitWhileFallingAsync(Task work, Func<int> left)
     {
         for (int before = int.MaxValue, now; !work.IsCompleted && (now = left()) < before; before = now)
         {

@@ -175,9 +175,10 @@ internal sealed class AmqpBroker
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // A rejected message whose content is still being fetched would be saved in its old queue.
-        await Task.WhenAll(
-            _feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)))
-            .WaitAsync(StopWait, over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task forwarded = Task.WhenAll(
+            _feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)));
+        await GatewayHost.WaitWhileFallingAsync(
+            forwarded, () => Hub.State.Locked(() => _feeds.Sum(feed => feed.Host.WaitingLetters)));
         using (Hub.State.Enter())
         {
             Array.ForEach(Clients.Count == 0 ? _feeds : [], feed => feed.Host.OnStopped());
