@@ -123,7 +123,7 @@ public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
     {
         using TestPublisher publisher = await new TestPublisher(_cluster).ConnectAsync(0, 1, 2, 3);
         await publisher.PublishAsync("first");
-        await publisher.PublishAsync("next");
+        await publisher.SendAsync(publisher.Append("next"));
         await StoredAsync(publisher, 1);
 
         await publisher.Calls[0].WriteAsync(new BatchFrame(publisher.Sign(0, Ancestor.None, "second")));
@@ -141,7 +141,7 @@ public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
     public async Task W2_the_same_batch_in_a_stored_slot_gets_its_certificate()
     {
         using TestPublisher publisher = await new TestPublisher(_cluster).ConnectAsync(0, 1, 2, 3);
-        await publisher.PublishAsync();
+        await publisher.SendAsync(publisher.Append());
         await StoredAsync(publisher, 0);
 
         await publisher.Calls[0].WriteAsync(new BatchFrame(publisher.Batches[0]));
@@ -189,7 +189,7 @@ public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
     public async Task P7_an_inquiry_is_answered_with_tips_and_with_originals_from_there_up()
     {
         using TestPublisher publisher = await new TestPublisher(_cluster).ConnectAsync(0, 1, 2, 3);
-        await publisher.PublishAsync();
+        await publisher.SendAsync(publisher.Append());
         await StoredAsync(publisher, 0);
         publisher.Append();
         await publisher.Calls[0].WriteAsync(new BatchFrame(publisher.Batches[1]));
@@ -207,7 +207,7 @@ public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
     public async Task P7_a_publisher_gets_the_bodies_of_its_own_batches_certified_or_not()
     {
         using TestPublisher publisher = await new TestPublisher(_cluster).ConnectAsync(0, 1, 2, 3);
-        await publisher.PublishAsync();
+        await publisher.SendAsync(publisher.Append());
         await StoredAsync(publisher, 0);
         publisher.Append();
         await publisher.Calls[0].WriteAsync(new BatchFrame(publisher.Batches[1]));
@@ -224,6 +224,7 @@ public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
     }
 
     /// <summary>W7: waits until the first witness tells that the slot is stored.</summary>
+    /// <remarks>It tells that once, and a wait for the acks would take the tip of a witness that lags.</remarks>
     private static async Task StoredAsync(TestPublisher publisher, ulong slot)
     {
         while (await publisher.Calls[0].NextAsync<TipFrame>() is { } tip)
