@@ -301,14 +301,15 @@ public sealed class FaultTests
     private static async Task ForgedIsNotDelivered(Func<ISubscribeReply, ISubscribeReply> forge)
     {
         await using LocalCluster cluster = await LocalCluster.StartedAsync();
-        await cluster.StopAsync(3);
-        await using ByzantineWitness liar = await ByzantineWitness.StartAsync(cluster, 3, honest: 0, forge);
         Topic topic = Clients.NewTopic();
         await using BftClient client = cluster.Connect();
         await using Publisher publisher = await client.OpenPublisherAsync(topic);
         byte[][] sent = await SendAsync(publisher, 0, 50);
+        await using ByzantineWitness liar = await FirstLiar.StartAsync(cluster, publisher.Stream!.Id, forge);
+        await using BftClient reader = cluster.Connect();
 
-        await using Subscription subscription = await client.SubscribeAsync(topic, new SubscriptionOptions { FirstServing = Last });
+        await using Subscription subscription = await reader.SubscribeAsync(topic, FirstLiar.Options);
+        await FirstLiar.RestartOthersAsync(cluster, () => liar.Forged > 0);
 
         Assert.Equal(sent, await subscription.ReadAsync(50));
         Assert.NotEqual(0, liar.Forged);

@@ -3,7 +3,6 @@ using Bft.Client.Tests.Support;
 using Bft.Crypto;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Bodies;
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Wire.Frames;
@@ -86,15 +85,14 @@ public sealed class SubjectTests(SharedCluster shared)
     public async Task R8_a_witness_that_leaves_out_a_matching_chunk_is_detected_and_replaced()
     {
         await using LocalCluster cluster = await LocalCluster.StartedAsync();
-        await PublishAsync(cluster, 300, number => $"s/{number % 3}");
-        await cluster.StopAsync(3);
-        await using ByzantineWitness liar = await ByzantineWitness.StartAsync(cluster, 3, honest: 0, frame =>
+        StreamId stream = await PublishAsync(cluster, 300, number => $"s/{number % 3}");
+        await using ByzantineWitness liar = await FirstLiar.StartAsync(cluster, stream, frame =>
             frame is BodyFrame { IsSelection: true } body ? new BodyFrame(body.Slot, TableOf(body.Body)) { IsSelection = true } : frame);
         ConcurrentQueue<ClientNotice> notices = new();
         await using BftClient client = cluster.Connect(onNotice: notices.Enqueue);
 
-        await using Subscription subscription = await client.SubscribeAsync(
-            _topic, new SubscriptionOptions { Subjects = ["s/1"], FirstServing = new WitnessIndex(3) });
+        await using Subscription subscription = await client.SubscribeAsync(_topic, FirstLiar.Options with { Subjects = ["s/1"] });
+        await FirstLiar.RestartOthersAsync(cluster, () => notices.OfType<WitnessMisbehaved>().Any());
 
         Assert.Equal(Enumerable.Range(0, 100).Select(i => (3 * i) + 1), (await subscription.ReadAsync(100)).Select(payload => BitConverter.ToInt32(payload)));
         Assert.Contains(notices, notice => notice is WitnessMisbehaved { Witness.Value: 3 } lie && lie.What.Contains("IncompleteSelection", StringComparison.Ordinal));
@@ -106,7 +104,7 @@ public sealed class SubjectTests(SharedCluster shared)
         }
     }
 
-    private async Task PublishAsync(LocalCluster cluster, int count, Func<int, string> subjectOf)
+    private async Task<StreamId> PublishAsync(LocalCluster cluster, int count, Func<int, string> subjectOf)
     {
         await using BftClient client = cluster.Connect();
         await using Publisher publisher = await client.OpenPublisherAsync(_topic);
@@ -118,5 +116,6 @@ public sealed class SubjectTests(SharedCluster shared)
         }
 
         await publisher.FlushAsync(Clients.Deadline);
+        return publisher.Stream!.Id;
     }
 }
