@@ -25,12 +25,7 @@ internal static class FirstLiar
     /// <summary>Waits for the lie, and then starts the other correct witnesses again.</summary>
     public static async Task RestartOthersAsync(LocalCluster cluster, Func<bool> hasLied)
     {
-        CancellationToken deadline = Clients.Deadline;
-        while (!hasLied())
-        {
-            await Task.Delay(20, deadline);
-        }
-
+        await Eventually.TrueAsync(hasLied);
         await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
     }
 }
