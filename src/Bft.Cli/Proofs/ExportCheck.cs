@@ -41,7 +41,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         }
 
         comparison?.Complete();
-        Report(reader.Topic!.Value, [.. reader.Spans], [.. reader.OutsideLinks], shown is null ? session.Say : session.Note);
+        Report(reader, shown is null ? session.Say : session.Note);
     }
 
     /// <summary>Says what the file itself proves to exist beside it.</summary>
@@ -101,11 +101,14 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         };
     }
 
-    private void Report(Topic topic, ExportedSpan[] spans, ExportedLink[] outside, Action<TerminalText> say)
+    private void Report(ExportReader reader, Action<TerminalText> say)
     {
+        Topic topic = reader.Topic!.Value;
+        ExportedSpan[] spans = [.. reader.Spans];
+        ExportedLink[] outside = [.. reader.OutsideLinks];
         if (session.IsJson)
         {
-            WriteJson(topic, spans, outside);
+            WriteJson(topic, spans, reader);
             return;
         }
 
@@ -133,11 +136,18 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             say($"  {epochs}");
         }
 
+        foreach (ExportedLink link in reader.FalseLinks.DistinctBy(link => link.Target.Publisher))
+        {
+            string publisher = cluster.NameOf(link.Target.Publisher) ?? link.Target.Publisher.ToString();
+            string stream = link.Stream.ToString()[..8];
+            say($"  The publisher {publisher} is faulty: its stream {stream} links to its own batch by a wrong digest.");
+        }
+
         ReportMissing(spans, outside, say);
         say($"  An export cannot prove that the topic has no other streams or later batches, or how unlinked streams were ordered.");
     }
 
-    private void WriteJson(Topic topic, ExportedSpan[] spans, ExportedLink[] outside) => session.Event("verified", fields =>
+    private void WriteJson(Topic topic, ExportedSpan[] spans, ExportReader reader) => session.Event("verified", fields =>
     {
         fields.WriteString("kind", "export");
         fields.WriteString("topic", topic.Name);
@@ -155,11 +165,14 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             fields.WriteNumber("messages", span.Messages);
             _certifiersOf[span.Header.Id].WriteEpochs(fields);
         });
-        fields.WriteObjects("outsideLinks", outside, link =>
+        fields.WriteObjects("outsideLinks", reader.OutsideLinks, WriteLink);
+        fields.WriteObjects("falseLinks", reader.FalseLinks, WriteLink);
+
+        void WriteLink(ExportedLink link)
         {
             fields.WriteString("stream", link.Stream.ToString());
             fields.WriteString("target", link.Target.Id.ToString());
             fields.WriteNumber("sequence", link.Sequence.Value);
-        });
+        }
     });
 }

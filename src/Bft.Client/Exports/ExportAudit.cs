@@ -14,6 +14,7 @@ internal sealed class ExportAudit
     private readonly Dictionary<StreamId, long> _linkOffsets = []; // bound: one for each stream
     private readonly Dictionary<StreamId, ExportedLink> _followers = []; // bound: the same; the highest link to each stream
     private readonly HashSet<Slot> _targets = []; // bound: the same
+    private readonly List<ExportedLink> _falseLinks = []; // bound: the same
     private readonly HashSet<Slot> _omitted = []; // bound: the targets
     private readonly List<ExportProblem> _problems = []; // bound: ProblemsMax, at which the reader stops
     private readonly List<(Slot First, ulong Count, long Offset)> _gaps = [];
@@ -21,6 +22,8 @@ internal sealed class ExportAudit
     private ulong _batches;
 
     public IReadOnlyList<ExportProblem> Problems => _problems;
+
+    public IReadOnlyList<ExportedLink> FalseLinks => _falseLinks;
 
     public Slot? LastSlot { get; private set; }
 
@@ -178,9 +181,8 @@ internal sealed class ExportAudit
 
         if (_streams.GetValueOrDefault(link.Target.Id) is { Digest: { } last } target && target.Last == link.Sequence && last != digest)
         {
-            Report(
-                ExportProblemKind.Altered, link.Slot, offset,
-                $"The stream {link.Stream} continues another {NameOf(link.Slot)} than the export has. More witnesses are faulty than the cluster tolerates.");
+            // W1: correct witnesses ack such a link. The publisher signed both batches, so the fault is its own.
+            _falseLinks.Add(link);
         }
     }
 

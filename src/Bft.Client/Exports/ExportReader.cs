@@ -55,6 +55,10 @@ public sealed class ExportReader
     /// <summary>The links to batches that the export does not have. Each proves that the topic has more than the file.</summary>
     public IEnumerable<ExportedLink> OutsideLinks => _audit.OutsideLinks;
 
+    /// <summary>The links that name a wrong digest. Their publishers are faulty, and the export is still valid.</summary>
+    /// <remarks>A link is compared only if it comes before the batch that follows its target.</remarks>
+    public IReadOnlyList<ExportedLink> FalseLinks => _audit.FalseLinks;
+
     /// <summary>Tells whether a file that starts with these bytes is an export.</summary>
     public static bool IsExport(ReadOnlySpan<byte> start) => start.StartsWith(ExportFormat.Magic);
 
