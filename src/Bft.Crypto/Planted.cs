@@ -121,6 +121,7 @@ public static class Planted
         new("directory-retired-key-returns", "a client's entry wins over the retirement of its key"),
         new("directory-confirmed-early", "a witness confirms a change that it has not applied"),
         new("removed-client-acked", "a removed client keeps its rights on a call that is open"),
+        new("removed-client-renewed", "an old ack is signed again although its publisher has lost its right"),
         new("take-over-ignores-directory", "an inventory counts before its changes and purges are applied"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),
         new("purge-without-consent", "a purge counts without the signatures of a quorum"),

@@ -40,6 +40,13 @@ internal sealed partial class StreamWitness
     private IEnumerable<SlotState> AboveTip =>
         _window.Count == 0 ? [] : _window.Known.Where(known => known.Sequence >= _window.RecordedEnd).Select(known => known.Slot);
 
+    /// <summary>D6: the old acks of members that had missed a removal could be a quorum of a smaller committee.</summary>
+    private bool HasLostItsRight =>
+#if PLANTED
+        !Crypto.Planted.Is("removed-client-renewed") &&
+#endif
+        _witness.Directory?.Refuses(Header!) == true;
+
     /// <summary>Tells whether a certificate decides the slot.</summary>
     public bool IsCertified(Sequence sequence) => sequence < _window.RecordedEnd || _window.IsReached(sequence);
 
@@ -212,7 +219,7 @@ internal sealed partial class StreamWitness
 #if PLANTED
             isSafe = Crypto.Planted.Is("contradicted-ack-renewed") || (isSafe && !Crypto.Planted.Is("acks-not-renewed"));
 #endif
-            if (slot.IsAckOld && !isSafe)
+            if (slot.IsAckOld && (!isSafe || HasLostItsRight))
             {
                 return false;
             }

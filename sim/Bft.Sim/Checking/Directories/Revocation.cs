@@ -58,7 +58,8 @@ internal sealed class Revocation : Checker
 
         if (RecordLog.AckedBy(record) is { } batch)
         {
-            OnAck(witness, batch, isFresh: _acked.Add((witness, batch.Reference)) || record is BatchRecord);
+            _acked.Add((witness, batch.Reference));
+            OnAck(witness, batch);
         }
         else if (record is TakenOverRecord { Epoch.Value: var epoch } && Facts.Changes.Rules[witness].Organisations.Count > 0)
         {
@@ -82,7 +83,7 @@ internal sealed class Revocation : Checker
         }
     }
 
-    private void OnAck(int witness, VerifiedStatement batch, bool isFresh)
+    private void OnAck(int witness, VerifiedStatement batch)
     {
         Membership members = Facts.MembersFor(witness);
         if (_late.GetValueOrDefault(batch.Reference)?.All(_formerAdmins.Contains) == false && members.Quorum
@@ -90,7 +91,7 @@ internal sealed class Revocation : Checker
         {
             Fail($"{batch.Reference} can be certified, although it was signed after its client's removal (D6).", witness);
         }
-        else if (isFresh && Facts.Changes.Refuses(witness, batch.Statement.Header))
+        else if (Facts.Changes.Refuses(witness, batch.Statement.Header))
         {
             Fail($"{NameOf(witness)} acked {batch.Reference} against its own directory (D6).", witness);
         }
