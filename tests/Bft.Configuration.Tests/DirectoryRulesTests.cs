@@ -246,6 +246,46 @@ public sealed class DirectoryRulesTests
     }
 
     [Fact]
+    public void D4_a_key_stays_with_its_organisation_through_any_later_record_and_a_checkpoint()
+    {
+        ClusterFile file = ClusterFile.Parse(_yaml, "cluster.yaml");
+        DirectoryClient[] clients = [.. Enumerable.Range(0, 12).Select(i => Client($"c{i % 3}@acme", 8 + (i % 8)))];
+        for (int seed = 0; seed < 100; seed++)
+        {
+            Random random = new(seed);
+            DirectoryState state = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
+            HashSet<(PublicKey Key, string Name)> given = [];
+            foreach (DirectoryClient client in random.GetItems(clients, 8))
+            {
+                DirectoryEntry[] others =
+                    [client, client with { Weight = 0 }, Retired(client), new Removal(EntryKind.Client, client.Name)];
+                DirectoryRecord[] records =
+                    [new(client, (ulong)random.Next(4)), new(others[random.Next(4)], (ulong)random.Next(4))];
+                state.TryRestore(new AdminPart(random.Next(2) == 0 ? Acme : Second, "acme", 0, 0, [], records).Encode());
+                given.Add((client.Key, client.Name));
+            }
+
+            DirectoryState restored = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
+            Assert.All(state.Save(), part => Assert.True(restored.TryRestore(part)));
+            state.Use(file.Ownership);
+            restored.Use(file.Ownership);
+
+            ClusterDirectory directory = restored.Evaluate();
+            Assert.Equal(state.Evaluate().Clients, directory.Clients);
+            Assert.Equal(given, directory.NamesEverGiven().ToHashSet());
+            Assert.All(given, one => Assert.True(directory.HasNamed("acme", one.Key)));
+        }
+    }
+
+    [Fact]
+    public void D8_a_copy_of_the_entry_of_a_foreign_client_is_charged_to_nobody()
+    {
+        Raw(Globex, 1, Client("alice@acme", 8));
+
+        Assert.Empty(Cluster.Directory.NamesEverGiven());
+    }
+
+    [Fact]
     public void Adopting_repeats_the_purges_of_another_admin_with_their_counters()
     {
         Raw(Second, 1234, new TopicPurge("acme/a"));

@@ -16,15 +16,21 @@ internal sealed class AdminRecords(string organisation)
     private readonly Dictionary<EntryId, Judged> _records = [];
     private readonly Dictionary<StreamId, Sequence> _tips = [];
 
+    // D4: the client records that have lost, and whose keys no other record names. Each has its retirement's id.
+    private readonly Dictionary<EntryId, DirectoryRecord> _replaced = [];
+
     public string Organisation => organisation;
 
-    public int Count => _records.Count;
+    public int Count => _records.Count + _replaced.Count;
 
     public long Bytes { get; private set; }
 
     public long Ignored { get; private set; }
 
     public IEnumerable<Slot> Tips => _tips.Select(tip => new Slot(tip.Key, tip.Value));
+
+    /// <summary>All that is kept, whether or not it counts.</summary>
+    public IEnumerable<DirectoryRecord> All => _replaced.Values.Concat(_records.Values.Select(one => one.Record));
 
     public static long CostOf(BatchStatement statement) => statement.Body.Length + BatchOverhead;
 
@@ -38,10 +44,9 @@ internal sealed class AdminRecords(string organisation)
             _tips[tip.Stream] = tip.Sequence;
         }
 
-        foreach (DirectoryRecord record in part.Records.Where(
-            record => record.Beats(_records.GetValueOrDefault(record.Entry.Id)?.Record)))
+        foreach (DirectoryRecord record in part.Records)
         {
-            _records[record.Entry.Id] = new Judged(record);
+            Add(record);
         }
     }
 
@@ -69,8 +74,40 @@ internal sealed class AdminRecords(string organisation)
     public IEnumerable<AdminPart> Parts(PublicKey admin)
     {
         AdminPart empty = new(admin, organisation, Bytes, Ignored, [], []);
-        return _records.Values.Select(one => one.Record).Chunk(16).Select(records => empty with { Records = records })
+        return All.Chunk(16).Select(records => empty with { Records = records })
             .Concat(Tips.Chunk(1024).Select(tips => empty with { Tips = tips }));
+    }
+
+    private static EntryId? RetirementOf(DirectoryRecord record) =>
+        NameProof.Of(record.Entry) is var (key, _) ? new EntryId(EntryKind.RetiredKey, record.Entry.Name, key) : null;
+
+    private void Add(DirectoryRecord record)
+    {
+        DirectoryRecord? known = _records.GetValueOrDefault(record.Entry.Id)?.Record;
+        if (!record.Beats(known))
+        {
+            RememberKey(loser: record, winner: known!);
+            return;
+        }
+
+        _records[record.Entry.Id] = new Judged(record);
+        if (RetirementOf(record) is { } id)
+        {
+            _replaced.Remove(id);
+        }
+
+        if (known is not null)
+        {
+            RememberKey(loser: known, winner: record);
+        }
+    }
+
+    private void RememberKey(DirectoryRecord loser, DirectoryRecord winner)
+    {
+        if (RetirementOf(loser) is { } id && id != RetirementOf(winner) && !_records.ContainsKey(id))
+        {
+            _replaced.TryAdd(id, loser);
+        }
     }
 
     private sealed class Judged(DirectoryRecord record)

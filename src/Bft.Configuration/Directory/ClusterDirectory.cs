@@ -61,6 +61,13 @@ public sealed class ClusterDirectory
         return claim;
     }
 
+    /// <inheritdoc cref="OrganisationEntries.HasNamed"/>
+    internal bool HasNamed(string organisation, PublicKey key) => EntriesOf(organisation)?.HasNamed(key) == true;
+
+    /// <inheritdoc cref="OrganisationEntries.NamesEverGiven"/>
+    internal IEnumerable<(PublicKey Key, string Name)> NamesEverGiven() =>
+        _entries.Values.SelectMany(entries => entries.NamesEverGiven());
+
     internal ClientEntry? ClientOf(PublicKey key) =>
         Ownership.Admins.GetValueOrDefault(key) ?? (ClaimOf(key)?.Client is not { } client ? null
         : new ClientEntry(client.Name, key)

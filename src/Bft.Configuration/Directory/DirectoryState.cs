@@ -136,9 +136,11 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     {
         foreach (Organisation one in _changed.Select(Ownership.Named).OfType<Organisation>())
         {
-            _entries[one.Name] = new OrganisationEntries(one, _admins
-                .Where(pair => pair.Value.Organisation == one.Name).OrderBy(pair => pair.Key)
-                .SelectMany(pair => pair.Value.Allowed(Ownership, one).Select(record => new SignedRecord(record, pair.Key))));
+            KeyValuePair<PublicKey, AdminRecords>[] admins =
+                [.. _admins.Where(pair => pair.Value.Organisation == one.Name).OrderBy(pair => pair.Key)];
+            IEnumerable<SignedRecord> allowed = admins.SelectMany(
+                pair => pair.Value.Allowed(Ownership, one), (pair, record) => new SignedRecord(record, pair.Key));
+            _entries[one.Name] = new OrganisationEntries(one, allowed, admins.SelectMany(pair => pair.Value.All));
             _voided[one.Name] = new OrganisationEntries(one, _former.Values
                 .Where(former => former.Organisation == one.Name).SelectMany(former => former.Allowed(Ownership, one))
                 .Where(record => !_entries[one.Name].Records.ContainsKey(record.Entry.Id))

@@ -13,10 +13,13 @@ internal sealed class OrganisationEntries
     private readonly Dictionary<string, DirectoryTopic> _prefixes = new(StringComparer.Ordinal);
     private readonly HashSet<EntryId> _excess;
     private readonly int[] _prefixLengths;
+    private readonly ILookup<PublicKey, string> _otherNames;
 
     /// <param name="organisation">The organisation.</param>
     /// <param name="records">Its admins' records that are within its names.</param>
-    public OrganisationEntries(Organisation organisation, IEnumerable<SignedRecord> records)
+    /// <param name="history">Its admins' records with those that do not count, because their keys keep their names.</param>
+    public OrganisationEntries(
+        Organisation organisation, IEnumerable<SignedRecord> records, IEnumerable<DirectoryRecord>? history = null)
     {
         foreach (SignedRecord signed in records)
         {
@@ -43,6 +46,11 @@ internal sealed class OrganisationEntries
         }
 
         _prefixLengths = [.. _prefixes.Keys.Select(prefix => prefix.Length).Distinct().OrderDescending()];
+        _otherNames = (history ?? []).Select(record => record.Entry)
+            .Where(entry => NameProof.Of(entry) is var (key, _) && ClaimOf(key)?.Name != entry.Name)
+            .Where(entry => DirectoryNames.OrganisationOf(entry.Name) == organisation.Name)
+            .Where(entry => DirectoryNames.WhyNoClient(entry.Name) is null)
+            .ToLookup(entry => NameProof.Of(entry)!.Value.Key, entry => entry.Name);
     }
 
     /// <summary>
@@ -64,6 +72,14 @@ internal sealed class OrganisationEntries
             : null;
 
     public KeyClaim? ClaimOf(PublicKey key) => _keys.GetValueOrDefault(key);
+
+    /// <summary>D8: tells whether a record has ever given this key a name, whatever became of that record.</summary>
+    public bool HasNamed(PublicKey key) => _keys.ContainsKey(key) || _otherNames.Contains(key);
+
+    /// <summary>D4: returns each name that a key has ever been given, with that key.</summary>
+    public IEnumerable<(PublicKey Key, string Name)> NamesEverGiven() =>
+        _keys.Where(claim => claim.Value.Name is not null).Select(claim => (claim.Key, claim.Value.Name!))
+            .Union(_otherNames.SelectMany(names => names.Select(name => (names.Key, name))));
 
     /// <summary>Returns the entry with the topic's name, or else the one with its longest prefix.</summary>
     public DirectoryTopic? TopicFor(string topic)

@@ -92,6 +92,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public string? OrganisationOf(PublicKey key) =>
         _cluster().Directory.ClaimOf(key)?.Name is { } name ? DirectoryNames.OrganisationOf(name) : null;
 
+    public bool HasNamed(string organisation, PublicKey key) => _cluster().Directory.HasNamed(organisation, key);
+
     /// <summary>D7: returns why an admin's batch is not acked, or null if it may be. Any thread may call it.</summary>
     public string? WhyRefused(VerifiedBatch batch)
     {

@@ -20,4 +20,7 @@ internal interface IDirectoryView
 
     /// <summary>Returns the organisation to whose share a key counts, or null if it has none.</summary>
     string? OrganisationOf(PublicKey key);
+
+    /// <summary>D8: what a key has left counts for ever against each organisation that has given it a name.</summary>
+    bool HasNamed(string organisation, PublicKey key);
 }

@@ -178,7 +178,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     private bool IsAtBound(PublicKey publisher) =>
         _countOf.GetValueOrDefault(publisher) >= MostNow
         || (Count - _uncounted.Count >= limits.StreamsMax && Directory?.OrganisationOf(publisher) is { } own
-            && _countOf.Where(key => Directory.OrganisationOf(key.Key) == own)
+            && _countOf.Where(key => Directory.HasNamed(own, key.Key))
                 .Sum(key => key.Value) >= limits.StreamsMax / (Directory.Organisations + 1));
 
     private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;

@@ -27,7 +27,7 @@ internal sealed class UncertifiedSlots(NodeLimits limits)
         used.Slots / keys < limits.UncertifiedSlotsMax && used.Bytes / keys < limits.UncertifiedBytesMax;
 
     private (int Slots, long Bytes) UsedBy(string organisation, IDirectoryView directory) => _byPublisher
-        .Where(key => directory.OrganisationOf(key.Key) == organisation)
+        .Where(key => directory.HasNamed(organisation, key.Key))
         .Aggregate((Slots: 0, Bytes: 0L), (sum, key) => (sum.Slots + key.Value.Slots, sum.Bytes + key.Value.Bytes));
 
     private void Change(in PublicKey publisher, int slots, long bytes)
