@@ -135,7 +135,13 @@ internal static class VerifyCommand
         try
         {
             using FileStream file = File.OpenRead(path);
-            return ClientDirectory.ReadExport(cluster, file);
+            ClusterFile read = ClientDirectory.ReadExport(cluster, file);
+            if (read.Directory.LacksHistory)
+            {
+                Session.Warn($"warning: {path} is only a part of the directory, so names and retirements may be missing.");
+            }
+
+            return read;
         }
         catch (Exception error) when (FileProblem.Is(error))
         {
@@ -157,7 +163,10 @@ internal static class VerifyCommand
             throw new CommandException(ExitCode.Invalid, $"the evidence is invalid: {RejectSentence.Of(reason)}.");
         }
 
-        EvidenceReport.Of(verified, cluster).Show(session, "verified", heldBy: []);
+        Authors authors = new(cluster);
+        EvidenceReport report = EvidenceReport.Of(verified, cluster) with { Name = authors.Describe(verified.Offender) };
+        report.Show(session, "verified", heldBy: []);
+        authors.Explain([verified.Offender], session.Say);
     }
 
     private static void Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)

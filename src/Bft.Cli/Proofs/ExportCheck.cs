@@ -14,6 +14,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
 
     private long _messages;
     private long _batches;
+    private readonly Authors _authors = new(cluster);
     private readonly Certifiers _certifiers = new();
     private readonly Dictionary<StreamId, Certifiers> _certifiersOf = []; // bound: the certified streams
 
@@ -116,7 +117,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         string? epochs = _certifiers.DescribeEpochs(cluster.Committee);
         foreach (ExportedSpan span in spans.Take(StreamsShown))
         {
-            string publisher = cluster.NameOf(span.Header.Publisher) ?? span.Header.Publisher.ToString();
+            string publisher = _authors.Describe(span.Header.Publisher) ?? span.Header.Publisher.ToString();
             string signed = epochs is null ? "" : $", {_certifiersOf[span.Header.Id]}";
             say($"  Stream {span.Header.Id.ToString()[..8]} of {publisher}: batches {span.First} to {span.Last}, {Counted.Messages(span.Messages)}{signed}");
         }
@@ -126,6 +127,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             say($"  … and {spans.Length - StreamsShown:N0} more streams; --json lists them.");
         }
 
+        _authors.Explain(spans.Take(StreamsShown).Select(span => span.Header.Publisher), say);
         if (spans.Length > 0)
         {
             say($"  Each stream is complete and in order between these batches, and certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses.");
@@ -138,7 +140,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
 
         foreach (ExportedLink link in reader.FalseLinks.DistinctBy(link => link.Target.Publisher))
         {
-            string publisher = cluster.NameOf(link.Target.Publisher) ?? link.Target.Publisher.ToString();
+            string publisher = _authors.Describe(link.Target.Publisher) ?? link.Target.Publisher.ToString();
             string stream = link.Stream.ToString()[..8];
             say($"  The publisher {publisher} is faulty: its stream {stream} links to its own batch by a wrong digest.");
         }
@@ -159,7 +161,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         {
             fields.WriteString("stream", span.Header.Id.ToString());
             fields.WriteString("publisher", span.Header.Publisher.ToString());
-            fields.WriteString("name", cluster.NameOf(span.Header.Publisher));
+            _authors.Write(fields, span.Header.Publisher);
             fields.WriteNumber("first", span.First.Value);
             fields.WriteNumber("last", span.Last.Value);
             fields.WriteNumber("messages", span.Messages);

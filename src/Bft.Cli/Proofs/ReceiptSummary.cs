@@ -57,6 +57,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
     {
         string sha256 = Convert.ToHexStringLower(_digest.GetHashAndReset());
         int quorum = _certifiers.Size.Quorum;
+        Authors authors = new(cluster);
         if (session.IsJson)
         {
             session.Json.Write("verified", fields =>
@@ -77,7 +78,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
                     fields.WriteString("stream", stream.Id.ToString());
                     fields.WriteString("topic", stream.Topic.Name);
                     fields.WriteString("publisher", stream.Publisher.ToString());
-                    fields.WriteString("name", cluster.NameOf(stream.Publisher));
+                    authors.Write(fields, stream.Publisher);
                 });
             });
             return;
@@ -86,9 +87,11 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
         say($"✓ Valid receipt: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(reader.Batches)}.");
         foreach (StreamHeader stream in _streams.Values.DistinctBy(stream => (stream.Topic, stream.Publisher)))
         {
-            say($"  Topic {stream.Topic}, published by {cluster.NameOf(stream.Publisher) ?? "a key that is not in cluster.yaml:"} {stream.Publisher}");
+            string author = authors.Describe(stream.Publisher) ?? "a key that is not in cluster.yaml:";
+            say($"  Topic {stream.Topic}, published by {author} {stream.Publisher}");
         }
 
+        authors.Explain(_streams.Values.Select(stream => stream.Publisher), say);
         say($"  Certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses (a quorum is {quorum}).");
         if (_certifiers.DescribeEpochs(cluster.Committee) is { } epochs)
         {

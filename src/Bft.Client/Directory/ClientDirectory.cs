@@ -44,9 +44,14 @@ public sealed class ClientDirectory
             state.Read(batch.Covered.Batch.Statement.Statement, batch.Covered.Batch.Body, reader.Committee, out _);
         }
 
-        return reader.Problems.Count == 0 && reader.Topic == ClusterDirectory.Topic
-            ? cluster.With(state.Evaluate())
-            : throw new DirectoryException($"The file is not a valid export of the topic '{ClusterDirectory.Topic}'.");
+        if (reader.Problems.Count > 0 || reader.Topic != ClusterDirectory.Topic)
+        {
+            throw new DirectoryException($"The file is not a valid export of the topic '{ClusterDirectory.Topic}'.");
+        }
+
+        ClusterDirectory directory = state.Evaluate();
+        directory.LacksHistory = reader.Spans.Any(span => !span.First.IsFirst) || reader.OutsideLinks.Any();
+        return cluster.With(directory);
     }
 
     /// <summary>Reads all changes that were complete before this call, and returns the client's settings with them.</summary>

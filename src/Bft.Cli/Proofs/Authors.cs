@@ -1,0 +1,58 @@
+using System.Text.Json;
+using Bft.Cli.Output;
+using Bft.Configuration;
+using Bft.Crypto;
+
+namespace Bft.Cli.Proofs;
+
+/// <summary>D4: names the keys in a proof by the directory's whole history, so that no later record hides an author.</summary>
+internal sealed class Authors(ClusterFile cluster)
+{
+    private readonly ILookup<PublicKey, string> _names =
+        cluster.Directory.NamesEverGiven().ToLookup(one => one.Key, one => one.Name);
+
+    private readonly ILookup<string, PublicKey> _keys =
+        cluster.Directory.NamesEverGiven().ToLookup(one => one.Name, one => one.Key, StringComparer.Ordinal);
+
+    /// <summary>Returns all names of a key as one text, or null if it has none.</summary>
+    public string? Describe(PublicKey key) => NamesOf(key) is [_, ..] names ? string.Join(" alias ", names) : null;
+
+    /// <summary>Says what a reader should know before it relies on the names of these keys.</summary>
+    public void Explain(IEnumerable<PublicKey> keys, Action<TerminalText> say)
+    {
+        foreach (PublicKey key in keys.Distinct())
+        {
+            string start = key.ToString()[..8];
+            if (IsRetired(key))
+            {
+                say($"  The key {start} of {Describe(key)} is retired. The file does not show when it signed.");
+            }
+
+            foreach (string name in NamesOf(key).Where(HasHadSeveralKeys))
+            {
+                say($"  The name {name} has had other keys than {start}, which may belong to somebody else.");
+            }
+        }
+    }
+
+    public void Write(Utf8JsonWriter fields, PublicKey key)
+    {
+        string[] names = NamesOf(key);
+        fields.WriteString("name", names is [var only] ? only : cluster.NameOf(key));
+        fields.WriteStrings("names", names);
+        fields.WriteBoolean("keyRetired", IsRetired(key));
+        fields.WriteBoolean("severalKeys", names.Any(HasHadSeveralKeys));
+    }
+
+    private bool IsRetired(PublicKey key) =>
+        _names.Contains(key) && cluster.ClientOf(key) is null && cluster.Directory.ClientOf(key) is null;
+
+    private bool HasHadSeveralKeys(string name) => _keys[name].Skip(1).Any();
+
+    /// <summary>D5: a name that cluster.yaml lists belongs to the key that it lists.</summary>
+    private string[] NamesOf(PublicKey key) =>
+    [
+        .. _names[key].Where(name => cluster.Clients.All(listed => listed.Name != name)).Order(StringComparer.Ordinal)
+            .Prepend(cluster.NameOf(key)).OfType<string>().Distinct(StringComparer.Ordinal),
+    ];
+}

@@ -1,0 +1,31 @@
+using System.Text.Json;
+using Bft.Cli.Tests.Support;
+
+namespace Bft.Cli.Tests.Proofs;
+
+public sealed class AuthorTests
+{
+    [Fact]
+    public async Task D4_a_proof_says_that_its_key_is_retired_and_that_the_directory_is_only_a_part()
+    {
+        using TestCluster cluster = new();
+        await cluster.StartAsync(0, 1, 2, 3);
+        await cluster.OkAsync("client", "add", "alice");
+        await cluster.OkAsync("topic", "add", "deals", "--publish", "alice");
+        await cluster.OkAsync("publish", "deals", "sold", "--identity", "alice", "--receipt", cluster["receipt"]);
+        await cluster.OkAsync("client", "rotate", "alice");
+        await cluster.OkAsync("export", "$bft/directory", "--out", cluster["whole"]);
+        await cluster.OkAsync("export", "$bft/directory", "--tail", "1", "--out", cluster["part"]);
+
+        BftResult whole = await cluster.OkAsync("verify", cluster["receipt"], "--directory", cluster["whole"]);
+        Assert.Contains("of alice@default is retired", whole.Output, StringComparison.Ordinal);
+        Assert.Contains("alice@default has had other keys", whole.Output, StringComparison.Ordinal);
+        Assert.Empty(whole.Error);
+
+        BftResult part = await cluster.OkAsync("verify", cluster["receipt"], "--directory", cluster["part"], "--json");
+        JsonElement stream = part.Events.Single().GetProperty("streams")[0];
+        Assert.Equal("alice@default", stream.GetProperty("names")[0].GetString());
+        Assert.True(stream.GetProperty("keyRetired").GetBoolean());
+        Assert.Contains("only a part of the directory", part.Error, StringComparison.Ordinal);
+    }
+}
