@@ -40,6 +40,9 @@ public sealed record IncarnationOpened(Topic Topic, Incarnation Incarnation, str
 {
     /// <summary>Whether the witnesses have lost the batches that the journal shows as certified.</summary>
     public bool IsAfterReset { get; init; }
+
+    /// <summary>How many messages of an earlier run the journal holds without a certificate. This run sends them.</summary>
+    public long EarlierMessages { get; init; }
 }
 
 /// <summary>Nothing is being certified, because too few witnesses are acknowledging. The publisher keeps trying.</summary>

@@ -109,6 +109,10 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case IncarnationOpened { IsAfterReset: true } opened:
                 Warn(opened.Why);
                 break;
+            case IncarnationOpened { EarlierMessages: > 0 } opened:
+                string left = Counted.Messages(opened.EarlierMessages);
+                Note(LogLevel.Information, $"This run also sends {left} that an earlier run left unfinished in '{opened.Topic}'.");
+                break;
             case WitnessesNotAcknowledging stalled:
                 _notAcknowledging = stalled;
                 break;

@@ -383,6 +383,44 @@ public sealed class PublisherDriverTests : IAsyncDisposable
         void IPublisherOutputs.Ended(PublishException reason) => Ended = reason;
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void P6_a_refusal_takes_the_batches_of_this_run_from_the_journal_and_leaves_earlier_ones(bool isKeyUnknown)
+    {
+        Run("kept", _ => { });
+        StreamId ended = Run("refused", driver =>
+        {
+            if (isKeyUnknown)
+            {
+                driver.OnNotAdmitted(new WitnessIndex(0));
+                driver.OnNotAdmitted(new WitnessIndex(1));
+            }
+            else
+            {
+                Refuse(driver, RefusalReason.NotAllowed, 0, 1);
+            }
+        });
+
+        using PublisherJournal journal = OpenJournal();
+        PublisherDriver next = Opened(journal);
+
+        Assert.NotEqual(ended, next.Header!.Id);
+        Assert.Equal(new Slot(ended, Sequence.Zero), next.Roles.SelectMany(role => role.Uncovered).Single().Reference.Slot);
+
+        StreamId Run(string message, Action<PublisherDriver> then)
+        {
+            using PublisherJournal earlier = OpenJournal();
+            PublisherDriver driver = Opened(earlier);
+            Submit(driver, message);
+            Commit(driver);
+            then(driver);
+            driver.End();
+            driver.CloseJournal();
+            return driver.Header!.Id;
+        }
+    }
+
     [Fact]
     public void P2_what_is_signed_anew_is_not_durable_before_its_own_commit()
     {

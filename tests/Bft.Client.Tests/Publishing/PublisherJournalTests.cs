@@ -29,12 +29,14 @@ public sealed class PublisherJournalTests : IDisposable
     public void P2_many_short_runs_keep_no_more_than_one_long_run()
     {
         VerifiedCertificate? covered = null;
+        Slot refused = _cluster.Stream(incarnation: 9).Append().Reference.Slot;
         for (int run = 0; run < 60; run++)
         {
             using PublisherJournal journal = Open();
             VerifiedBatch batch = Owned(_stream.Append());
             if (run == 0)
             {
+                journal.RefuseFrom(refused);
                 journal.Append(_stream.Header.Incarnation);
             }
 
@@ -49,6 +51,7 @@ public sealed class PublisherJournalTests : IDisposable
         Assert.InRange(Directory.EnumerateFiles(_data.Path).Sum(file => new FileInfo(file).Length), 1, 3 * SegmentBytes);
         using PublisherJournal last = Open();
         RestoredStream? restored = Restore(last);
+        Assert.Equal([refused], last.Found.Refused.FirstSlots);
         Assert.Equal(_stream[59].Reference, restored?.Covered?.Batch);
         Assert.Empty(restored!.Uncovered);
     }

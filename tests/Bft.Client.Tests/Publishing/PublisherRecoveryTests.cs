@@ -193,6 +193,23 @@ public sealed class PublisherRecoveryTests : IDisposable
     }
 
     [Fact]
+    public void P6_a_refused_batch_is_not_fetched_from_a_witness_that_shows_it()
+    {
+        VerifiedBatch refused = _cluster.Stream(incarnation: 2).Append();
+        using (PublisherJournal journal = Open())
+        {
+            journal.RefuseFrom(refused.Reference.Slot);
+            journal.Flush();
+        }
+
+        PublisherRecovery runs = Runs([]);
+        Show(runs, 0, refused, _stream.Append());
+        runs.FinishShown(Current);
+
+        Assert.Equal([_stream.Id], runs.Finishing.Select(role => role.Header.Id));
+    }
+
+    [Fact]
     public void P7_the_stream_that_goes_on_is_not_finished_beside_itself()
     {
         PublisherRecovery runs = Runs(_stream.AppendMany(1));

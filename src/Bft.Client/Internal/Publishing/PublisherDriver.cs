@@ -89,7 +89,7 @@ internal sealed partial class PublisherDriver
     /// <summary>Nothing more is signed, and no input changes anything.</summary>
     public bool IsEnded { get; private set; }
 
-    /// <summary>For the simulator's checkers.</summary>
+    /// <summary>What the journal and the witnesses have shown of earlier runs.</summary>
     public PublisherRecovery Recovery => _recovery;
 
     /// <summary>The current stream and those that are being finished, for the simulator's checkers.</summary>
@@ -513,11 +513,19 @@ internal sealed partial class PublisherDriver
 
     private void EndWith(PublishException reason)
     {
-        if (!IsEnded)
+        if (IsEnded)
         {
-            IsEnded = true;
-            _outputs.Ended(reason);
+            return;
         }
+
+        // P6: an earlier run's batches have no ticket. Their sender was told that they are kept, so they stay.
+        if (reason is PublishRefusedException && _inFlight.FirstOrDefault(one => one.Ticket is not null).Batch is { } first)
+        {
+            _journal?.RefuseFrom(first.Reference.Slot);
+        }
+
+        IsEnded = true;
+        _outputs.Ended(reason);
     }
 
     /// <summary>P6: what is not certified is published again in a new incarnation, and finished in the old one beside it; not twice in one time-out, for "full" is not helped by many.</summary>

@@ -116,6 +116,13 @@ internal sealed class PublisherJournal : IDisposable
     /// <summary>What is appended now belongs to no incarnation that is ever continued.</summary>
     public void Abandon() => Append(PublisherReplay.AbandonedKind, default, default);
 
+    /// <summary>P6: no later run sends this batch, or those after it in its stream.</summary>
+    public void RefuseFrom(Slot first)
+    {
+        Found.Refused.Add(first);
+        AppendRefusal(first);
+    }
+
     /// <summary>The next commit, to be performed on another thread; null when nothing waits for a flush, or one is under way.</summary>
     /// <param name="incarnation">Of the stream.</param>
     /// <param name="covered">Its batch and all before it are covered; null when none is.</param>
@@ -188,11 +195,18 @@ internal sealed class PublisherJournal : IDisposable
 
     private void Append(byte kind, ReadOnlySpan<byte> head, ReadOnlyMemory<byte> body) => _journal.Append(kind, head, body);
 
+    private void AppendRefusal(Slot first) => Append(PublisherReplay.RefusedKind, RefusedBatches.Encode(first), default);
+
     private void BeginSegment(Incarnation incarnation, VerifiedCertificate? covered, IEnumerable<VerifiedBatch> uncovered)
     {
         _snapshotSegment = _journal.Roll();
         _segmentAt = _journal.BytesSinceCheckpoint;
         Append(incarnation);
+        foreach (Slot first in Found.Refused.FirstSlots)
+        {
+            AppendRefusal(first);
+        }
+
         if (covered is not null)
         {
             Append(covered);

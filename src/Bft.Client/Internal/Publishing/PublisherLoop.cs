@@ -41,6 +41,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private PublishException? _end;
     private TaskCompletionSource? _left;
     private (JournalCommit Commit, Task Done)? _flushing;
+    private long _earlierMessages;
     private int _isWoken;
     private long _leftAt; // the last batch
     private Slot _sent; // the batch that was given to a witness last, and
@@ -69,9 +70,10 @@ internal sealed class PublisherLoop : IPublisherOutputs
         };
         _fits = length => _driver.WhyMustWait(length) is null;
         _lastInJournal = _driver.Uncovered.LastOrDefault()?.Reference.Slot;
+        _earlierMessages = _driver.Uncovered.Sum(batch => (long)batch.Statement.Statement.Body.MessageCount);
         if (_lastInJournal is null)
         {
-            _resumed.SetResult(true);
+            _resumed.SetResult(!_driver.Recovery.FollowsRefusal);
         }
     }
 
@@ -321,7 +323,12 @@ internal sealed class PublisherLoop : IPublisherOutputs
             _resumed.TrySetResult(false);
         }
 
-        _notify(new IncarnationOpened(_topic, stream.Incarnation, why) { IsAfterReset = why == PublisherRecovery.ClusterReset });
+        _notify(new IncarnationOpened(_topic, stream.Incarnation, why)
+        {
+            IsAfterReset = why == PublisherRecovery.ClusterReset,
+            EarlierMessages = _earlierMessages,
+        });
+        _earlierMessages = 0;
     }
 
     void IPublisherOutputs.Misbehaved(WitnessIndex witness, string what)

@@ -28,6 +28,7 @@ internal sealed class PublisherRecovery
     private readonly IPublisherOutputs _outputs;
     private readonly Inquiry _inquiry;
     private readonly FinishingStreams _finishing;
+    private readonly RefusedBatches _refused;
     private Committee _committee;
     private RestoredStream? _restored;
     private ShownStream? _linkTarget;
@@ -45,6 +46,7 @@ internal sealed class PublisherRecovery
         _signer = signer;
         _patience = patience;
         _journal = journal?.Found;
+        _refused = _journal?.Refused ?? new RefusedBatches();
         _outputs = outputs;
         _questions = new int[CommitteeSize.Max];
         _inquiry = new Inquiry(committee, patience);
@@ -58,6 +60,9 @@ internal sealed class PublisherRecovery
 
     /// <summary>What the journal held, until it is decided what becomes of it.</summary>
     public IEnumerable<VerifiedBatch> Held => _restored?.Uncovered ?? [];
+
+    /// <summary>Whether the journal's last run ended with refused batches.</summary>
+    public bool FollowsRefusal => _journal?.Incarnation is { } last && _refused.HasAnyOf(HeaderOf(last).Id);
 
     /// <summary>Witnesses that have answered.</summary>
     public int Answers => _inquiry.Answers;
@@ -279,7 +284,8 @@ internal sealed class PublisherRecovery
                 continue;
             }
 
-            IReadOnlyList<VerifiedStatement> unfinished = shown.Unfinished();
+            List<VerifiedStatement> unfinished =
+                [.. shown.Unfinished().TakeWhile(batch => !_refused.Contains(batch.Reference.Slot))];
             if (unfinished.Count > 0 || shown == _linkTarget)
             {
                 List<VerifiedBatch> held = [];

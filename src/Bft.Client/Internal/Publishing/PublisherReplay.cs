@@ -13,6 +13,7 @@ internal sealed class PublisherReplay : IJournalReplay
     public const byte BatchKind = 2;
     public const byte CertificateKind = 3;
     public const byte AbandonedKind = 4;
+    public const byte RefusedKind = 5;
 
     private readonly SortedDictionary<Sequence, (BatchStatement Statement, Signature Signature, JournalPosition Body)> _batches = [];
     private readonly List<(byte[] Head, JournalPosition Body)> _unread = [];
@@ -23,6 +24,9 @@ internal sealed class PublisherReplay : IJournalReplay
 
     /// <summary>The last incarnation is never continued: it was given up, or its end was torn (P7).</summary>
     public bool IsAbandoned { get; private set; }
+
+    /// <summary>Unlike the other records, these count in all later incarnations.</summary>
+    public RefusedBatches Refused { get; } = new();
 
     /// <summary>The batches that wait to be restored.</summary>
     public int BatchCount => _unread.Count;
@@ -55,6 +59,9 @@ internal sealed class PublisherReplay : IJournalReplay
             case AbandonedKind:
                 IsAbandoned = true;
                 break;
+            case RefusedKind when RefusedBatches.Parse(head) is { } first:
+                Refused.Add(first);
+                break;
             default:
                 break;
         }
@@ -63,6 +70,8 @@ internal sealed class PublisherReplay : IJournalReplay
     /// <summary>The stream to go on with; null when there is none, or what is left of it has a hole (then a new incarnation begins).</summary>
     public RestoredStream? TryRestore(PublisherJournal journal, StreamHeader header, BatchVerifier batches, AckVerifier acks)
     {
+        // P2: the slots of refused batches are signed, so their stream must not be continued without them.
+        IsAbandoned |= Refused.HasAnyOf(header.Id);
         ReadStatements(header.Cluster);
         VerifiedCertificate? covered = CoveredUpTo(header.Id, acks);
         if (covered is null && _batches.Count == 0)
@@ -74,7 +83,7 @@ internal sealed class PublisherReplay : IJournalReplay
         List<VerifiedBatch> uncovered = [];
         foreach ((Sequence sequence, (BatchStatement statement, Signature signature, JournalPosition position)) in _batches)
         {
-            if (sequence < next)
+            if (sequence < next || Refused.Contains(statement.Reference.Slot))
             {
                 continue;
             }
