@@ -6,15 +6,15 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>
-/// D8: keeps all topics of an organisation within its <c>retainBytes</c>, by lowering the limit of the largest ones.
-/// Where everybody may publish, only those who have published the most lose messages. It runs on the core's thread.
+/// D8: keeps all topics of an organisation within its <c>retainBytes</c>. It runs on the core's thread.
 /// </summary>
+/// <remarks>
+/// The share is divided between ranks, and a rank's part between its entries, so a prefix counts once however many
+/// topics somebody opens under it. Where other organisations publish, only those who have sent the most lose messages.
+/// </remarks>
 internal sealed class StorageShares(BatchStore store)
 {
     private const int IntervalTicks = 50;
-
-    /// <summary>Others can fill an organisation's mailboxes, so those may push out at most this part of its share.</summary>
-    private const int MailDivisor = 10;
 
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
@@ -36,27 +36,27 @@ internal sealed class StorageShares(BatchStore store)
         }
 
         Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null)];
-        ILookup<(string?, bool), TopicStreams> pools =
+        ILookup<string?, TopicStreams> owned =
             (limited.Length == 0 ? [] : store.Topics).Where(topic => !IsBuiltInKeys(cluster, topic.Topic))
-            .ToLookup(topic => (directory.OwnerOf(topic.Topic)?.Name, BuiltInTopics.IsMail(topic.Topic.Name)));
-        foreach (Organisation one in limited)
+            .ToLookup(topic => directory.OwnerOf(topic.Topic)?.Name, StringComparer.Ordinal);
+        foreach (Organisation one in limited.Where(one => BytesOf(owned[one.Name]) > one.RetainBytes))
         {
-            (TopicStreams[] mail, TopicStreams[] others, long share) =
-                ([.. pools[(one.Name, true)]], [.. pools[(one.Name, false)]], one.RetainBytes!.Value);
-            long forMail =
-                Math.Min(mail.Sum(topic => topic.BodyBytes),
-                    Math.Max(share / MailDivisor, share - others.Sum(topic => topic.BodyBytes)));
-            FitSenders(mail, forMail, directory);
-            Fit([.. others.Select(topic => (topic.Topic, topic.BodyBytes))], share - forMail, only: null);
+            FitOrganisation(one, owned[one.Name], cluster);
         }
     }
 
     /// <summary>S2: returns the retention that the witness applies to a topic.</summary>
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
-        // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
-        RetentionPolicy own = topic == ClusterDirectory.Topic || cluster.HasLostItsEntry(topic)
-            || cluster.PolicyFor(topic) is not { } policy
+        RetentionPolicy own = OwnPolicyOf(cluster, topic);
+        return _limits.TryGetValue(topic, out (long Bytes, IReadOnlySet<PublicKey>? Only) limit)
+            ? own with { Bytes = limit.Bytes, Only = limit.Only, IsStrict = true }
+            : own;
+    }
+
+    // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
+    private static RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic) =>
+        topic == ClusterDirectory.Topic || cluster.HasLostItsEntry(topic) || cluster.PolicyFor(topic) is not { } policy
             ? RetentionPolicy.KeepAll
             : new RetentionPolicy
             {
@@ -64,33 +64,64 @@ internal sealed class StorageShares(BatchStore store)
                 Age = policy.RetainAge,
                 HistoryAge = policy.RetainHistoryAge,
             };
-        return _limits.TryGetValue(topic, out (long Bytes, IReadOnlySet<PublicKey>? Only) limit)
-            ? own with { Bytes = limit.Bytes, Only = limit.Only, IsStrict = true }
-            : own;
-    }
 
-    /// <summary>Returns the highest limit for each size at which all of them fit into so many bytes.</summary>
-    private static long LevelOf(IEnumerable<long> sizes, long bytes)
-    {
-        long[] rising = [.. sizes.Order()];
-        for (int i = 0; i < rising.Length; bytes -= rising[i++])
-        {
-            if (bytes / (rising.Length - i) is var level && rising[i] > level)
-            {
-                return level;
-            }
-        }
+    /// <summary>The retention of a group's or gateway's state is meant to delete only what a snapshot has replaced.</summary>
+    private static bool AsksForRetention(ClusterFile cluster, Topic topic) =>
+        BuiltInTopics.Split(topic.Name) is not (BuiltInTopics.Progress or BuiltInTopics.Gateway, _)
+        && OwnPolicyOf(cluster, topic) != RetentionPolicy.KeepAll;
 
-        return long.MaxValue;
-    }
+    private static long BytesOf(IEnumerable<TopicStreams> topics) => topics.Sum(topic => topic.BodyBytes);
+
+    /// <summary>Returns the organisation that a key has published for, or null for a client of cluster.yaml.</summary>
+    private static string? SenderOf(PublicKey key, ClusterDirectory directory) =>
+        (directory.ManagedBy(key) ?? directory.Organisations.FirstOrDefault(one => directory.HasNamed(one.Name, key)))?.Name;
 
     private static bool IsBuiltInKeys(ClusterFile cluster, Topic topic) =>
         topic == Keys && ReferenceEquals(cluster.EntryFor(topic, out _), BuiltInTopics.Keys);
 
+    private void FitOrganisation(Organisation owner, IEnumerable<TopicStreams> topics, ClusterFile cluster)
+    {
+        ILookup<bool, TopicStreams> isMail = topics.ToLookup(topic => BuiltInTopics.IsMail(topic.Topic.Name));
+        IEnumerable<Entry> entries = isMail[false]
+            .GroupBy(topic => (cluster.EntryFor(topic.Topic, out _)?.Name, Asks: AsksForRetention(cluster, topic.Topic)))
+            .Select(entry => new Entry([.. entry], entry.Key.Asks, HasGuests(entry, owner, cluster.Directory)));
+        IGrouping<int, Entry>[] ranks = [.. entries.GroupBy(entry => entry.Rank).OrderBy(rank => rank.Key)];
+        long[] parts = ShareLevels.ByRank(
+            [.. ranks.Select(rank => rank.Sum(entry => entry.Bytes)), BytesOf(isMail[true])], owner.RetainBytes!.Value);
+        foreach ((IGrouping<int, Entry> rank, long part) in ranks.Zip(parts))
+        {
+            FitEntries([.. rank], part, cluster.Directory);
+        }
+
+        FitSenders([.. isMail[true]], parts[^1], cluster.Directory);
+    }
+
+    /// <summary>The stored streams decide and not the lists, because a guest's messages outlast its right.</summary>
+    private bool HasGuests(IEnumerable<TopicStreams> topics, Organisation owner, ClusterDirectory directory) =>
+        directory.Organisations.Count > 1
+        && topics.SelectMany(topic => store.StoredIn(topic.Topic)).Select(log => log.Header.Publisher).Any(key =>
+            !directory.HasNamed(owner.Name, key) && SenderOf(key, directory) is { } sender && sender != owner.Name);
+
+    private void FitEntries(Entry[] entries, long bytes, ClusterDirectory directory)
+    {
+        long level = ShareLevels.LevelOf(entries.Select(entry => entry.Bytes), bytes);
+        foreach (Entry entry in entries.Where(entry => entry.Bytes > level))
+        {
+            if (entry.HasGuests)
+            {
+                FitSenders(entry.Topics, level, directory);
+            }
+            else
+            {
+                Fit([.. entry.Topics.Select(topic => (topic.Topic, topic.BodyBytes))], level, only: null);
+            }
+        }
+    }
+
     /// <summary>Divides the bytes between the senders' organisations, and then between the keys of each.</summary>
     private void FitSenders(TopicStreams[] topics, long bytes, ClusterDirectory directory)
     {
-        if (topics.Sum(topic => topic.BodyBytes) <= bytes)
+        if (BytesOf(topics) <= bytes)
         {
             return;
         }
@@ -98,16 +129,14 @@ internal sealed class StorageShares(BatchStore store)
         StreamLog[] streams = [.. topics.SelectMany(topic => store.StoredIn(topic.Topic))];
         IGrouping<string, KeyValuePair<PublicKey, long>>[] senders =
         [
-            .. streams.AggregateBy(log => log.Header.Publisher, 0L, (sum, log) => sum + log.BodyBytes).GroupBy(
-                key => directory.ManagedBy(key.Key)?.Name
-                    ?? DirectoryNames.OrganisationOf(directory.ClaimOf(key.Key)?.Name ?? "") ?? "",
-                StringComparer.Ordinal),
+            .. streams.AggregateBy(log => log.Header.Publisher, 0L, (sum, log) => sum + log.BodyBytes)
+                .GroupBy(key => SenderOf(key.Key, directory) ?? "", StringComparer.Ordinal),
         ];
-        long forEach = LevelOf(senders.Select(one => one.Sum(key => key.Value)), bytes);
+        long forEach = ShareLevels.LevelOf(senders.Select(one => one.Sum(key => key.Value)), bytes);
         HashSet<PublicKey> heavy = [];
         foreach (IGrouping<string, KeyValuePair<PublicKey, long>> one in senders)
         {
-            long level = LevelOf(one.Select(key => key.Value), forEach);
+            long level = ShareLevels.LevelOf(one.Select(key => key.Value), forEach);
             heavy.UnionWith(one.Where(key => key.Value > level).Select(key => key.Key));
         }
 
@@ -120,10 +149,19 @@ internal sealed class StorageShares(BatchStore store)
 
     private void Fit((Topic Topic, long Bytes)[] sizes, long bytes, IReadOnlySet<PublicKey>? only)
     {
-        long level = LevelOf(sizes.Select(one => one.Bytes), bytes);
+        long level = ShareLevels.LevelOf(sizes.Select(one => one.Bytes), bytes);
         foreach ((Topic topic, _) in sizes.Where(one => one.Bytes > level))
         {
             _limits[topic] = (level, only);
         }
+    }
+
+    /// <summary>The topics to which one entry applies.</summary>
+    private sealed record Entry(TopicStreams[] Topics, bool HasRetention, bool HasGuests)
+    {
+        public long Bytes => BytesOf(Topics);
+
+        /// <summary>Rank 0 is cut last.</summary>
+        public int Rank => (HasRetention ? 1 : 0) + (HasGuests ? 1 : 0);
     }
 }
