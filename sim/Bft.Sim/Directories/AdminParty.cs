@@ -166,7 +166,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
             return;
         }
 
-        Await(new DirectoryQuestion([own, .. _state.Tips], []), records, () =>
+        Await(new DirectoryQuestion([own, .. _state.TipsOf(edit.Organisation.Name)], []), records, () =>
         {
             Cluster.Simulation.Note(TraceKind.Note, Id, "the command returns");
             Cluster.Checks.ForEach(check => check.OnChangeComplete(Id, own));

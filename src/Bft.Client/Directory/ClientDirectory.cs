@@ -267,7 +267,8 @@ public sealed class ClientDirectory
     }
 
     /// <summary>
-    /// D6: waits for all that the admin has read, because a change that seemed needless may rest on an unfinished one.
+    /// D6: waits for all that the admin has read of its own organisation, because a change that seemed needless may
+    /// rest on an unfinished one.
     /// </summary>
     private async Task<WitnessIndex[]> PublishAsync(
         DirectoryEdit edit, DirectoryRecord[] records, CancellationToken cancellationToken)

@@ -56,7 +56,7 @@ internal sealed class DirectoryFollower
     /// <summary>Whether a right that the client does not know of may be in the directory.</summary>
     public bool IsUsed => _client.Cluster.Directory.IsUsed || _client.Cluster.Ownership.Organisations.Count > 0;
 
-    /// <summary>The last batch that has been read in each stream of an admin.</summary>
+    /// <summary>The last batch that has been read in each stream of the organisation that this client manages.</summary>
     public IReadOnlyList<Slot> Tips { get; private set; } = [];
 
     public Signal Changed { get; } = new();
@@ -193,7 +193,7 @@ internal sealed class DirectoryFollower
 
     private void Publish()
     {
-        Tips = [.. _copy.State.Tips];
+        Tips = [.. _copy.State.TipsOf(_copy.State.Ownership.ManagedBy(_client.Identity)?.Name)];
         _client.Committees.Use(_copy.State.Evaluate());
     }
 

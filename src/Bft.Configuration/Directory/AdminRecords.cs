@@ -21,7 +21,7 @@ internal sealed class AdminRecords(string organisation)
 
     public string Organisation => organisation;
 
-    public int Count => _records.Count + _replaced.Count;
+    public int Count => _records.Count + _replaced.Count + _tips.Count;
 
     public long Bytes { get; private set; }
 

@@ -30,9 +30,6 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     /// <summary>Whether <see cref="Evaluate"/> would return something new.</summary>
     public bool HasChanged { get; private set; }
 
-    /// <summary>The number of records that the next evaluation has to look at.</summary>
-    public int ChangedRecords => _admins.Values.Where(admin => _changed.Contains(admin.Organisation)).Sum(admin => admin.Count);
-
     /// <summary>The last batch that was read in each stream of an admin.</summary>
     public IEnumerable<Slot> Tips => _admins.Values.SelectMany(admin => admin.Tips);
 
@@ -40,6 +37,11 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     public long Ignored => _admins.Values.Sum(admin => admin.Ignored);
 
     public Sequence NextOf(StreamHeader stream) => _admins.GetValueOrDefault(stream.Publisher)?.NextOf(stream.Id) ?? default;
+
+    /// <summary>Returns the number of an organisation's records and streams, all of which an evaluation looks at.</summary>
+    public int SizeOf(string organisation) => AdminsOf(organisation).Sum(admin => admin.Count);
+
+    public IEnumerable<Slot> TipsOf(string? organisation) => AdminsOf(organisation).SelectMany(admin => admin.Tips);
 
     public long BytesOf(PublicKey admin) => _admins.GetValueOrDefault(admin)?.Bytes ?? 0;
 
@@ -157,6 +159,9 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             Voided = new(_voided, StringComparer.Ordinal),
         };
     }
+
+    private IEnumerable<AdminRecords> AdminsOf(string? organisation) =>
+        _admins.Values.Where(admin => admin.Organisation == organisation);
 
     private AdminRecords RecordsOf(PublicKey admin, string organisation)
     {

@@ -27,7 +27,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private const int WorkPerTick = 64;
 
     private const int RecordsPerWork = 128;
-    private const int RetryTicks = 50;
 
     private readonly DirectoryState _state;
     private readonly PurgeOrders _orders;
@@ -36,13 +35,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private readonly Func<ClusterFile> _cluster;
     private readonly Action<ClusterDirectory> _apply;
     private readonly ILogger _log;
-    private readonly Queue<DirectoryStream> _unread = new(); // bound: the topic's streams
-    private readonly Dictionary<StreamId, DirectoryStream> _streams = []; // the same
+    private readonly Dictionary<string, DirectoryBacklog> _backlogs = new(StringComparer.Ordinal); // by organisation
+    private readonly Dictionary<StreamId, DirectoryStream> _streams = []; // bound: the topic's streams
     private readonly HashSet<StreamId> _strangers = []; // the same
     private readonly Dictionary<Topic, ulong> _purges = []; // bound: the directory's records
     private volatile Dictionary<PublicKey, long> _bytes = [];
     private long _ignored;
-    private long _work;
     private long _tick;
     private long _nowMs;
 
@@ -148,11 +146,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
             return;
         }
 
-        bool isAdmin = _state.Ownership.ManagedBy(header.Publisher) is not null;
+        Organisation? managed = _state.Ownership.ManagedBy(header.Publisher);
 #if PLANTED
-        isAdmin |= Planted.Is("directory-trusts-its-topic");
+        managed ??= Planted.Is("directory-trusts-its-topic") ? _state.Ownership.Organisations[0] : null;
 #endif
-        if (!isAdmin)
+        if (managed is null)
         {
             _strangers.Add(header.Id);
             Count();
@@ -161,11 +159,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         {
             DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id)
                 ?? new DirectoryStream(log, _state.NextOf(header));
-            if (!stream.IsQueued && stream.HasNews)
-            {
-                stream.IsQueued = true;
-                _unread.Enqueue(stream);
-            }
+            _backlogs[managed.Name].Add(stream);
         }
     }
 
@@ -180,12 +174,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
             return;
         }
 
-        _work = Math.Min(_work + WorkPerTick, WorkPerTick);
-        if (_unread.Count > 0 && _work > 0)
+        int busy = _backlogs.Values.Count(backlog => !backlog.IsEmpty || backlog.Credit < 0);
+        if (busy > 0)
         {
-            Read();
-            _work -= _state.ChangedRecords / RecordsPerWork;
-            Evaluate();
+            TakeTurns(Math.Max(1, WorkPerTick / busy));
         }
     }
 
@@ -199,7 +191,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
                 .Select(purge => new PurgeMark(purge.Key, purge.Value))];
         Array.ForEach(due, purge => _purges.Remove(purge.Topic));
         due = Organisations > 0 && _orders.OnTick(role) is [_, ..] made ? [.. due, .. made] : due;
-        _work -= due.Length == 0 ? 0 : _store.StreamCount / RecordsPerWork;
+        foreach (string owner in due.Select(purge => _state.Ownership.OwnerOf(purge.Topic.Name)?.Name)
+            .OfType<string>().Distinct(StringComparer.Ordinal))
+        {
+            _backlogs[owner].Credit -= _store.StreamCount / RecordsPerWork;
+        }
+
         return due;
     }
 
@@ -210,54 +207,69 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         _state.Use(ownership);
         _streams.Clear();
-        _unread.Clear();
+        _backlogs.Clear();
         _purges.Clear();
         _strangers.Clear();
-        _work = long.MaxValue;
+        foreach (Organisation one in ownership.Organisations)
+        {
+            _backlogs[one.Name] = new DirectoryBacklog();
+        }
+
         foreach (StreamLog log in _store.StoredIn(ClusterDirectory.Topic))
         {
             OnStored(log.Header);
         }
 
-        Read();
+        foreach (DirectoryBacklog backlog in _backlogs.Values)
+        {
+            Read(backlog, long.MaxValue);
+        }
+
         Evaluate();
         if (_strangers.Count > 0)
         {
             _log.DirectoryStrangers(_strangers.Count);
         }
-
-        _work = 0;
     }
 
-    private void Read()
+    /// <summary>Each organisation pays for its own changes with a pause, so that it cannot hold up another's.</summary>
+    private void TakeTurns(int workOfEach)
     {
-        for (int waiting = 0; _work > 0 && waiting < _unread.Count;)
+        bool hasRead = false;
+        foreach ((string organisation, DirectoryBacklog backlog) in _backlogs)
         {
-            DirectoryStream stream = _unread.Dequeue();
-            if (_tick >= stream.RetryAt && stream.TryRead() is var (statement, body))
+            backlog.Credit = Math.Min(backlog.Credit + workOfEach, workOfEach);
+            if (backlog is { IsEmpty: false, Credit: > 0 })
             {
-                Take(statement, body);
-                waiting = 0;
+                // An evaluation costs the same however much is new, so a large organisation reads more for each.
+                int evaluation = _state.SizeOf(organisation) / RecordsPerWork;
+                backlog.Credit -= evaluation + Read(backlog, Math.Max(backlog.Credit, evaluation));
+                hasRead = true;
             }
-            else
-            {
-                stream.RetryAt = _tick >= stream.RetryAt ? _tick + RetryTicks : stream.RetryAt;
-                waiting++;
-            }
+        }
 
-            stream.IsQueued = stream.HasNews;
-            if (stream.IsQueued)
-            {
-                _unread.Enqueue(stream);
-            }
+        if (hasRead)
+        {
+            Evaluate();
         }
     }
 
-    private void Take(BatchStatement statement, byte[] body)
+    /// <summary>Reads changes until it has done so much work, and returns the work that it has done.</summary>
+    private long Read(DirectoryBacklog backlog, long workMax)
+    {
+        long work = 0;
+        while (work < workMax && backlog.TryRead(_tick) is var (statement, body))
+        {
+            work += Take(statement, body);
+        }
+
+        return work;
+    }
+
+    /// <summary>Records a change, and returns the work that it has caused.</summary>
+    private int Take(BatchStatement statement, byte[] body)
     {
         List<DirectoryEvent> events = _state.Read(statement, body, _cluster().Committee, out byte[]? saved);
-        _work -= 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey);
-        _work -= events.Exists(one => one.Entry is TopicPurge) ? _cluster().Committee.Size.Quorum : 0;
         if (saved is not null)
         {
             _journal.AppendDirectory(saved);
@@ -273,6 +285,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
         {
             _log.DirectoryChanged(admin, valid.Count, text);
         }
+
+        int consents = events.Exists(one => one.Entry is TopicPurge) ? _cluster().Committee.Size.Quorum : 0;
+        return 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey) + consents;
     }
 
     private void Evaluate()
