@@ -212,7 +212,8 @@ public sealed class ClientDirectory
             catch (PublishRefusedException refused) when (refused.Reason == RefusalReason.OverLimit)
             {
                 throw new DirectoryException(
-                    "This admin key has published all that one key may. See 'Replace an admin key' in docs/directory.md."
+                    $"The records of {edit.Organisation.Name} have used up their share of the witnesses' memory, or this "
+                    + "admin key has published all that one key may. `bft status` says which. See 'Limits' in docs/directory.md."
                     + (pending is null || closing.Length == 0 ? "" : " What this change removes has lost its rights already."));
             }
         }

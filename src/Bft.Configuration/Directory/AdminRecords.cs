@@ -25,6 +25,9 @@ internal sealed class AdminRecords(string organisation)
 
     public long Bytes { get; private set; }
 
+    /// <summary>The estimated bytes of all that is kept.</summary>
+    public long Memory { get; private set; }
+
     public long Ignored { get; private set; }
 
     public IEnumerable<Slot> Tips => _tips.Select(tip => new Slot(tip.Key, tip.Value));
@@ -91,9 +94,10 @@ internal sealed class AdminRecords(string organisation)
         }
 
         _records[record.Entry.Id] = new Judged(record);
-        if (RetirementOf(record) is { } id)
+        Memory += RecordMemory.Of(record.Entry) - RecordMemory.Of(known?.Entry);
+        if (RetirementOf(record) is { } id && _replaced.Remove(id, out DirectoryRecord? needless))
         {
-            _replaced.Remove(id);
+            Memory -= RecordMemory.Of(needless.Entry);
         }
 
         if (known is not null)
@@ -104,9 +108,10 @@ internal sealed class AdminRecords(string organisation)
 
     private void RememberKey(DirectoryRecord loser, DirectoryRecord winner)
     {
-        if (RetirementOf(loser) is { } id && id != RetirementOf(winner) && !_records.ContainsKey(id))
+        if (RetirementOf(loser) is { } id && id != RetirementOf(winner) && !_records.ContainsKey(id)
+            && _replaced.TryAdd(id, loser))
         {
-            _replaced.TryAdd(id, loser);
+            Memory += RecordMemory.Of(loser.Entry);
         }
     }
 

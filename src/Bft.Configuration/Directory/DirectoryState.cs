@@ -41,6 +41,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     /// <summary>Returns the number of an organisation's records and streams, all of which an evaluation looks at.</summary>
     public int SizeOf(string organisation) => AdminsOf(organisation).Sum(admin => admin.Count);
 
+    public long MemoryOf(string organisation) => AdminsOf(organisation).Sum(admin => admin.Memory);
+
     public IEnumerable<Slot> TipsOf(string? organisation) => AdminsOf(organisation).SelectMany(admin => admin.Tips);
 
     public long BytesOf(PublicKey admin) => _admins.GetValueOrDefault(admin)?.Bytes ?? 0;

@@ -41,6 +41,9 @@ internal sealed class GrowthWatch(Func<LimitUse[]> measure, ILogger log)
         GrowingLimit.Streams => $"The witness has {use.Used} streams. From {use.Max} on, only keys with few streams may begin another",
         GrowingLimit.DirectoryBytes =>
             $"{key} has published {use.Used >> 20} of the {use.Max >> 20} MiB that an admin key may add to the directory. Replace that key",
+        GrowingLimit.DirectoryMemory =>
+            $"{key} is an admin of an organisation whose records take {use.Used >> 10} of its {use.Max >> 10} KiB of memory. "
+            + "See 'Limits' in docs/directory.md",
         GrowingLimit.WitnessIndexes or _ => $"Former witnesses have used {use.Used} of the {use.Max} spare indexes, and each newcomer needs one",
     };
 }

@@ -67,6 +67,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public StorageShares? Shares { get; init; }
 
+    public DirectoryMemory Memory { get; init; } = new(long.MaxValue);
+
     public IEnumerable<Slot> Tips => _state.Tips;
 
     public int Organisations => _state.Ownership.Organisations.Count;
@@ -76,7 +78,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public IEnumerable<LimitUse> UsedLimits => _bytes.OrderByDescending(admin => admin.Value).Take(1)
         .Select(admin => new LimitUse(
-            GrowingLimit.DirectoryBytes, int.CreateSaturating(admin.Value), (int)AdminRecords.BytesMax, admin.Key));
+            GrowingLimit.DirectoryBytes, int.CreateSaturating(admin.Value), (int)AdminRecords.BytesMax, admin.Key))
+        .Concat(_state.Ownership.Organisations.Select(one => Memory.UseOf(one, _state.Ownership))
+            .OrderByDescending(use => (double)use.Used / use.Max).Take(1));
 
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
@@ -107,6 +111,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
                 ? "the purge names a topic that its organisation does not own"
             : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
                 ? "this admin key has published all that one key may add to the directory"
+            : !TryReserve(statement, change) ? "the organisation's records have used up their share of this witness's memory"
             : null;
     }
 
@@ -200,6 +205,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
         return due;
     }
 
+    private bool TryReserve(BatchStatement statement, DirectoryChange? change)
+    {
+        ClusterDirectory directory = _cluster().Directory;
+        return change is null || directory.ManagedBy(statement.Header.Publisher) is not { } owner
+            || Memory.TryReserve(directory, owner, statement.Reference.Slot, change.Records, _store.IsStored);
+    }
+
     /// <summary>
     /// Reads without a pause, because half of an admin's history would bring back what the other half has removed.
     /// </summary>
@@ -213,6 +225,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         foreach (Organisation one in ownership.Organisations)
         {
             _backlogs[one.Name] = new DirectoryBacklog();
+            Memory.SetUsed(one.Name, _state.MemoryOf(one.Name));
         }
 
         foreach (StreamLog log in _store.StoredIn(ClusterDirectory.Topic))
@@ -273,6 +286,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (saved is not null)
         {
             _journal.AppendDirectory(saved);
+        }
+
+        if (_state.Ownership.ManagedBy(statement.Header.Publisher) is { } owner)
+        {
+            Memory.SetUsed(owner.Name, _state.MemoryOf(owner.Name), statement.Reference.Slot);
         }
 
         string admin = _state.Ownership.Admins.GetValueOrDefault(statement.Header.Publisher)?.Name ?? "";

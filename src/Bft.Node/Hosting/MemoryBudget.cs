@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>Lowers the limits on buffers and streams until they fit the heap that the process is granted.</summary>
-/// <remarks>The shares leave a fifth of the heap for the journal's index and for garbage.</remarks>
+/// <remarks>The journal's index and garbage get the directory's fifth of the heap, as far as that is unused.</remarks>
 internal static class MemoryBudget
 {
     private const int KiB = 1024;
@@ -14,6 +14,7 @@ internal static class MemoryBudget
     private const double BufferShare = 0.4;
     private const double WaitingShare = 0.2;
     private const double StreamShare = 0.2;
+    private const double DirectoryShare = 0.2;
 
     /// <summary>An idle witness and its pools of small buffers.</summary>
     private const int IdleBytes = 32 * MiB;
@@ -48,6 +49,7 @@ internal static class MemoryBudget
         {
             Limits = ScaleStreams(fitted.Limits, Math.Min(1, heapBytes / wantedForStreams)),
             Edge = fitted.Edge with { WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)) },
+            DirectoryBytesMax = (long)(heapBytes * DirectoryShare),
         };
         if (Differences(options, fitted) is { Length: > 0 } lowered)
         {

@@ -106,8 +106,11 @@ public static class NodeHost
 
         tiering?.MakeRoom();
         identity.MoveTo(role.Committee);
-        DirectoryKeeper keeper =
-            new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log) { Shares = shares };
+        DirectoryKeeper keeper = new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log)
+        {
+            Shares = shares,
+            Memory = new DirectoryMemory(options.DirectoryBytesMax),
+        };
         keeper.Start(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         CoreMailbox mailbox = new();
         identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));

@@ -96,6 +96,9 @@ public sealed record NodeOptions
     /// <summary>The most journal segments that are open for reading.</summary>
     internal int OpenSegmentsMax { get; init; } = JournalOptions.OpenSegmentsByDefault;
 
+    /// <summary>D7: the memory for the directory's records of all organisations.</summary>
+    internal long DirectoryBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>Reads what the system grants the process. Tests replace it.</summary>
     internal Func<SystemLimits> SystemLimits { get; init; } = ServiceDefaults.SystemLimits.Read;
 

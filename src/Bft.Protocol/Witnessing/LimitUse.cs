@@ -16,6 +16,9 @@ internal enum GrowingLimit
 
     /// <summary>D7: the bytes that the admin key with the most has published to the directory.</summary>
     DirectoryBytes,
+
+    /// <summary>D7: the memory that the records of the fullest organisation take.</summary>
+    DirectoryMemory,
 }
 
 /// <summary>How much of a limit is used, and by which key if the limit is one for each key.</summary>
