@@ -198,7 +198,7 @@ internal sealed class Connection : IAsyncDisposable
             ? $"Use another --identity, or add this client to the topic's '{list}' list in every copy of cluster.yaml."
             : Advice("Use another --identity, or ask an admin for " + (source == PolicySource.Directory
                 ? $"`bft topic edit {Screen.Quoted(pattern)} --add-{list} {IdentityName}`."
-                : $"`bft topic add {Screen.Quoted(topic.Name)} --{list} {IdentityName}`."));
+                : $"`bft topic add {Screen.Quoted(topic.Name)} --add-{list} {IdentityName}`."));
         return new CommandException(ExitCode.Invalid, $"{IdentityName} is not allowed to {action} topic '{topic}'. {advice}");
     }
 

@@ -46,7 +46,7 @@ internal static class DirectoryRun
             edit.Notes.Distinct(StringComparer.Ordinal).Take(ShownMax).ToList().ForEach(note => Session.Warn($"warning: {note}"));
             if (session.Get(DryRun))
             {
-                Show(session, connection.Cluster, new DirectoryResult(edit.Changes, doomed, []));
+                Show(session, connection.Cluster, edit, new DirectoryResult(edit.Changes, doomed, []));
                 return;
             }
 
@@ -58,7 +58,7 @@ internal static class DirectoryRun
             DirectoryResult result = await CallAsync(
                 session, connection, stop => directory.ApplyAsync(edit, stop),
                 "The change may still take effect. It is safe to run the command again.");
-            Show(session, connection.Cluster, result);
+            Show(session, connection.Cluster, edit, result);
         };
 
     public static Connection Open(Session session) => Connection.Open(
@@ -109,8 +109,9 @@ internal static class DirectoryRun
             "that was not confirmed, so nothing was changed. Scripts pass --yes.");
     }
 
-    private static void Show(Session session, ClusterFile cluster, DirectoryResult result)
+    private static void Show(Session session, ClusterFile cluster, DirectoryEdit edit, DirectoryResult result)
     {
+        RevokedRight[] revoked = [.. RevokedRight.By(edit)];
         (bool isDry, int witnesses) = (session.Get(DryRun), cluster.Committee.Size.Count);
         session.Event("directoryChange", fields =>
         {
@@ -123,10 +124,17 @@ internal static class DirectoryRun
                 fields.WriteNumber("bytes", topic.Bytes);
             });
             fields.WriteNumbers("pendingWitnesses", result.Pending.Select(witness => witness.Value));
+            fields.WriteObjects("revoked", revoked, right =>
+            {
+                fields.WriteString("name", right.Name);
+                fields.WriteString("list", right.List);
+                fields.WriteString("entry", right.Entry);
+            });
         });
         session.Say(TerminalText.Lines(
         [
             .. Some(result.Changes, entry => entry.Describe(), all: isDry),
+            .. Some(revoked, right => right.Describe(), all: isDry),
             .. Some(result.Purged, topic => $"Purge {Describe(topic)}", all: isDry),
             result is { Changes: [], Purged: [] } ? "There is nothing to change or delete."
             : isDry ? "Nothing was changed, because of --dry-run."

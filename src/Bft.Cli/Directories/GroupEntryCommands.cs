@@ -3,6 +3,7 @@ using Bft.Cli.Groups;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Directories;
 
@@ -18,7 +19,7 @@ internal static class GroupEntryCommands
     [
         new Subcommand("add", "Add a group, with the topics for its progress and its dead letters.", DirectoryRun.Changing(Add))
         {
-            Takes = [Name, Members.Set, Readers.Set, .. DirectoryRun.ToChange],
+            Takes = [Name, .. Members.All, .. Readers.All, .. DirectoryRun.ToChange],
             Examples =
                 "Examples:\n  bft group add mill --members w1,w2\n\nThe members also need the right to read the topic of the jobs.",
         },
@@ -44,12 +45,19 @@ internal static class GroupEntryCommands
 
     private static void Add(Session session, DirectoryEdit edit)
     {
-        CommandException.ThrowIf(!session.Has(Members.Set), "name the group's members with --members.");
+        CommandException.ThrowIf(!Members.All.Any(option => session.Has(option)), "name the group's members with --members.");
         DirectoryGroup? known = edit.FindGroup(session.Get(Name));
-        Set(session, edit, known ?? new DirectoryGroup(session.Get(Name), []));
+        Set(session, edit, known ?? new DirectoryGroup(session.Get(Name), PresentMembers(edit, session.Get(Name))));
         CommandException.ThrowIf(
             known is not null && edit.Changes.Count > 0,
             $"the group '{known?.Name}' exists already. `bft group edit` changes it.", ExitCode.Invalid);
+    }
+
+    /// <summary>A group that nobody has added takes its members from a wider entry.</summary>
+    private static IReadOnlyList<string> PresentMembers(DirectoryEdit edit, string group)
+    {
+        string progress = BuiltInTopics.Progress + edit.GroupName(group);
+        return Topic.WhyIllegal(progress) is null ? edit.Cluster.EntryFor(new Topic(progress), out _)?.Publishers ?? [] : [];
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindGroup(session.Get(Name))

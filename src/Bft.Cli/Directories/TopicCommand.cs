@@ -34,7 +34,7 @@ internal static class TopicCommand
         {
             new Subcommand("add", "Add an entry for a topic, or for all topics with a prefix.", DirectoryRun.Changing(Add))
             {
-                Takes = [Name, Publishers.Set, Readers.Set, .. Retention, .. DirectoryRun.ToChange],
+                Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
                 Examples = """
                     Examples:
                       bft topic add acme/orders --publish alice --read 'bob,*@globex' --retain-age 30d
@@ -42,6 +42,7 @@ internal static class TopicCommand
 
                     Only one entry applies to a topic: the one with its name, or else the longest prefix. What you leave out
                     is copied from the entry that applied before. Without one, the lists are empty and everything is kept.
+                    --publish and --read replace a copied list, and --add-publish and --add-read extend it.
                     """,
             },
             new Subcommand("edit", "Change an entry. What you leave out stays as it is.", DirectoryRun.Changing(Edit))

@@ -119,7 +119,7 @@ public sealed partial class DirectoryEdit
     /// An organisation that owns the plain topics of a group needs no suffix, so a group from before the directory
     /// keeps its progress.
     /// </summary>
-    private string GroupName(string name) =>
+    internal string GroupName(string name) =>
         Find(new(EntryKind.Group, Full(name))) is not DirectoryGroup
             && WhyNot(new Removal(EntryKind.Group, name)) is null ? name : Full(name);
 

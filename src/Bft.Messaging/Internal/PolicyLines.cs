@@ -48,14 +48,14 @@ internal static class PolicyLines
         client.Cluster.ClientOf(client.Identity)?.Name is not { } name ? NoClient(client.Identity)
         : client.Cluster.Directory.Groups.Any(known => known.Name == group)
             ? $"'{name}' is no member of the group '{group}'. An admin adds it with `bft group edit {group} --add-members {name}`."
-            : $"There is no group '{group}' that admits '{name}'. An admin adds it with `bft group add {group} --members {name}`.");
+            : $"There is no group '{group}' that admits '{name}'. An admin adds it with `bft group add {group} --add-members {name}`.");
 
     private static string TopicCommand(BftClient client, Topic topic, string action) => PlainText.Escape(
         client.Cluster.ClientOf(client.Identity)?.Name is not { } name ? NoClient(client.Identity)
         : $"'{name}' may not {action} '{topic}'. An admin allows that with "
             + (client.Cluster.Directory.Topics.Any(known => known.Name == topic.Name)
                 ? $"`bft topic edit {topic} --add-publish {name} --add-read {name}`."
-                : $"`bft topic add {topic} --publish {name} --read {name}`."));
+                : $"`bft topic add {topic} --add-publish {name} --add-read {name}`."));
 
     private static string NameOf(BftClient client) => Quoted(client.Cluster.ClientOf(client.Identity)?.Name ?? "NAME");
 }

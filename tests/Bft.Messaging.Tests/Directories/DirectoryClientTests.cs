@@ -78,7 +78,7 @@ public sealed class DirectoryClientTests : DirectoryTest
     {
         await ChangeAsync(edit => edit.AddClient(NewKey("cat")));
         MessageBus cat = Start("cat");
-        await RefusesAsync("bft group add saw --members cat@acme", () => cat.OpenConsumerAsync(Jobs, new() { Group = "saw" }));
+        await RefusesAsync("bft group add saw --add-members cat@acme", () => cat.OpenConsumerAsync(Jobs, new() { Group = "saw" }));
         await RefusesAsync("bft group edit mill@acme --add-members cat@acme", () => cat.OpenConsumerAsync(Jobs, Mill));
         await RefusesAsync("bft topic add dead/solo@acme", () => cat.OpenConsumerAsync(Jobs, new() { Name = "solo" }));
         await ChangeAsync(edit => edit.SetGroup(new DirectoryGroup("mill", ["ben", "cat"])));
