@@ -8,8 +8,10 @@ internal static class SettingsFile
     /// <param name="path">The file.</param>
     /// <param name="ifMissing">A sentence that says how to get the file.</param>
     /// <param name="lengthMax">The most bytes that the file may have.</param>
+    /// <param name="check">Gets the text before it is decoded as a whole, which takes four times the file's size.</param>
     /// <exception cref="ClusterFileException">The file is missing, unreadable, too large or not text.</exception>
-    public static string Read(string path, string ifMissing, int lengthMax = ClusterFile.LengthMax)
+    public static string Read(
+        string path, string ifMissing, int lengthMax = ClusterFile.LengthMax, Action<TextReader>? check = null)
     {
         try
         {
@@ -19,9 +21,13 @@ internal static class SettingsFile
                 ? (int)file.Length + 1
                 : lengthMax + 1];
             int length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            return length <= lengthMax
-                ? Text(bytes, length, path)
-                : throw new ClusterFileException(path, 0, $"the file is larger than {lengthMax} bytes.");
+            if (length > lengthMax)
+            {
+                throw new ClusterFileException(path, 0, $"the file is larger than {lengthMax} bytes.");
+            }
+
+            check?.Invoke(new StreamReader(new MemoryStream(bytes, 0, length)));
+            return Text(bytes, length, path);
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {

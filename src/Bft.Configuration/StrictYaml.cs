@@ -11,7 +11,11 @@ namespace Bft.Configuration;
 /// </summary>
 internal sealed class StrictYaml(string file)
 {
-    private const int DepthMax = 8;
+    public const int DepthMax = 8;
+
+    /// <summary>Tells whether an exception is one of those that the parser lets out for some malformed files.</summary>
+    public static bool IsParserFailure(Exception error) =>
+        error is InvalidOperationException or ArgumentException or FormatException or OverflowException;
 
     /// <summary>Tells whether the node is a mapping that has this key, in any spelling.</summary>
     public static bool HasKey(YamlNode node, string key) =>
@@ -32,9 +36,8 @@ internal sealed class StrictYaml(string file)
         {
             throw Explained(text, error);
         }
-        catch (Exception error) when (error is InvalidOperationException or ArgumentException or FormatException or OverflowException)
+        catch (Exception error) when (IsParserFailure(error))
         {
-            // The parser's own mistakes about some malformed files.
             throw new ClusterFileException(file, 0, $"invalid YAML. Check the indentation, quotes and brackets: {error.Message}", error);
         }
     }

@@ -86,9 +86,15 @@ internal static class DirectoryCommand
     private static Task ApplyAsync(Session session)
     {
         CommandException.ThrowIf(session.Get(FileName) is "", "the file's name must not be empty.");
-        DirectoryFile file = DirectoryFile.Load(session.Get(FileName) is "-" ? "/dev/stdin" : session.Get(FileName));
+        string path = session.Get(FileName) is "-" ? "/dev/stdin" : session.Get(FileName);
+        Task<DirectoryFile> loading = Task.Run(() => DirectoryFile.Load(path));
+        Await(loading);
         return DirectoryRun.Changing(
-            (_, edit) => edit.Apply(file, session.Get(Prune)), (_, edit) => edit.Organisation.Name)(session);
+            (_, edit) => Await(Task.Run(() => edit.Apply(loading.Result, session.Get(Prune)))),
+            (_, edit) => edit.Organisation.Name)(session);
+
+        // Reading and checking a large file take long and change nothing, so a signal leaves them behind.
+        void Await(Task work) => work.WaitAsync(session.Interrupted).GetAwaiter().GetResult();
     }
 
     private static async Task LogAsync(Session session)

@@ -20,8 +20,11 @@ public sealed class DirectoryFile
 
     /// <summary>Reads a file.</summary>
     /// <exception cref="ClusterFileException">The file is missing, unreadable or invalid.</exception>
-    public static DirectoryFile Load(string path) =>
-        Parse(SettingsFile.Read(path, "Check the path. `bft directory show` prints such a file.", LengthMax), path);
+    public static DirectoryFile Load(string path)
+    {
+        const string IfMissing = "Check the path. `bft directory show` prints such a file.";
+        return Parse(SettingsFile.Read(path, IfMissing, LengthMax, text => DirectoryFileLimits.Check(text, path)), path);
+    }
 
     /// <summary>Reads the text of a file. The name appears in error messages.</summary>
     /// <exception cref="ClusterFileException">The text is invalid.</exception>
