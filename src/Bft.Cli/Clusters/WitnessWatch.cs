@@ -39,6 +39,12 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Whether it is known that waiting cannot help. <see cref="WhyNothing"/> then gives the reason.</summary>
     public bool IsHopeless => _notAcknowledging is { IsLasting: true };
 
+    /// <summary>Sentences that say why witnesses which answer certify nothing, or null if that is not known.</summary>
+    public string? KnownCause => _notAcknowledging?.Reason
+        ?? (_holdingBack.Count >= Cluster.Committee.Size.OneCorrect
+            ? "This machine's clock is more than a day ahead of the witnesses' clocks. Correct it."
+            : null);
+
     /// <summary>Is told, on any thread, what retention took from a subscription.</summary>
     public Action<SlotsSkipped> OnSkipped { get; set; } = static _ => { };
 

@@ -88,9 +88,10 @@ internal static class DirectoryRun
         }
         catch (OperationCanceledException) when (!session.Interrupted.IsCancellationRequested)
         {
-            throw new CommandException(
-                ExitCode.Timeout,
-                $"too few witnesses answered within {timeout.TotalSeconds} s. `bft status` shows which. {outcome ?? "Nothing was changed."}");
+            string problem = connection.Watch.KnownCause is { } cause
+                ? $"nothing was certified within {timeout.TotalSeconds} s. {cause}"
+                : $"too few witnesses answered within {timeout.TotalSeconds} s. `bft status` shows which.";
+            throw new CommandException(ExitCode.Timeout, $"{problem} {outcome ?? "Nothing was changed."}");
         }
         catch (Exception error) when (outcome is not null && error is OperationCanceledException or TooFewAnswersException)
         {
