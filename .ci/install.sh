@@ -40,6 +40,7 @@ need javac default-jdk-headless
 need go golang-go
 need flake8 flake8
 need shellcheck shellcheck
+[ "${1:-}" != --long ] || need spin spin
 need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server
 /usr/bin/python3 -c 'import paho.mqtt' 2>/dev/null || missing+=(python3-paho-mqtt)
 /usr/bin/python3 -c 'import pika' 2>/dev/null || missing+=(python3-pika)

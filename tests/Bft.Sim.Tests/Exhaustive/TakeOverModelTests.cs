@@ -1,0 +1,63 @@
+using Bft.Style.Tests;
+
+namespace Bft.Sim.Tests;
+
+/// <summary>Checks sim/take-over.pml with Spin.</summary>
+[Trait("Category", "Long")]
+public sealed class TakeOverModelTests : IDisposable
+{
+    private const string SevenToFour = "-DOLD=127 -DNEW=15 -DFAULTY=65";
+    private const string FourToSeven = "-DOLD=15 -DNEW=127 -DFAULTY=65";
+    private const string FiveToFourWithThreeNew = "-DOLD=31 -DNEW=240 -DFAULTY=129";
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("bft-spin");
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [ProgramTheory("spin", "cc")]
+    [InlineData("FORK")]
+    [InlineData("PURGE")]
+    [InlineData("REMOVAL")]
+    [InlineData("CRASH")]
+    [InlineData("THEFT")]
+    public async Task E6_the_guarantees_hold_in_every_state(string scene)
+    {
+        foreach (string change in (string[])[SevenToFour, FourToSeven, FiveToFourWithThreeNew])
+        {
+            string report = await CheckAsync($"{change} -DSCENE={scene}");
+
+            Assert.True(report.Contains("errors: 0", StringComparison.Ordinal), $"{change}\n{report}");
+            Assert.DoesNotMatch("not completed|too small|out of memory", report);
+        }
+    }
+
+    [ProgramTheory("spin", "cc")]
+    [InlineData("E5_ACKS_AFTER_CLOSING", "FORK", FiveToFourWithThreeNew)]
+    [InlineData("E6_ACKS_EARLY", "FORK", FiveToFourWithThreeNew)]
+    [InlineData("E6_ONE_INVENTORY_LESS", "FORK", FourToSeven)]
+    [InlineData("E6_QUORUM_OF_NEW_SIZE", "FORK", SevenToFour)]
+    [InlineData("E6_ONE_PEER_LESS", "FORK", FourToSeven)]
+    [InlineData("E7_IGNORES_KEPT", "FORK", SevenToFour)]
+    [InlineData("E7_IGNORES_DIRECTORY", "REMOVAL", SevenToFour)]
+    [InlineData("E7_ACKS_NOTHING_AGAIN", "CRASH", FourToSeven)]
+    [InlineData("E8_BELIEVES_ALL", "THEFT", SevenToFour)]
+    [InlineData("E8_BELIEVES_NONE", "CRASH", SevenToFour)]
+    [InlineData("E13_IGNORED", "REMOVAL", FourToSeven)]
+    [InlineData("E13_IGNORED", "PURGE", FiveToFourWithThreeNew)]
+    [InlineData("D6_ONE_MEMBER_LESS", "REMOVAL", SevenToFour)]
+    [InlineData("X2_ACKS_AGAIN", "PURGE", SevenToFour)]
+    public async Task E6_each_weakened_rule_has_a_counter_example(string rule, string scene, string change) =>
+        Assert.Contains(
+            "assertion violated", await CheckAsync($"{change} -DSCENE={scene} -DWEAK={rule}"), StringComparison.Ordinal);
+
+    private async Task<string> CheckAsync(string definitions)
+    {
+        File.Copy(Path.Combine(Repository.Root, "sim", "take-over.pml"), Path.Combine(_folder.FullName, "model"), true);
+        string script = $"spin {definitions} -a model && cc -O1 -DSAFETY -o pan pan.c && ./pan -E -n";
+        (int code, string output, string error) =
+            await SimProcess.RunAsync("sh", _folder.FullName, TimeSpan.FromMinutes(20), "-c", script);
+
+        Assert.True(code == 0, output + error);
+        return output;
+    }
+}
