@@ -10,15 +10,16 @@ namespace Bft.Node;
 /// </summary>
 /// <remarks>
 /// The share is divided between ranks, and a rank's part between its entries, so a prefix counts once however many
-/// topics somebody opens under it. Where other organisations publish, only those who have sent the most lose messages.
+/// topics somebody opens under it. What guests have sent ranks below the owner's messages in the same topic.
 /// </remarks>
 internal sealed class StorageShares(BatchStore store)
 {
     private const int IntervalTicks = 50;
+    private const int MailRank = 3;
 
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
-    private readonly Dictionary<Topic, (long Bytes, IReadOnlySet<PublicKey>? Only)> _limits = []; // bound: the topics
+    private readonly Dictionary<Topic, Limit> _limits = []; // bound: the topics
     private long _ticks;
 
     public void OnTick(ClusterFile cluster)
@@ -30,16 +31,16 @@ internal sealed class StorageShares(BatchStore store)
 
         _limits.Clear();
         ClusterDirectory directory = cluster.Directory;
-        if (store.ListOf(Keys) is { } keys && IsBuiltInKeys(cluster, Keys))
+        if (store.ListOf(Keys)?.BodyBytes > BuiltInTopics.Keys.RetainBytes && IsBuiltInKeys(cluster, Keys))
         {
-            FitSenders([keys], BuiltInTopics.Keys.RetainBytes!.Value, directory);
+            FitSenders(store.StoredIn(Keys), BuiltInTopics.Keys.RetainBytes!.Value, directory);
         }
 
         Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null)];
         ILookup<string?, TopicStreams> owned =
             (limited.Length == 0 ? [] : store.Topics).Where(topic => !IsBuiltInKeys(cluster, topic.Topic))
             .ToLookup(topic => directory.OwnerOf(topic.Topic)?.Name, StringComparer.Ordinal);
-        foreach (Organisation one in limited.Where(one => BytesOf(owned[one.Name]) > one.RetainBytes))
+        foreach (Organisation one in limited.Where(one => owned[one.Name].Sum(topic => topic.BodyBytes) > one.RetainBytes))
         {
             FitOrganisation(one, owned[one.Name], cluster);
         }
@@ -49,7 +50,7 @@ internal sealed class StorageShares(BatchStore store)
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
         RetentionPolicy own = OwnPolicyOf(cluster, topic);
-        return _limits.TryGetValue(topic, out (long Bytes, IReadOnlySet<PublicKey>? Only) limit)
+        return _limits.TryGetValue(topic, out Limit? limit)
             ? own with { Bytes = limit.Bytes, Only = limit.Only, IsStrict = true }
             : own;
     }
@@ -70,7 +71,7 @@ internal sealed class StorageShares(BatchStore store)
         BuiltInTopics.Split(topic.Name) is not (BuiltInTopics.Progress or BuiltInTopics.Gateway, _)
         && OwnPolicyOf(cluster, topic) != RetentionPolicy.KeepAll;
 
-    private static long BytesOf(IEnumerable<TopicStreams> topics) => topics.Sum(topic => topic.BodyBytes);
+    private static long BytesOf(IEnumerable<StreamLog> streams) => streams.Sum(log => log.BodyBytes);
 
     /// <summary>Returns the organisation that a key has published for, or null for a client of cluster.yaml.</summary>
     private static string? SenderOf(PublicKey key, ClusterDirectory directory) =>
@@ -79,89 +80,81 @@ internal sealed class StorageShares(BatchStore store)
     private static bool IsBuiltInKeys(ClusterFile cluster, Topic topic) =>
         topic == Keys && ReferenceEquals(cluster.EntryFor(topic, out _), BuiltInTopics.Keys);
 
+    private static bool IsGuest(PublicKey key, Organisation owner, ClusterDirectory directory) =>
+        !directory.HasNamed(owner.Name, key) && SenderOf(key, directory) is { } sender && sender != owner.Name;
+
     private void FitOrganisation(Organisation owner, IEnumerable<TopicStreams> topics, ClusterFile cluster)
     {
-        ILookup<bool, TopicStreams> isMail = topics.ToLookup(topic => BuiltInTopics.IsMail(topic.Topic.Name));
-        IEnumerable<Entry> entries = isMail[false]
-            .GroupBy(topic => (cluster.EntryFor(topic.Topic, out _)?.Name, Asks: AsksForRetention(cluster, topic.Topic)))
-            .Select(entry => new Entry([.. entry], entry.Key.Asks, HasGuests(entry, owner, cluster.Directory)));
-        IGrouping<int, Entry>[] ranks = [.. entries.GroupBy(entry => entry.Rank).OrderBy(rank => rank.Key)];
+        ILookup<Pool, StreamLog> pools = topics.SelectMany(topic => PoolsOf(topic.Topic, owner, cluster))
+            .ToLookup(stream => stream.Pool, stream => stream.Log);
+        IGrouping<int, Pool>[] ranks = [.. pools.GroupBy(pool => pool.Key.Rank, pool => pool.Key).OrderBy(rank => rank.Key)];
         long[] parts = ShareLevels.ByRank(
-            [.. ranks.Select(rank => rank.Sum(entry => entry.Bytes)), BytesOf(isMail[true])], owner.RetainBytes!.Value);
-        foreach ((IGrouping<int, Entry> rank, long part) in ranks.Zip(parts))
+            [.. ranks.Select(rank => rank.Sum(pool => BytesOf(pools[pool])))], owner.RetainBytes!.Value);
+        foreach ((IGrouping<int, Pool> rank, long part) in ranks.Zip(parts))
         {
-            FitEntries([.. rank], part, cluster.Directory);
+            long level = ShareLevels.LevelOf(rank.Select(pool => BytesOf(pools[pool])), part);
+            foreach (Pool pool in rank.Where(pool => BytesOf(pools[pool]) > level))
+            {
+                if (pool.Entry is null)
+                {
+                    FitSenders(pools[pool], level, cluster.Directory);
+                }
+                else
+                {
+                    FitTopics(pools[pool], level);
+                }
+            }
         }
-
-        FitSenders([.. isMail[true]], parts[^1], cluster.Directory);
     }
 
-    /// <summary>The stored streams decide and not the lists, because a guest's messages outlast its right.</summary>
-    private bool HasGuests(IEnumerable<TopicStreams> topics, Organisation owner, ClusterDirectory directory) =>
-        directory.Organisations.Count > 1
-        && topics.SelectMany(topic => store.StoredIn(topic.Topic)).Select(log => log.Header.Publisher).Any(key =>
-            !directory.HasNamed(owner.Name, key) && SenderOf(key, directory) is { } sender && sender != owner.Name);
-
-    private void FitEntries(Entry[] entries, long bytes, ClusterDirectory directory)
+    private IEnumerable<(Pool Pool, StreamLog Log)> PoolsOf(Topic topic, Organisation owner, ClusterFile cluster)
     {
-        long level = ShareLevels.LevelOf(entries.Select(entry => entry.Bytes), bytes);
-        foreach (Entry entry in entries.Where(entry => entry.Bytes > level))
+        if (BuiltInTopics.IsMail(topic.Name))
         {
-            if (entry.HasGuests)
-            {
-                FitSenders(entry.Topics, level, directory);
-            }
-            else
-            {
-                Fit([.. entry.Topics.Select(topic => (topic.Topic, topic.BodyBytes))], level, only: null);
-            }
+            return store.StoredIn(topic).Select(log => (new Pool(MailRank, null), log));
         }
+
+        Pool own = new(AsksForRetention(cluster, topic) ? 1 : 0, cluster.EntryFor(topic, out _)?.Name ?? "");
+        Pool guests = new(own.Rank + 1, null);
+        return store.StoredIn(topic)
+            .Select(log => (IsGuest(log.Header.Publisher, owner, cluster.Directory) ? guests : own, log));
     }
 
     /// <summary>Divides the bytes between the senders' organisations, and then between the keys of each.</summary>
-    private void FitSenders(TopicStreams[] topics, long bytes, ClusterDirectory directory)
+    private void FitSenders(IEnumerable<StreamLog> streams, long bytes, ClusterDirectory directory)
     {
-        if (BytesOf(topics) <= bytes)
+        ILookup<string?, StreamLog> senders =
+            streams.ToLookup(log => SenderOf(log.Header.Publisher, directory), StringComparer.Ordinal);
+        long forEach = ShareLevels.LevelOf(senders.Select(BytesOf), bytes);
+        foreach (IEnumerable<StreamLog> sender in senders)
         {
-            return;
-        }
-
-        StreamLog[] streams = [.. topics.SelectMany(topic => store.StoredIn(topic.Topic))];
-        IGrouping<string, KeyValuePair<PublicKey, long>>[] senders =
-        [
-            .. streams.AggregateBy(log => log.Header.Publisher, 0L, (sum, log) => sum + log.BodyBytes)
-                .GroupBy(key => SenderOf(key.Key, directory) ?? "", StringComparer.Ordinal),
-        ];
-        long forEach = ShareLevels.LevelOf(senders.Select(one => one.Sum(key => key.Value)), bytes);
-        HashSet<PublicKey> heavy = [];
-        foreach (IGrouping<string, KeyValuePair<PublicKey, long>> one in senders)
-        {
-            long level = ShareLevels.LevelOf(one.Select(key => key.Value), forEach);
-            heavy.UnionWith(one.Where(key => key.Value > level).Select(key => key.Key));
-        }
-
-        ILookup<bool, StreamLog> isHeavy = streams.ToLookup(log => heavy.Contains(log.Header.Publisher));
-        Fit(
-            [.. isHeavy[true].GroupBy(log => log.Header.Topic, (topic, logs) => (topic, logs.Sum(log => log.BodyBytes)))],
-            bytes - isHeavy[false].Sum(log => log.BodyBytes),
-            heavy);
-    }
-
-    private void Fit((Topic Topic, long Bytes)[] sizes, long bytes, IReadOnlySet<PublicKey>? only)
-    {
-        long level = ShareLevels.LevelOf(sizes.Select(one => one.Bytes), bytes);
-        foreach ((Topic topic, _) in sizes.Where(one => one.Bytes > level))
-        {
-            _limits[topic] = (level, only);
+            ILookup<PublicKey, StreamLog> keys = sender.ToLookup(log => log.Header.Publisher);
+            long level = ShareLevels.LevelOf(keys.Select(BytesOf), forEach);
+            IEnumerable<StreamLog>[] heavy = [.. keys.Where(key => BytesOf(key) > level)];
+            FitTopics(heavy.SelectMany(key => key), heavy.Length * level);
         }
     }
 
-    /// <summary>The topics to which one entry applies.</summary>
-    private sealed record Entry(TopicStreams[] Topics, bool HasRetention, bool HasGuests)
+    /// <summary>Lowers the largest topics of these streams until all of them fit.</summary>
+    private void FitTopics(IEnumerable<StreamLog> streams, long bytes)
     {
-        public long Bytes => BytesOf(Topics);
-
-        /// <summary>Rank 0 is cut last.</summary>
-        public int Rank => (HasRetention ? 1 : 0) + (HasGuests ? 1 : 0);
+        ILookup<Topic, StreamLog> topics = streams.ToLookup(log => log.Header.Topic);
+        long level = ShareLevels.LevelOf(topics.Select(BytesOf), bytes);
+        foreach (IGrouping<Topic, StreamLog> topic in topics)
+        {
+            // A topic has one limit at a time. The largest excess is cut first, and the others in later rounds.
+            long excess = BytesOf(topic) - level;
+            if (excess > (_limits.GetValueOrDefault(topic.Key)?.Excess ?? 0))
+            {
+                _limits[topic.Key] = new Limit(level, [.. topic.Select(log => log.Header.Publisher)], excess);
+            }
+        }
     }
+
+    /// <summary>Streams that count as one.</summary>
+    /// <param name="Rank">Rank 0 is cut last.</param>
+    /// <param name="Entry">The entry that applies to the owner's own streams, or null for guests and mail.</param>
+    private readonly record struct Pool(int Rank, string? Entry);
+
+    private sealed record Limit(long Bytes, HashSet<PublicKey> Only, long Excess);
 }

@@ -160,10 +160,11 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Theory]
-    [InlineData(null, 20_000L, 7)]
-    [InlineData(1_000_000L, null, 4)]
+    [InlineData(null, 20_000L, 7, "acme/ledger")]
+    [InlineData(null, null, 7, "acme/in/ledger")]
+    [InlineData(1_000_000L, null, 4, "acme/ledger")]
     public async Task D8_a_guest_with_many_small_topics_pushes_out_only_its_own_messages(
-        long? ledgerKeeps, long? guestKeeps, int entries)
+        long? ledgerKeeps, long? guestKeeps, int entries, string ledger)
     {
         await RestartAsync(
             text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
@@ -172,14 +173,14 @@ public sealed class DirectoryTests : DirectoryCluster
             edit.SetTopic(new DirectoryTopic("acme/ledger", ["*@acme"], ["*@acme"]) { RetainBytes = ledgerKeeps });
             edit.SetTopic(new DirectoryTopic("acme/in/*", ["*"], ["*"]) { RetainBytes = guestKeeps });
         });
-        await PublishAsync(Acme, "acme/ledger", [.. Enumerable.Repeat(new string('x', 10_000), entries)]);
+        await PublishAsync(Acme, ledger, [.. Enumerable.Repeat(new string('x', 10_000), entries)]);
         await PublishAsync(Acme, "acme/in/0", "own");
 
         await Task.WhenAll(Enumerable.Range(0, 8).Select(i => PublishAsync(Globex, $"acme/in/{i}", new string('x', 15_000))));
 
         await UntilAsync(async () => (await Acme.GetTopicsAsync("acme/", cancellationToken: Token)).Topics is { Count: 9 } all
             && all.Sum(one => one.Bytes) <= 100_000);
-        Assert.Equal(entries, (await ReadAsync(Acme, "acme/ledger")).Length);
+        Assert.Equal(entries, (await ReadAsync(Acme, ledger)).Length);
         Assert.Contains("own", await ReadAsync(Acme, "acme/in/0"));
     }
 
