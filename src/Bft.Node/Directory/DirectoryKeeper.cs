@@ -220,6 +220,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         _state.Use(ownership);
         _streams.Clear();
         _backlogs.Clear();
+        Memory.EndReservations();
         _purges.Clear();
         _strangers.Clear();
         foreach (Organisation one in ownership.Organisations)

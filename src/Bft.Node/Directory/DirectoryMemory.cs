@@ -30,7 +30,9 @@ internal sealed class DirectoryMemory(long bytesMax)
         Predicate<Slot> isStored)
     {
         long wanted = ReservationBytes + records.Sum(record => RecordMemory.Of(record.Entry));
-        bool adds = records.Any(record => Adds(record.Entry, directory.EntriesOf(owner.Name)));
+        OrganisationEntries? present = directory.EntriesOf(owner.Name);
+        DirectoryEntry[] news = [.. records.Select(record => record.Entry).Where(entry => IsNew(entry, present))];
+        bool adds = news.Any(entry => entry is DirectoryClient or DirectoryTopic or DirectoryGroup);
         long limit = LimitOf(owner, directory.Ownership, adds);
         lock (_lock)
         {
@@ -41,7 +43,8 @@ internal sealed class DirectoryMemory(long bytesMax)
                 return true;
             }
 
-            if (account.Total + more > limit)
+            // An organisation that is above its share must still be able to shrink, and to replace its admin's key.
+            if ((news.Length > 0 ? account.Total : account.Reserved) + more > limit)
             {
                 return false;
             }
@@ -66,6 +69,19 @@ internal sealed class DirectoryMemory(long bytesMax)
         }
     }
 
+    /// <summary>Ends all reservations, because a former admin's changes are never read.</summary>
+    public void EndReservations()
+    {
+        lock (_lock)
+        {
+            foreach (Account account in _accounts.Values)
+            {
+                account.Reservations.Clear();
+                account.Reserved = 0;
+            }
+        }
+    }
+
     public LimitUse UseOf(Organisation owner, Ownership all)
     {
         lock (_lock)
@@ -75,15 +91,20 @@ internal sealed class DirectoryMemory(long bytesMax)
         }
     }
 
-    private static bool Adds(DirectoryEntry entry, OrganisationEntries? present) =>
-        entry is DirectoryClient or DirectoryTopic or DirectoryGroup
-        && RecordMemory.Of(entry) > RecordMemory.Of(present?.Find(entry.Id.Kind, entry.Name));
+    /// <summary>Tells whether an entry brings a name or key that the directory lacks, or is larger than the present one.</summary>
+    private static bool IsNew(DirectoryEntry entry, OrganisationEntries? present) =>
+        NameProof.Of(entry) is var (key, _)
+            ? present?.ClaimOf(key)?.Name != entry.Name
+            : RecordMemory.Of(entry) > RecordMemory.Of(present?.Records.GetValueOrDefault(entry.Id).Record?.Entry);
 
-    /// <summary>The last quarter is kept from additions, so that a full organisation can still take rights away.</summary>
+    /// <summary>The last quarter is kept from additions, so that a full organisation can still purge.</summary>
     private long LimitOf(Organisation owner, Ownership all, bool adds)
     {
         int entries = Math.Max(owner.ClientsMax + owner.TopicsMax, 2 * Organisation.EntriesByDefault);
-        long share = Math.Min(bytesMax / all.Organisations.Count, entries * BytesPerEntry);
+
+        // Each admin can sign a copy of all records. One copy is tolerated, because replacing a key needs it.
+        int pairsOfAdmins = (owner.Admins.Count + 1) / 2;
+        long share = Math.Min(bytesMax / all.Organisations.Count / pairsOfAdmins, entries * BytesPerEntry);
         return adds ? share - (share / 4) : share;
     }
 

@@ -7,8 +7,8 @@ public sealed class DirectoryMemoryTests
 {
     private const int Share = 100_000;
 
-    private static readonly Organisation Acme = new("acme", [], []);
-    private static readonly Organisation Globex = new("globex", [], []);
+    private static readonly Organisation Acme = new("acme", [default], []);
+    private static readonly Organisation Globex = new("globex", [default], []);
     private static readonly DirectoryTopic Present = new("present", ["alice", "bob"], []);
     private static readonly DirectoryTopic Large = new("large", [.. Enumerable.Repeat("x", 256)], []);
 
@@ -29,19 +29,24 @@ public sealed class DirectoryMemoryTests
         _memory.SetUsed("acme", 0, read: SlotOf(0));
         Assert.True(TryReserve(Acme, 101, Large));
         Assert.False(TryReserve(Acme, 102, Large));
+
+        _memory.EndReservations();
+        Assert.True(TryReserve(Acme, 102, Large));
     }
 
     [Fact]
-    public void D7_the_last_quarter_is_for_taking_rights_away_and_ends_too()
+    public void D7_a_full_organisation_can_only_shrink_or_repeat_what_it_has()
     {
         _memory.SetUsed("acme", Share * 3 / 4);
         Assert.False(TryReserve(Acme, 0, Present with { Readers = ["carol"] }));
-        Assert.True(TryReserve(Acme, 0, Present with { Publishers = ["alice"] }));
-        Assert.True(TryReserve(Acme, 1, new Removal(EntryKind.Client, "bob@acme")));
-        Assert.False(TryReserve(Acme, 1, Large));
+        Assert.True(TryReserve(Acme, 0, new TopicPurge("old")));
+        Assert.False(TryReserve(Acme, 0, Large));
 
-        _memory.SetUsed("acme", Share);
-        Assert.False(TryReserve(Acme, 2, new Removal(EntryKind.Client, "alice@acme")));
+        _memory.SetUsed("acme", 2 * Share);
+        Assert.False(TryReserve(Acme, 1, new Removal(EntryKind.Topic, "unknown")));
+        Assert.True(TryReserve(Acme, 1, new Removal(EntryKind.Topic, Present.Name)));
+        Assert.True(TryReserve(Acme, 2, Present with { Publishers = ["alice"] }));
+        Assert.InRange(Enumerable.Range(3, 1000).Count(slot => TryReserve(Acme, slot, Present)), 1, 200);
     }
 
     private static Slot SlotOf(int number) => new(default, new Sequence((ulong)number));
