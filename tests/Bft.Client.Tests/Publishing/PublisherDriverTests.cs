@@ -345,7 +345,7 @@ public sealed class PublisherDriverTests : IAsyncDisposable
     private void Submit(PublisherDriver driver, string ticket)
     {
         BodyBuilder body = new(_cluster.Committee.Limits);
-        Assert.True(body.TryAdd(new Message(new byte[10])));
+        Assert.True(body.TryAdd(new Message(System.Text.Encoding.UTF8.GetBytes(ticket.PadRight(10)))));
         driver.Submit(body, ticket);
     }
 
@@ -406,7 +406,9 @@ public sealed class PublisherDriverTests : IAsyncDisposable
         PublisherDriver next = Opened(journal);
 
         Assert.NotEqual(ended, next.Header!.Id);
-        Assert.Equal(new Slot(ended, Sequence.Zero), next.Roles.SelectMany(role => role.Uncovered).Single().Reference.Slot);
+        VerifiedBatch sent = Assert.Single(next.Roles.SelectMany(role => role.Uncovered));
+        Assert.Equal(next.Header.Id, sent.Reference.Stream);
+        Assert.True(sent.Statement.Statement.Body.IsPossibleRepeat && sent.Body.Span.IndexOf("kept"u8) >= 0);
 
         StreamId Run(string message, Action<PublisherDriver> then)
         {

@@ -30,6 +30,7 @@ internal sealed partial class PublisherDriver
     private readonly PublisherRecovery _recovery;
     private readonly PublisherEffects _effects = new();
     private readonly Queue<(VerifiedBatch Batch, object? Ticket)> _inFlight = new();
+    private readonly RefusedBatches _unfinished = new(); // what this run has left uncertified, in case it is refused
     private readonly ISignatureScheme _scheme;
     private Committee _committee;
     private PublishReplies[] _replies;
@@ -518,14 +519,26 @@ internal sealed partial class PublisherDriver
             return;
         }
 
-        // P6: an earlier run's batches have no ticket. Their sender was told that they are kept, so they stay.
-        if (reason is PublishRefusedException && _inFlight.FirstOrDefault(one => one.Ticket is not null).Batch is { } first)
+        if (reason is PublishRefusedException)
         {
-            _journal?.RefuseFrom(first.Reference.Slot);
+            NoteUnfinished();
+            foreach (Slot first in _unfinished.FirstSlots)
+            {
+                _journal?.RefuseFrom(first);
+            }
         }
 
         IsEnded = true;
         _outputs.Ended(reason);
+    }
+
+    /// <summary>P6: an earlier run's batches have no ticket. Their sender was told that they are kept.</summary>
+    private void NoteUnfinished()
+    {
+        if (_inFlight.FirstOrDefault(one => one.Ticket is not null).Batch is { } first)
+        {
+            _unfinished.Add(first.Reference.Slot);
+        }
     }
 
     /// <summary>P6: what is not certified is published again in a new incarnation, and finished in the old one beside it; not twice in one time-out, for "full" is not helped by many.</summary>
@@ -545,6 +558,7 @@ internal sealed partial class PublisherDriver
             ((SharedBody)batch.BodyOwner!).Share();
         }
 
+        NoteUnfinished();
         _recovery.Leave(old, _covered);
         bool isPurged = _recovery.IsPurged(old.Header.Incarnation);
         Begin(isPurged ? PublisherRecovery.Purged : $"The witnesses refused the previous session ({reason}).");

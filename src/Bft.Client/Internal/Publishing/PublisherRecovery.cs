@@ -190,7 +190,7 @@ internal sealed class PublisherRecovery
 
         if (_journal?.Incarnation is not { } last || _inquiry.Highest >= last)
         {
-            return [];
+            return TakeBeforeRefused();
         }
 
         bool isFarAhead = last.Counter > _inquiry.CounterMax;
@@ -198,11 +198,23 @@ internal sealed class PublisherRecovery
         _isClusterReset = isCertified && !isFarAhead;
         if (!_isClusterReset && (isCertified || !isFarAhead))
         {
-            return [];
+            return TakeBeforeRefused();
         }
 
         _above = _isClusterReset ? last : default;
         return SetJournalAside();
+    }
+
+    /// <summary>P6: a refusal ends the stream, but the batches that were kept before it must stay in the journal.</summary>
+    private IReadOnlyList<VerifiedBatch> TakeBeforeRefused()
+    {
+        if (!FollowsRefusal || _restored is not { } restored)
+        {
+            return [];
+        }
+
+        _restored = restored with { Uncovered = [] };
+        return restored.Uncovered;
     }
 
     private IReadOnlyList<VerifiedBatch> SetJournalAside()
