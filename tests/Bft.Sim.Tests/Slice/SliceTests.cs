@@ -105,6 +105,10 @@ public sealed class SliceTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void X5_a_run_claims_no_purged_stream() =>
+        Assert.Null(Run.Perform(new RunRequest(1045, Sim.Profiles.Draw(Sim.Profiles.Directory, 1045))).Violation);
+
+    [Fact]
     [Trait("Category", "Long")]
     public Task Every_planted_bug_is_found() => ProveAsync();
 

@@ -72,7 +72,8 @@ internal sealed partial class PublisherDriver
 #if PLANTED
         Crypto.Planted.Is("release-not-verified") ||
 #endif
-        (release.Epoch == _committee.Epoch && release.IsSigned(_recovery.HeaderOf(release.Incarnation), _scheme));
+        (release.Epoch == _committee.Epoch && !_recovery.IsPurged(release.Incarnation)
+            && release.IsSigned(_recovery.HeaderOf(release.Incarnation), _scheme));
 
     private void SendToAll(IPublishRequest frame)
     {

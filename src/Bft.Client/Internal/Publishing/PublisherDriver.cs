@@ -346,7 +346,7 @@ internal sealed partial class PublisherDriver
         }
 
         IReadOnlyList<VerifiedBatch> heldBack = _recovery.TakeHeldBack(_nowMs);
-        if (_claims?.Won is var (release, tip))
+        if (_claims?.Won is var (release, tip) && !_recovery.IsPurged(release.Incarnation))
         {
             ContinueReleased(release, tip);
         }
