@@ -21,6 +21,10 @@ public sealed class GroupTests
     }
 
     [Fact]
+    public void A_member_without_partitions_reads_on_to_its_own_jobs() =>
+        Assert.Null(new GroupRun(12426).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());

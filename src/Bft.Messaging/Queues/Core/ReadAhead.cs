@@ -22,7 +22,9 @@ internal sealed class ReadAhead(QueueSettings settings, OpenJobs jobs, ProgressC
     public void OnTick(long nowMs)
     {
         _reach = jobs.ReadyElsewhere.Count == 0 ? 1 : _reach;
-        bool isStarved = jobs.Assignable != 0 && jobs.Ready.Count + jobs.Claimed.Count == 0 && (jobs.IsFull || !NeedsMore);
+
+        // That includes a member without partitions, because it takes those only once it has read a job of theirs.
+        bool isStarved = jobs.Ready.Count + jobs.Claimed.Count == 0 && (jobs.IsFull || !NeedsMore);
 #if PLANTED
         isStarved &= !Crypto.Planted.Is("group-reads-no-further");
 #endif
