@@ -25,6 +25,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(12426).Run().Checkers.Violation);
 
     [Fact]
+    public void A_group_falls_silent_after_a_deleted_job_was_due() =>
+        Assert.Null(new GroupRun(200700781).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());

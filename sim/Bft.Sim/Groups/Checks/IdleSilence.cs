@@ -54,5 +54,9 @@ internal sealed class IdleSilence(GroupRun run) : GroupChecker(run, "bounded", "
         }
     }
 
-    private bool IsBusy(JobStory story) => story.IsOpen || story.Job.PublishedAtMs > NowMs;
+    private bool IsBusy(JobStory story) => story.IsOpen || story.Job.PublishedAtMs > NowMs || IsAwaited(story);
+
+    /// <summary>The members learn that retention has deleted a delayed job only when it is due, and then record that.</summary>
+    private bool IsAwaited(JobStory story) => story is { SavedAtMs: null, Job.IsDeleted: true }
+        && Math.Max(story.Job.Facts.DueMs, story.Mark.DueMs) + Plan.SkewMaxMs > GroupPlan.EpochMs + NowMs;
 }
