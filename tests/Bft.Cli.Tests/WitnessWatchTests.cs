@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Tests.Support;
@@ -75,6 +76,30 @@ public sealed class WitnessWatchTests : IDisposable
         }
 
         Assert.Equal(2, _notes.Count);
+    }
+
+    [Fact]
+    public async Task Two_calls_that_end_together_are_reported_as_one_lost_connection()
+    {
+        const int Rounds = 5000;
+        ConcurrentQueue<string> lines = new();
+        WitnessIndex witness = new(2);
+        WitnessWatch watch = WatchOfFour();
+        watch.Log = (_, line) => lines.Enqueue(line);
+        using Barrier connected = new(2, _ => watch.On(new WitnessReached(witness)));
+
+        await Task.WhenAll(Task.Run(LoseCalls), Task.Run(LoseCalls));
+
+        Assert.Equal(Rounds, lines.Count(line => line == "Lost the connection to witness 2: It was reset."));
+
+        void LoseCalls()
+        {
+            for (int round = 0; round < Rounds; round++)
+            {
+                connected.SignalAndWait();
+                watch.On(new WitnessLost(witness, "It was reset."));
+            }
+        }
     }
 
     [Fact]

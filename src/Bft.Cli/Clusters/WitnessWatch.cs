@@ -16,6 +16,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly ConcurrentDictionary<int, ClockAhead> _holdingBack = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _wrongPins = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _outages = new(); // of the witnesses that were reported lost
+    private readonly Lock _connections = new(); // Several calls to one witness begin and end at the same moment.
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private int _everReached;
     private bool _wasAnswered;
@@ -57,15 +58,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         switch (notice)
         {
             case WitnessReached reached:
-                Volatile.Write(ref _everReached, 1);
-                _answering[reached.Witness.Value] = true;
-                _wrongPins.TryRemove(reached.Witness.Value, out _);
-                _outages.TryRemove(reached.Witness.Value, out _);
-                if (_problems.TryRemove(reached.Witness.Value, out _))
-                {
-                    Note(LogLevel.Information, $"Connected to witness {reached.Witness.Value} again.");
-                }
-
+                OnReached(reached.Witness.Value);
                 break;
             case CommitteeChanged changed:
                 Cluster = changed.Cluster;
@@ -207,17 +200,35 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         }
     }
 
+    private void OnReached(int witness)
+    {
+        lock (_connections)
+        {
+            Volatile.Write(ref _everReached, 1);
+            _answering[witness] = true;
+            _wrongPins.TryRemove(witness, out _);
+            _outages.TryRemove(witness, out _);
+            if (_problems.TryRemove(witness, out _))
+            {
+                Note(LogLevel.Information, $"Connected to witness {witness} again.");
+            }
+        }
+    }
+
     /// <summary>The library reports each dial that fails. A person wants to know of the loss, and of each new cause.</summary>
     private void OnLost(int witness, string reason)
     {
-        bool wasAnswering = _answering.TryRemove(witness, out _);
-        if ((wasAnswering || _outages.ContainsKey(witness)) && IsNews(_outages, witness, reason))
+        lock (_connections)
         {
-            string what = wasAnswering ? $"Lost the connection to witness {witness}" : $"Witness {witness} is still unavailable";
-            Note(LogLevel.Warning, $"{what}: {Sentence(reason)}");
-        }
+            bool wasAnswering = _answering.TryRemove(witness, out _);
+            if ((wasAnswering || _outages.ContainsKey(witness)) && IsNews(_outages, witness, reason))
+            {
+                string what = wasAnswering ? $"Lost the connection to witness {witness}" : $"Witness {witness} is still unavailable";
+                Note(LogLevel.Warning, $"{what}: {Sentence(reason)}");
+            }
 
-        _problems[witness] = reason;
+            _problems[witness] = reason;
+        }
     }
 
     private string ProblemOf(WitnessEntry witness) => _problems.GetValueOrDefault(witness.Index.Value)
