@@ -285,6 +285,30 @@ public sealed class DirectoryRulesTests
         Assert.Empty(Cluster.Directory.NamesEverGiven());
     }
 
+    [Theory]
+    [InlineData(0, 1, false)]
+    [InlineData(1, 1, true)]
+    [InlineData(1, DirectoryCodec.Format, false)]
+    public void D6_what_an_older_release_has_ignored_is_read_again_and_its_records_stay(int ignored, byte format, bool readsAgain)
+    {
+        Slot tip = new(default, new Sequence(7));
+        DirectoryRecord record = new(new Removal(EntryKind.Topic, "acme/a"), 1);
+        AdminRecords saved = new("acme"), restored = new("acme");
+        saved.Add(new AdminPart(Acme, "acme", 9000, ignored, [tip], [record]) { Format = format });
+
+        foreach (AdminPart part in saved.Parts(Acme))
+        {
+            restored.Add(AdminPart.Parse(part.Encode())!);
+        }
+
+        Assert.Equal(readsAgain ? (0UL, 0L) : (8UL, 9000L), (restored.NextOf(tip.Stream).Value, restored.Bytes));
+        Assert.Equal(readsAgain, restored.IsOutdated);
+        Assert.Equal([tip], restored.Tips);
+        Assert.Equal([record], restored.All);
+        restored.Add(new AdminPart(Acme, "acme", 9000, ignored, [tip], []));
+        Assert.False(restored.IsOutdated);
+    }
+
     [Fact]
     public void Adopting_repeats_the_purges_of_another_admin_with_their_counters()
     {

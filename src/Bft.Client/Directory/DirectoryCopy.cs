@@ -79,6 +79,6 @@ internal sealed class DirectoryCopy
             }
         }
 
-        return copy;
+        return copy.State.IsOutdated ? null : copy;
     }
 }

@@ -16,6 +16,9 @@ internal sealed class AdminRecords(string organisation)
     private readonly Dictionary<EntryId, Judged> _records = [];
     private readonly Dictionary<StreamId, Sequence> _tips = [];
 
+    // How far an earlier release had read, in the streams that this one has yet to read again.
+    private readonly Dictionary<StreamId, Sequence> _outdatedTips = [];
+
     // D4: the client records that have lost, and whose keys no other record names. Each has its retirement's id.
     private readonly Dictionary<EntryId, DirectoryRecord> _replaced = [];
 
@@ -30,7 +33,10 @@ internal sealed class AdminRecords(string organisation)
 
     public long Ignored { get; private set; }
 
-    public IEnumerable<Slot> Tips => _tips.Select(tip => new Slot(tip.Key, tip.Value));
+    public bool IsOutdated => _outdatedTips.Count > 0;
+
+    public IEnumerable<Slot> Tips =>
+        SlotsOf(_tips).Where(tip => !_outdatedTips.ContainsKey(tip.Stream)).Concat(SlotsOf(_outdatedTips));
 
     /// <summary>All that is kept, whether or not it counts.</summary>
     public IEnumerable<DirectoryRecord> All => _replaced.Values.Concat(_records.Values.Select(one => one.Record));
@@ -41,10 +47,20 @@ internal sealed class AdminRecords(string organisation)
 
     public void Add(AdminPart part)
     {
-        (Bytes, Ignored) = (part.Bytes, part.Ignored);
+        if (!part.IsOutdated)
+        {
+            Bytes = part.Bytes;
+            Ignored = part.Ignored;
+        }
+
+        Dictionary<StreamId, Sequence> tips = part.IsOutdated ? _outdatedTips : _tips;
         foreach (Slot tip in part.Tips)
         {
-            _tips[tip.Stream] = tip.Sequence;
+            tips[tip.Stream] = tip.Sequence;
+            if (_outdatedTips.TryGetValue(tip.Stream, out Sequence outdated) && outdated < NextOf(tip.Stream))
+            {
+                _outdatedTips.Remove(tip.Stream);
+            }
         }
 
         foreach (DirectoryRecord record in part.Records)
@@ -77,9 +93,14 @@ internal sealed class AdminRecords(string organisation)
     public IEnumerable<AdminPart> Parts(PublicKey admin)
     {
         AdminPart empty = new(admin, organisation, Bytes, Ignored, [], []);
+        AdminPart outdated = empty with { Ignored = 1, Format = AdminPart.FirstFormat };
         return All.Chunk(16).Select(records => empty with { Records = records })
-            .Concat(Tips.Chunk(1024).Select(tips => empty with { Tips = tips }));
+            .Concat(SlotsOf(_tips).Chunk(1024).Select(tips => empty with { Tips = tips }))
+            .Concat(SlotsOf(_outdatedTips).Chunk(1024).Select(tips => outdated with { Tips = tips }));
     }
+
+    private static IEnumerable<Slot> SlotsOf(Dictionary<StreamId, Sequence> tips) =>
+        tips.Select(tip => new Slot(tip.Key, tip.Value));
 
     private static EntryId? RetirementOf(DirectoryRecord record) =>
         NameProof.Of(record.Entry) is var (key, _) ? new EntryId(EntryKind.RetiredKey, record.Entry.Name, key) : null;
@@ -128,6 +149,14 @@ internal sealed record AdminPart(
     PublicKey Admin, string Organisation, long Bytes, long Ignored, IReadOnlyList<Slot> Tips,
     IReadOnlyList<DirectoryRecord> Records)
 {
+    public const byte FirstFormat = 1;
+
+    /// <summary>The directory format that the party understood when it read the records.</summary>
+    public byte Format { get; init; } = DirectoryCodec.Format;
+
+    /// <summary>D6: whether an earlier release has ignored something, which may be a kind of record that it did not know.</summary>
+    public bool IsOutdated => Ignored > 0 && Format < DirectoryCodec.Format;
+
     public static AdminPart? Parse(ReadOnlySpan<byte> bytes)
     {
         StatementReader reader = new(bytes);
@@ -138,7 +167,8 @@ internal sealed record AdminPart(
             (long)reader.Sequence().Value,
             DirectoryCodec.ReadList(ref reader, ushort.MaxValue, DirectoryCodec.ReadSlot),
             DirectoryCodec.ReadList(ref reader, ushort.MaxValue, DirectoryCodec.ReadRecord));
-        return reader.IsComplete ? part : null;
+        byte format = reader.IsComplete ? FirstFormat : reader.U8();
+        return reader.IsComplete ? part with { Format = format } : null;
     }
 
     public byte[] Encode() => DirectoryCodec.Build(writer =>
@@ -149,5 +179,9 @@ internal sealed record AdminPart(
         writer.Write(Ignored);
         writer.List(Tips, writer.Slot);
         writer.List(Records, writer.Record);
+        if (Ignored > 0 && Format != FirstFormat)
+        {
+            writer.Write(Format);
+        }
     });
 }

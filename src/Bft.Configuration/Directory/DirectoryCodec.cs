@@ -8,6 +8,9 @@ namespace Bft.Configuration;
 /// <summary>The bytes of records and organisations, as docs/wire.md describes them.</summary>
 internal static class DirectoryCodec
 {
+    /// <summary>Raise it with each new kind of record, so that an upgraded party reads again what it has ignored.</summary>
+    public const byte Format = 2;
+
     public const int NamesMax = 256;
 
     private const int RemovalBit = 0x80;

@@ -36,6 +36,9 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     /// <summary>The records and malformed messages of present admins that were ignored when they were read.</summary>
     public long Ignored => _admins.Values.Sum(admin => admin.Ignored);
 
+    /// <inheritdoc cref="AdminPart.IsOutdated"/>
+    public bool IsOutdated => _admins.Values.Any(admin => admin.IsOutdated);
+
     public Sequence NextOf(StreamHeader stream) => _admins.GetValueOrDefault(stream.Publisher)?.NextOf(stream.Id) ?? default;
 
     /// <summary>Returns the number of an organisation's records and streams, all of which an evaluation looks at.</summary>
