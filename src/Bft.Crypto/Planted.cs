@@ -123,6 +123,7 @@ public static class Planted
         new("removed-client-acked", "a removed client keeps its rights on a call that is open"),
         new("removed-client-renewed", "an old ack is signed again although its publisher has lost its right"),
         new("take-over-ignores-directory", "an inventory counts before its changes and purges are applied"),
+        new("closed-stream-acked", "a stream grows until its purge arrives, however late that is"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),
         new("purge-without-consent", "a purge counts without the signatures of a quorum"),
         new("purge-of-former-admin-stays", "a purge does not spread once its admin's key is removed"),

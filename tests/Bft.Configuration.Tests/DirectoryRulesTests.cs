@@ -227,7 +227,7 @@ public sealed class DirectoryRulesTests
         bool IsPurged(string name) =>
             edit.Purges.Any(purge => TopicPatterns.Covers(purge.Pattern, name) && purge.Includes(new(name)));
         Assert.Equal((true, false), (IsPurged("inbox/dan@globex"), IsPurged("globex/a")));
-        Assert.All(edit.ToSteps().Closing, record => Assert.Equal("dan@globex", record.Entry.Name));
+        Assert.All(edit.ToSteps().Revoking, record => Assert.Equal("dan@globex", record.Entry.Name));
         Assert.Equal("globex/a", Assert.Single(edit.ToSteps().Removing).Entry.Name);
     }
 
@@ -238,7 +238,7 @@ public sealed class DirectoryRulesTests
         Change(edit => edit.SetTopic(new("acme/a", [], ["alice", "listed"])));
         DirectoryEdit interrupted = new(Cluster, Acme, Ed25519.Instance);
         interrupted.RemoveClient("alice");
-        _records.AddRange(interrupted.ToSteps().Closing.Select(record => (Acme, record)));
+        _records.AddRange(interrupted.ToSteps().Revoking.Select(record => (Acme, record)));
 
         Change(edit => edit.AddClient(Client("alice@acme", 9)));
 
@@ -314,7 +314,7 @@ public sealed class DirectoryRulesTests
     {
         Raw(Second, 1234, new TopicPurge("acme/a"));
 
-        Assert.Equal([new DirectoryRecord(new TopicPurge("acme/a"), 1234)], Change(edit => edit.Adopt()).AdoptedPurges);
+        Assert.Equal([new DirectoryRecord(new TopicPurge("acme/a"), 1234)], Change(edit => edit.Adopt()).AdoptedCounters);
     }
 
     private static DirectoryClient Client(string name, int key) => DirectoryClient.Sign(name, Keys[key], null);

@@ -286,6 +286,7 @@ internal sealed class FreshAcks : Checker
         bool isBelowMark = memory.Headers.Values.Any(other => (other.Publisher, other.Topic) == (header.Publisher, header.Topic)
             && other.Incarnation >= header.Incarnation && memory.Has(new Fact(FactKind.Retired, other.Id)));
         if (!IsSetAside(witness, header.Id) && !Facts.Purges.IsPurgedAt(witness, header.Id)
+            && !Facts.Changes.IsClosedAt(witness, header)
             && (isLive || !isBelowMark || MayBeCertified(witness, batch.Reference)))
         {
             Fail($"{NameOf(witness)} refuses {batch.Reference} as retired without a reason of its own (W11).", witness);

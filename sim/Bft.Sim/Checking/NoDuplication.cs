@@ -115,7 +115,8 @@ internal sealed class NoDuplication : Checker
     /// <summary>P6: within one run another incarnation begins only when f + 1 witnesses called for it, or one did and nothing was covered for long.</summary>
     private void CheckGround(int publisher, StreamId stream)
     {
-        if (_current.TryGetValue(publisher, out StreamId left) && left != stream && !Facts.Purges.IsPurged(left))
+        if (_current.TryGetValue(publisher, out StreamId left) && left != stream
+            && !Facts.Purges.IsPurged(left) && !Facts.Changes.IsClosed(left))
         {
             int callers = _calls.TryGetValue(left, out Calls? calls) ? calls.From.Count : 0;
             long waited = calls?.Since is { } since ? Facts.Now - since : 0;

@@ -104,6 +104,10 @@ internal sealed class Validity : Checker
             {
                 Excuse("purged");
             }
+            else if (IsCutOff(broadcast.Batch))
+            {
+                Excuse("closed before it was stored");
+            }
             else if (!IsDelivered(broadcast))
             {
                 return;
@@ -124,7 +128,11 @@ internal sealed class Validity : Checker
 
     private bool IsDue(Broadcast broadcast) => broadcast.IsCommitted && !broadcast.IsLost
         && Facts.IsCorrect(broadcast.Publisher) && (broadcast.IsCovered || Facts.IsInCore(broadcast.Publisher))
-        && !Facts.Purges.IsPurged(broadcast.Batch.Stream);
+        && !Facts.Purges.IsPurged(broadcast.Batch.Stream) && !IsCutOff(broadcast.Batch);
+
+    /// <summary>X1: a closing can lose a batch, but none that a witness of the core stores.</summary>
+    private bool IsCutOff(BatchRef batch) => Facts.Changes.IsClosed(batch.Stream) && !Enumerable.Range(0, Facts.Plan.AllWitnesses)
+        .Any(witness => Facts.IsInCore(witness) && Facts.StoredTip(witness, batch.Stream)?.Sequence >= batch.Sequence);
 
     /// <summary>A receiver that should have delivered it, has not, and did not skip it; −1 when there is none.</summary>
     private int FirstLacking(Broadcast broadcast)

@@ -101,7 +101,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         if (edit.NamedPurges is [var topic])
         {
             Cluster.Checks.ForEach(check => check.OnPurgeBegun(Id, topic));
-            Await(new DirectoryQuestion([], [topic]), [], () => Purge(edit, topic));
+            Await(new DirectoryQuestion([], [topic]), [], () => Close(edit, topic));
         }
         else if (records.Length > 0 || IsLeaving)
         {
@@ -149,9 +149,33 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         }
     }
 
-    private void Purge(DirectoryEdit edit, Topic topic)
+    private void Close(DirectoryEdit edit, Topic topic)
     {
-        DirectoryRecord[] purge = [new(new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(0, _answers.Values, _known.Size))];
+        ulong counter = DirectoryAnswer.CounterOf(0, _answers.Values, _known.Size);
+        if (NextLot().Below(2) == 0)
+        {
+            // An admin of 0.3.0 closes nothing.
+            Purge(edit, topic, counter);
+            return;
+        }
+
+        DirectoryRecord[] closing = [new(new TopicClosing(topic.Name), counter)];
+        Slot own = Publish(edit.Organisation.Name, closing);
+        Await(new DirectoryQuestion([own], []), closing, () =>
+        {
+            Cluster.Checks.ForEach(check => check.OnChangeComplete(Id, own));
+
+            // Some commands fail here, and leave the streams closed.
+            if (IsLeaving || NextLot().Below(4) > 0)
+            {
+                Purge(edit, topic, counter);
+            }
+        });
+    }
+
+    private void Purge(DirectoryEdit edit, Topic topic, ulong counter)
+    {
+        DirectoryRecord[] purge = [new(new TopicPurge(topic.Name), counter)];
         Await(new DirectoryQuestion([], []) { Purges = purge }, purge, () => Apply(edit, purge, new PurgeConsent(
             _known.Epoch, [.. _answers.Select(one => (new WitnessIndex(one.Key), one.Value.Consent!.Value))])));
     }

@@ -27,7 +27,7 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
         choices.Record(lot.Id, $"{witness.Name} lies about a purge");
         IFrame lie = lot.Below(2) == 0 && cluster.Overheard.AnyCertificate(ref lot) is { } old
             ? new TipFrame(old.Bytes)
-            : new PurgeFrame(lot.Of(cluster.Topics), FalseCounter(ref lot));
+            : new PurgeFrame(lot.Of(cluster.Topics), FalseCounter(ref lot)) { Closed = FalseCounter(ref lot) };
         for (int left = 3; left > 0; left--)
         {
             cluster.Network.Send(lot.Of(calls), witness, lie);

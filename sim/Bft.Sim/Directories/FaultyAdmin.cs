@@ -31,7 +31,8 @@ internal sealed class FaultyAdmin(SimulatedCluster cluster, int id, string name)
         string topic = lot.Of(["b/0", "b/0", "b/*", "a/0", "a/*", "*", "topic-0", ClusterDirectory.Topic.Name]);
         if (Cluster.Plan.HasPurges && lot.Below(6) == 0)
         {
-            return new DirectoryRecord(new TopicPurge(topic), (ulong)(ClockMs + (lot.Of([0, 0, 0, 20, 70]) * HourMs)));
+            DirectoryEntry step = lot.Below(3) == 0 ? new TopicClosing(topic) : new TopicPurge(topic);
+            return new DirectoryRecord(step, (ulong)(ClockMs + (lot.Of([0, 0, 0, 20, 70]) * HourMs)));
         }
 
         DirectoryEntry entry = lot.Below(12) switch

@@ -29,7 +29,7 @@ internal sealed class FrameText(ClusterId cluster)
         StartFrame start => start.WithBodies ? "subscribe" : "subscribe tips",
         EndFrame end => $"end {end.Reason}",
         CommitteeFrame committee => committee.TryParse(cluster, out CommitteeMessage? message) ? Of(message) : "committee ?",
-        PurgeFrame { Question: 0 } purge => $"purge {purge.Topic} up to {purge.Counter}",
+        PurgeFrame { Question: 0 } purge => $"purge {purge.Topic} up to {purge.Counter}, closed up to {purge.Closed}",
         PurgeFrame purge => $"unknown #{purge.Question} at {purge.Counter}: {string.Join(' ', purge.Streams.Select(Short))}",
         DirectoryFrame directory => $"directory {directory.Digest.ToString()[..4]}",
         HeartbeatFrame => "heartbeat",

@@ -75,7 +75,7 @@ internal static class DirectoryCommand
         ClusterDirectory directory = former is not { } key ? cluster.Directory
             : await DirectoryRun.ReadAsync(session, connection, stop => reader.ReadTrustingAsync(key, shown.Name, stop));
         foreach (DirectoryEntry entry in directory.EntriesOf(shown.Name)?.Entries.Where(
-            entry => entry is not (Removal or TopicPurge)) ?? [])
+            entry => entry is not (Removal or CounterEntry)) ?? [])
         {
             session.Event("entry", fields => EntryFields.Write(fields, entry));
         }

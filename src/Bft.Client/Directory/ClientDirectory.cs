@@ -177,18 +177,22 @@ public sealed class ClientDirectory
     public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
-        (DirectoryRecord[] closing, DirectoryRecord[] setting, DirectoryRecord[] removing) = edit.ToSteps();
+        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = edit.ToSteps();
         List<TopicInfo> purged = [];
         WitnessIndex[]? pending = null;
         await PurgeAsync(isFirst: true).ConfigureAwait(false);
-        await StepAsync(closing).ConfigureAwait(false);
+        await StepAsync(revoking).ConfigureAwait(false);
         await StepAsync(setting).ConfigureAwait(false);
-        RequireWon(closing.Select(record => record.Entry));
+        RequireWon(revoking.Select(record => record.Entry));
 
         // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
         await PurgeAsync(isFirst: false).ConfigureAwait(false);
         await StepAsync(removing).ConfigureAwait(false);
-        await StepAsync(edit.AdoptedPurges).ConfigureAwait(false);
+        foreach (IGrouping<EntryKind, DirectoryRecord> kind in edit.AdoptedCounters.GroupBy(one => one.Entry.Id.Kind))
+        {
+            await StepAsync([.. kind]).ConfigureAwait(false);
+        }
+
         RequireWon(null);
         return new DirectoryResult(
             [.. edit.Changes], purged, pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false));
@@ -214,8 +218,16 @@ public sealed class ClientDirectory
                 throw new DirectoryException(
                     $"The records of {edit.Organisation.Name} have used up their share of the witnesses' memory, or this "
                     + "admin key has published all that one key may. `bft status` says which. See 'Limits' in docs/directory.md."
-                    + (pending is null || closing.Length == 0 ? "" : " What this change removes has lost its rights already."));
+                    + (pending is null || revoking.Length == 0 ? "" : " What this change removes has lost its rights already."));
             }
+        }
+
+        // X1: a purge may take effect long after its command has failed, so its streams must not grow any more.
+        async Task CloseAndPurgeAsync(DirectoryRecord[] purges)
+        {
+            await StepAsync([.. purges.Select(purge => purge with { Entry = new TopicClosing(purge.Entry.Name) })])
+                .ConfigureAwait(false);
+            await StepAsync(purges).ConfigureAwait(false);
         }
 
         async Task PurgeAsync(bool isFirst)
@@ -227,7 +239,7 @@ public sealed class ClientDirectory
                 .Union(due.Where(one => one.IncludesEmpty).Select(one => new Topic(one.Pattern)));
             long begun = Stopwatch.GetTimestamp();
             DirectoryRecord[] first = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
-            await StepAsync(first).ConfigureAwait(false);
+            await CloseAndPurgeAsync(first).ConfigureAwait(false);
 
             // X1: a counter that has outrun the clock shows a fast publisher's stream, which a lagging witness had missed.
             DirectoryRecord[] second = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
@@ -237,7 +249,7 @@ public sealed class ClientDirectory
             TopicInfo[] left = isFirst || found.Length == 0 ? [] : await FindAsync(
                 edit, edit.Purges.Where(one => one.IsRemoval), cancellationToken).ConfigureAwait(false);
             HashSet<string> missed = new(left.Select(one => one.Topic.Name), StringComparer.Ordinal);
-            await StepAsync([.. second.Where((purge, place) =>
+            await CloseAndPurgeAsync([.. second.Where((purge, place) =>
                 purge.Version > first[place].Version + passedMs || missed.Contains(purge.Entry.Name))]).ConfigureAwait(false);
         }
     }

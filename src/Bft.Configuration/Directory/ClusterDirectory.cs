@@ -92,6 +92,16 @@ public sealed class ClusterDirectory
         EntriesOf(OwnerOf(topic)?.Name) is { } entries
         && entries.Records.TryGetValue(new(EntryKind.Purge, topic.Name), out SignedRecord found) ? found : null;
 
+    /// <summary>X1: returns the counter up to which a topic's streams are closed, or 0.</summary>
+    internal ulong ClosedUpTo(Topic topic) =>
+#if PLANTED
+        Planted.Is("closed-stream-acked") ? 0 :
+#endif
+        EntriesOf(OwnerOf(topic)?.Name)?.Records.GetValueOrDefault(new(EntryKind.Closing, topic.Name)).Record?.Version ?? 0;
+
+    internal bool IsClosed(StreamHeader stream) =>
+        ClosedUpTo(stream.Topic) is > 0 and var counter && stream.Incarnation.Counter <= counter;
+
     /// <summary>Tells whether an admin has ever set an entry that covers a topic or pattern.</summary>
     internal bool Mentions(string pattern) => EntriesOf(Ownership.OwnerOf(pattern)?.Name) is { } entries
         && (entries.ClosestTo(pattern) is not null

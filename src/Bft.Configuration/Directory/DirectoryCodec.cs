@@ -100,6 +100,7 @@ internal static class DirectoryCodec
             EntryKind.Group => new DirectoryGroup(name, ReadNames(ref reader)) { Readers = ReadNames(ref reader) },
             EntryKind.RetiredKey => new RetiredKey(name, reader.PublicKey(), reader.Signature()),
             EntryKind.Purge => new TopicPurge(name),
+            EntryKind.Closing => new TopicClosing(name),
             (EntryKind)PurgedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true },
             _ => new Removal((EntryKind)(first ^ RemovalBit), name),
         };

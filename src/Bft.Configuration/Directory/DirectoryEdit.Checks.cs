@@ -28,7 +28,7 @@ public sealed partial class DirectoryEdit
     /// The purges come before the last step, because a topic whose entry is gone falls under a wider one.
     /// </summary>
     /// <inheritdoc cref="ToRecords" path="/exception"/>
-    internal (DirectoryRecord[] Closing, DirectoryRecord[] Setting, DirectoryRecord[] Removing) ToSteps()
+    internal (DirectoryRecord[] Revoking, DirectoryRecord[] Setting, DirectoryRecord[] Removing) ToSteps()
     {
         ILookup<int, DirectoryEntry> steps = ToRecords().Select(record => record.Entry).ToLookup(entry => entry switch
         {

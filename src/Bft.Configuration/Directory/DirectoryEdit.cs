@@ -51,8 +51,8 @@ public sealed partial class DirectoryEdit
     /// <summary>These are purged even if no listing shows them, because their first batch may be on its way.</summary>
     internal List<Topic> NamedPurges { get; } = [];
 
-    /// <summary>These delete nothing more. They tell clients that were away which of their state is of no use.</summary>
-    internal DirectoryRecord[] AdoptedPurges { get; private set; } = [];
+    /// <summary>Closings and purges, which delete nothing more. They tell clients which of their state is of no use.</summary>
+    internal DirectoryRecord[] AdoptedCounters { get; private set; } = [];
 
     private IEnumerable<DirectoryEntry> Entries =>
         _before.Records.Where(pair => !_changes.ContainsKey(pair.Key)).Select(pair => pair.Value.Record.Entry)
@@ -182,10 +182,10 @@ public sealed partial class DirectoryEdit
     /// </summary>
     public void Adopt()
     {
-        AdoptedPurges = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is TopicPurge)
+        AdoptedCounters = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is CounterEntry)
             .Select(one => one.Record)];
         foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(
-            pair => pair.Value.Admin != Admin && pair.Key.Kind != EntryKind.Purge))
+            pair => pair.Value.Admin != Admin && pair.Value.Record.Entry is not CounterEntry))
         {
             _changes.TryAdd(id, signed.Record.Entry);
         }

@@ -103,8 +103,19 @@ internal sealed record RetiredKey(string Name, PublicKey Key, Signature Proof) :
     public override string Describe() => $"Retire the key {Key.ToString()[..8]} of {Name}";
 }
 
-/// <summary>X1: deletes a topic's streams. The record's version is the highest incarnation counter that is deleted.</summary>
-internal sealed record TopicPurge(string Name) : DirectoryEntry(Name)
+/// <summary>X1: applies to a topic's streams. The record's version is the highest incarnation counter that it covers.</summary>
+internal abstract record CounterEntry(string Name) : DirectoryEntry(Name);
+
+/// <summary>Ends the acks in the streams that a purge is about to delete.</summary>
+internal sealed record TopicClosing(string Name) : CounterEntry(Name)
+{
+    internal override EntryId Id => new(EntryKind.Closing, Name);
+
+    public override string Describe() => $"Close the present streams of {Name}";
+}
+
+/// <summary>Deletes the streams.</summary>
+internal sealed record TopicPurge(string Name) : CounterEntry(Name)
 {
     internal override EntryId Id => new(EntryKind.Purge, Name);
 

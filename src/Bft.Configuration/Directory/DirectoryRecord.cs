@@ -10,6 +10,7 @@ internal enum EntryKind : byte
     Group = 3,
     RetiredKey = 4,
     Purge = 5,
+    Closing = 6,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

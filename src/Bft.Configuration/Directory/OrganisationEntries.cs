@@ -25,7 +25,7 @@ internal sealed class OrganisationEntries
         {
             ref SignedRecord best = ref CollectionsMarshal.GetValueRefOrAddDefault(_records, signed.Record.Entry.Id, out _);
             best = signed.Record.Beats(best.Record) ? signed : best;
-            Version = signed.Record.Entry is TopicPurge ? Version : Math.Max(Version, signed.Record.Version);
+            Version = signed.Record.Entry is CounterEntry ? Version : Math.Max(Version, signed.Record.Version);
         }
 
         _excess =

@@ -56,7 +56,8 @@ internal sealed class Ownership
         EntryKind.Group => BuiltInTopics.OfGroup(entry.Name).All(topic => OwnerOf(topic) == organisation) ? null
             : $"The group '{entry.Name}' does not belong to {organisation.Name}.",
         EntryKind.Topic when entry.Name.EndsWith('*') => organisation.Covers(entry.Name) ? null : NotOwned(organisation, entry),
-        EntryKind.Topic or EntryKind.Purge or _ => OwnerOf(entry.Name) == organisation ? null : NotOwned(organisation, entry),
+        EntryKind.Topic or EntryKind.Purge or EntryKind.Closing or _ =>
+            OwnerOf(entry.Name) == organisation ? null : NotOwned(organisation, entry),
     };
 
     public bool Allows(PublicKey admin, IEnumerable<DirectoryRecord> records) =>

@@ -185,6 +185,8 @@ internal sealed class InquiryInput(Topic topic, PublicKey publisher, Action<IPub
     /// <summary>Others learn nothing about the topic, not even that it was purged.</summary>
     public bool MayPublish { get; init; }
 
+    public ulong ClosedUpTo { get; init; }
+
     public override void Apply(WitnessRole role, WitnessEffects effects) =>
         _offer = OfferTo is null ? null : ClaimInput.OfferOf(role, OfferTo, topic);
 
@@ -193,7 +195,7 @@ internal sealed class InquiryInput(Topic topic, PublicKey publisher, Action<IPub
         StandingFrame standing = Standing.Of(store, topic, publisher, OfferTo?.UsedByOthers(topic)) with { Offer = _offer };
         int bytes = FrameBytes.Of(standing);
         Charge(bytes);
-        PurgeFrame? purge = MayPublish ? StoredFrames.Purge(store, topic) : null;
+        PurgeFrame? purge = MayPublish ? StoredFrames.Purge(store, topic, ClosedUpTo) : null;
         return () =>
         {
             if (purge is not null)

@@ -89,7 +89,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 #if PLANTED
         !Planted.Is("removed-client-acked") &&
 #endif
-        Organisations > 0 && !_cluster().MayPublish(header.Topic, header.Publisher);
+        Organisations > 0 && (!_cluster().MayPublish(header.Topic, header.Publisher) || _cluster().Directory.IsClosed(header));
 
     public string? OrganisationOf(PublicKey key) =>
         _cluster().Directory.ClaimOf(key)?.Name is { } name ? DirectoryNames.OrganisationOf(name) : null;
@@ -103,9 +103,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
         DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
         ulong counterMax = (ulong)Volatile.Read(ref _nowMs) + PurgeAheadMaxMs;
         bool onlyTakesAway = change?.Records.All(record => record.Entry
-            is Removal or RetiredKey or TopicPurge or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
+            is Removal or RetiredKey or CounterEntry or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
         return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
-            : change?.Records.Any(record => record.Entry is TopicPurge && record.Version > counterMax) == true
+            : change?.Records.Any(record => record.Entry is CounterEntry && record.Version > counterMax) == true
                 ? "the purge reaches more than a day into the future"
             : change?.Consent is not null && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Purges)
                 ? "the purge names a topic that its organisation does not own"
@@ -128,7 +128,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         ulong CounterOf(Topic topic) =>
             cluster.Directory.ManagedBy(asker) is not { } own || cluster.Directory.OwnerOf(topic) != own ? 0
             : _store.StoredIn(topic).Select(log => log.Header.Incarnation.Counter).Append((ulong)_nowMs)
-                .Append(_store.PurgedUpTo(topic) + 1).Max();
+                .Append(_store.PurgedUpTo(topic) + 1).Append(cluster.Directory.ClosedUpTo(topic) + 1).Max();
         bool hasApplied = question.Tips.All(HasApplied);
 #if PLANTED
         hasApplied |= Planted.Is("directory-confirmed-early");

@@ -60,6 +60,7 @@ internal sealed class PublishValidator(
         {
             OfferTo = inquiry.WantsOffer ? Call : null,
             MayPublish = Rules.MayPublish(inquiry.Topic, client),
+            ClosedUpTo = Rules.Directory.ClosedUpTo(inquiry.Topic),
         }),
         PurgeFrame question when Rules.MayRead(question.Topic, client) =>
             ValidatedFrame.Of(new UnknownStreamsInput(question, reply)),
@@ -108,6 +109,16 @@ internal sealed class PublishValidator(
             // Peers were far quicker than this call. Untold, its publisher would go on to send all that lies between.
             AckFilter.Add(stored.Slot);
             reply(new TipFrame(tip.Certificate.Bytes), FrameBytes.Overhead + tip.Certificate.Bytes.Length);
+        }
+
+        Topic topic = statement.Header.Topic;
+        if (Rules.Directory.IsClosed(statement.Header) && !store.IsStored(statement.Reference.Slot)
+            && StoredFrames.Purge(store, topic, Rules.Directory.ClosedUpTo(topic)) is { } closing)
+        {
+            // X5: the counter comes first, so that the publisher's new incarnation is above it.
+            reply(closing, closing.Bytes);
+            return Refuse(signed, new Refusal(
+                statement.Reference.Slot, RefusalReason.Retired, Text: "the topic's owner has closed this stream; start a new one"));
         }
 
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)

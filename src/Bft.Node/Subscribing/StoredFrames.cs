@@ -22,9 +22,12 @@ internal static class StoredFrames
         return new CertifiedFrame(log.ReadCertificate(range), statements);
     }
 
-    /// <summary>X3: returns how far a topic is purged, or null if it never was.</summary>
-    public static PurgeFrame? Purge(BatchStore store, Topic topic) =>
-        store.PurgedUpTo(topic) is > 0 and var counter ? new PurgeFrame(topic, counter) : null;
+    /// <summary>X3: returns how far a topic is purged and closed, or null if it is neither.</summary>
+    public static PurgeFrame? Purge(BatchStore store, Topic topic, ulong closed = 0)
+    {
+        ulong counter = store.PurgedUpTo(topic);
+        return counter > 0 || closed > 0 ? new PurgeFrame(topic, counter) { Closed = closed } : null;
+    }
 
     /// <summary>S2: the lower end of what is kept, with its proof.</summary>
     public static FloorFrame Floor(StreamLog log, Sequence floor) => new(new Slot(log.Header.Id, floor), log.ReadFloorCertificate(floor));

@@ -15,7 +15,7 @@ internal interface IDirectoryView
     /// <summary>E13: tells whether a batch is stored, and whether its records, if they count here, are in force.</summary>
     bool HasApplied(Slot slot);
 
-    /// <summary>D6: tells whether a publisher has lost its right since its batch was taken.</summary>
+    /// <summary>D6, X1: tells whether a publisher has lost its right, or its stream was closed, since its batch was taken.</summary>
     bool Refuses(StreamHeader header);
 
     /// <summary>Returns the organisation to whose share a key counts, or null if it has none.</summary>

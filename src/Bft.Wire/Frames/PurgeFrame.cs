@@ -16,6 +16,9 @@ internal sealed record PurgeFrame(Topic Topic, ulong Counter) : IPublishRequest,
     /// <summary>Tells a receiver's questions apart, and comes back in the answer.</summary>
     public ulong Question { get; init; }
 
+    /// <summary>X5: the counter up to which the streams are closed. Only publishers are told.</summary>
+    public ulong Closed { get; init; }
+
     public int Bytes => Topic.Length + ((Streams.Count + 1) * (Digest.Length + 2));
 
     FrameKind IFrame.Kind => FrameKind.Purge;
@@ -23,16 +26,19 @@ internal sealed record PurgeFrame(Topic Topic, ulong Counter) : IPublishRequest,
     public static PurgeFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> name = default;
-        ulong counter = 0, question = 0;
+        ulong counter = 0, question = 0, closed = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref name) || reader.Number(2, ref counter) || reader.Number(4, ref question);
+            reader.Bytes(1, ref name);
+            reader.Number(2, ref counter);
+            reader.Number(4, ref question);
+            reader.Number(5, ref closed);
         }
 
-        return reader.IsWhole && name.TryTopic(out Topic topic) && counter <= Sequence.MaxValue
+        return reader.IsWhole && name.TryTopic(out Topic topic) && Math.Max(counter, closed) <= Sequence.MaxValue
             && bytes.TryList(3, StreamsMax, Digest.Length, FieldValues.TryStream, out StreamId[] streams)
-            ? new PurgeFrame(topic, counter) { Streams = streams, Question = question }
+            ? new PurgeFrame(topic, counter) { Streams = streams, Question = question, Closed = closed }
             : null;
     }
 
@@ -46,5 +52,6 @@ internal sealed record PurgeFrame(Topic Topic, ulong Counter) : IPublishRequest,
         }
 
         writer.Number(4, Question);
+        writer.Number(5, Closed);
     }
 }

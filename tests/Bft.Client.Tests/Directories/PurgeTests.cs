@@ -27,6 +27,7 @@ public sealed class PurgeTests : DirectoryCluster
 
         Assert.Equal(["2"], await ReadAsync(alice, Orders.Name));
         Assert.Equal(["admin@acme", "admin@acme"], NoticesOf<TopicPurged>(alice).Select(purge => purge.Admin));
+        Assert.Equal(Acme.LastPurgeOf(Orders)!.Counter, Acme.Cluster.Directory.ClosedUpTo(Orders));
     }
 
     [Fact]
@@ -124,7 +125,7 @@ public sealed class PurgeTests : DirectoryCluster
         await PublishAsync(Acme, Orders.Name, "secret");
         DirectoryEdit interrupted = await Acme.Directory.EditAsync(Token);
         interrupted.RemoveTopic(Orders.Name);
-        await PublishRawAsync(Acme, "acme", [.. interrupted.ToSteps().Closing.Select(record => record.Entry)]);
+        await PublishRawAsync(Acme, "acme", [.. interrupted.ToSteps().Revoking.Select(record => record.Entry)]);
         await UntilAsync(async () => !(await Acme.Directory.RefreshAsync(Token)).MayRead(Orders, Acme.Identity));
         BftClient listed = Cluster.Connect("listed");
         await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(listed, Orders.Name));
@@ -143,6 +144,37 @@ public sealed class PurgeTests : DirectoryCluster
         await UntilAsync(async () => !(await Acme.Directory.RefreshAsync(Token)).Directory.Clients.Any());
 
         Assert.Empty(await ReadAsync(await AddAsync("dan@acme"), "inbox/dan@acme"));
+    }
+
+    [Fact]
+    public async Task X1_a_late_purge_spares_what_was_published_after_its_closing_even_by_a_slow_clock()
+    {
+        BftClient running = Cluster.Connect("listed"), restarted = await AddAsync("alice@acme");
+        await OpenAsync(Orders.Name);
+        await using Publisher publisher = await running.OpenPublisherAsync(Orders, null, Token);
+        await publisher.PublishAsync(new Message("old 1"u8.ToArray()), Token);
+        await PublishAsync(restarted, Orders.Name, "old 2");
+        ulong counter = (ulong)DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeMilliseconds();
+        await CompleteAsync(new DirectoryChange("acme", 0, [new(new TopicClosing(Orders.Name), counter)]));
+
+        await publisher.PublishAsync(new Message("new 1"u8.ToArray()), Token);
+        await PublishAsync(restarted, Orders.Name, "new 2");
+        await UntilAsync(async () => (await ReadAsync(running, Orders.Name)).Length == 4);
+        List<DirectoryRecord> purges = [new(new TopicPurge(Orders.Name), counter)];
+        PurgeConsent consent =
+            await DirectoryCalls.CollectConsentAsync(Acme.Committees, await Acme.Directory.EditAsync(Token), purges, Token);
+        await CompleteAsync(new DirectoryChange("acme", 0, purges) { Consent = consent });
+
+        await UntilAsync(async () => !(await ReadAsync(running, Orders.Name)).Contains("old 1"));
+        Assert.Equal(["new 1", "new 2"], (await ReadAsync(running, Orders.Name)).Order());
+
+        async Task CompleteAsync(DirectoryChange change)
+        {
+            await PublishRawAsync(Acme, change);
+            await UntilAsync(async () =>
+                (await Acme.Directory.RefreshAsync(Token)).Directory.EntriesOf("acme")!.Entries.Contains(change.Records[0].Entry));
+            await ChangeAsync(_ => { });
+        }
     }
 
     [Fact]

@@ -12,6 +12,7 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public const int Topic = 2;
     public const int Retired = 4;
     public const int Purge = 5;
+    public const int Closing = 6;
     public const int Removed = 0x80;
 
     public PublicKey Key { get; init; }
@@ -54,6 +55,16 @@ internal sealed class ChangeLedger(RunFacts facts)
         ? Rules.GetValueOrDefault(witness)?.RightOf(stream.Publisher, stream.Topic).MayPublish != true
         : stream.Topic.Name == "$bft/directory" && Rules.GetValueOrDefault(witness) is { Organisations.Count: > 0 } rules
             && !rules.IsAdmin(stream.Publisher);
+
+    /// <summary>X1: tells whether a stream is closed, as a witness has read the directory.</summary>
+    public bool IsClosedAt(int witness, StreamHeader stream) =>
+        Rules.GetValueOrDefault(witness)?.ClosedUpTo(stream.Topic) >= stream.Incarnation.Counter;
+
+    /// <summary>X1: tells whether a certified change of the topic's owner closes a stream.</summary>
+    public bool IsClosed(StreamId stream) => Records.Exists(record =>
+        record.Kind == SeenRecord.Closing && facts.Sightings.AnyOf(stream) is { } seen && record.Name == seen.Topic.Name
+        && record.Version >= (ulong)(seen.Incarnation >> 64)
+        && IsCertified(record.Slot) && facts.Organisations.Any(owner => OwnRules.Counts(record, owner)));
 
     public void Add(VerifiedBatch batch, byte[] message)
     {

@@ -31,6 +31,7 @@ internal sealed class OwnRules
             _entries.AddRange(winners[SeenRecord.Client].Take(one.ClientsMax));
             _entries.AddRange(winners[SeenRecord.Topic].Take(one.TopicsMax));
             _entries.AddRange(winners[SeenRecord.Retired]);
+            _entries.AddRange(winners[SeenRecord.Closing]);
         }
     }
 
@@ -46,6 +47,9 @@ internal sealed class OwnRules
     public bool IsAdmin(PublicKey key) => Organisations.Any(one => one.Admins.Contains(key));
 
     public bool HasRead(Slot slot) => Array.Exists(_tips, tip => tip.Stream == slot.Stream && tip.Sequence >= slot.Sequence);
+
+    public ulong? ClosedUpTo(Topic topic) =>
+        _entries.Find(entry => entry.Kind == SeenRecord.Closing && entry.Name == topic.Name)?.Version;
 
     public Right RightOf(PublicKey key, Topic topic)
     {

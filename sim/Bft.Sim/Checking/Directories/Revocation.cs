@@ -7,13 +7,15 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>
-/// D6, E13: a batch that a client signs after its removal is complete gets no certificate. The checker also tests each
-/// reason for that, because a certificate takes several mistakes at once.
+/// D6, E13: a batch that a client signs after its removal is complete gets no certificate, and neither does one in a
+/// stream whose closing is complete (X1). The checker also tests each reason for that, because a certificate takes
+/// several mistakes at once.
 /// </summary>
 internal sealed class Revocation : Checker
 {
     private readonly List<(PublicKey Key, int Admin)> _retired = [];
-    private readonly Dictionary<BatchRef, int[]> _late = []; // with the admins that had removed the signer
+    private readonly List<(SeenRecord Record, int Admin)> _closings = [];
+    private readonly Dictionary<BatchRef, int[]> _late = []; // with the admins that had removed the signer or closed the stream
     private readonly HashSet<int> _formerAdmins = [];
     private readonly HashSet<(int Witness, BatchRef Batch)> _acked = [];
 
@@ -28,6 +30,8 @@ internal sealed class Revocation : Checker
     {
         _retired.AddRange(Facts.Changes.Records.Where(record => record.Slot == change && record.Kind == SeenRecord.Retired)
             .Select(record => (record.Key, admin)));
+        _closings.AddRange(Facts.Changes.Records.Where(record => record.Slot == change && record.Kind == SeenRecord.Closing)
+            .Select(record => (record, admin)));
         Membership members = Facts.MembersFor(admin);
         int applied = members.Members.Count(member => !Facts.IsCorrect(member) || HasRead(member, change));
         if (applied < members.Responsive)
@@ -44,9 +48,13 @@ internal sealed class Revocation : Checker
 #endif
         if (admins.Length > 0)
         {
-            _late[batch.Reference] = admins;
             Facts.Probe("removed client publishes (D6)", tenant);
         }
+
+        StreamHeader stream = batch.Statement.Statement.Header;
+        _late[batch.Reference] = [.. admins, .. _closings
+            .Where(one => one.Record.Name == stream.Topic.Name && one.Record.Version >= stream.Incarnation.Counter)
+            .Select(one => one.Admin)];
     }
 
     public override void OnRecord(int witness, WitnessRecord record)
@@ -89,9 +97,9 @@ internal sealed class Revocation : Checker
         if (_late.GetValueOrDefault(batch.Reference)?.All(_formerAdmins.Contains) == false && members.Quorum
             <= members.Members.Count(member => !Facts.IsCorrect(member) || _acked.Contains((member, batch.Reference))))
         {
-            Fail($"{batch.Reference} can be certified, although it was signed after its client's removal (D6).", witness);
+            Fail($"{batch.Reference} can be certified, although it was signed after a removal or closing (D6, X1).", witness);
         }
-        else if (Facts.Changes.Refuses(witness, batch.Statement.Header))
+        else if (Facts.Changes.Refuses(witness, batch.Statement.Header) || Facts.Changes.IsClosedAt(witness, batch.Statement.Header))
         {
             Fail($"{NameOf(witness)} acked {batch.Reference} against its own directory (D6).", witness);
         }

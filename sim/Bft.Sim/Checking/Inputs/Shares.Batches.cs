@@ -116,6 +116,7 @@ internal sealed partial class Shares
         && Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { } seen
         && (seen.Link is null || Facts.Purges.IsLinkPurgedAt(_input.Party.Id, seen))
         && !Facts.Changes.Refuses(_input.Party.Id, batch.Statement.Statement.Header)
+        && !Facts.Changes.IsClosedAt(_input.Party.Id, batch.Statement.Statement.Header)
         && (seen.Previous is not { } previous || previous == (stream.AckedAt(previous.Sequence)?.Reference ?? stream.StoredTip));
 
     /// <summary>W4: a batch displaces only higher slots of its own stream, unless it is the next one there.</summary>

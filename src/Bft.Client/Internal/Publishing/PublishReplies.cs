@@ -14,8 +14,8 @@ internal abstract record VerifiedReply;
 
 internal sealed record AcksReply(VerifiedAck[] Acks) : VerifiedReply;
 
-/// <summary>X5: the witness says that it has purged the topic up to this counter.</summary>
-internal sealed record PurgeReply(ulong Counter) : VerifiedReply;
+/// <summary>X5: the witness says up to which counters it has purged and closed the topic.</summary>
+internal sealed record PurgeReply(ulong Counter, ulong Closed) : VerifiedReply;
 
 internal sealed record CertificateReply(VerifiedCertificate Certificate) : VerifiedReply;
 
@@ -88,7 +88,7 @@ internal sealed class PublishReplies(Committee committee, PublicKey publisher, T
                 _ = QuorumCertificate.TryParse(grant.Certificate.Span, out QuorumCertificate? released);
                 return new GrantReply(grant.Nonce, grant.IsGranted, released, OfferOf(grant.Offer));
             case PurgeFrame purge when purge.Topic == topic:
-                return new PurgeReply(purge.Counter);
+                return new PurgeReply(purge.Counter, purge.Closed);
             case BodyFrame body:
                 return new BodyReply(body);
             case AcksFrame or CertifiedFrame or TipFrame or RefusalFrame or StandingFrame or MalformedFrame:

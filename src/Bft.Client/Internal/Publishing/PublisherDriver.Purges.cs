@@ -12,6 +12,7 @@ internal sealed partial class PublisherDriver
     private const int IdleTicks = 25;
 
     private PurgeClaims _purges = new();
+    private PurgeClaims _closings = new();
     private long? _certifiedAt;
     private bool _isPurgeClaimed;
 
@@ -24,22 +25,25 @@ internal sealed partial class PublisherDriver
     /// <summary>After a crash and a purge, a batch without its certificate would be published again.</summary>
     private bool MustSaveCertificates => _ticks - _certifiedAt >= IdleTicks && MayBePurged?.Invoke() == true;
 
-    private void OnPurge(WitnessIndex witness, ulong counter)
+    private void OnPurge(WitnessIndex witness, PurgeReply told)
     {
-        _purges.Set(witness, counter);
-        _isPurgeClaimed |= counter > 0;
-        if (IsEnded || _purges.BelievedBy(_committee) is not (> 0 and var believed))
+        _purges.Set(witness, told.Counter);
+        _closings.Set(witness, Math.Max(_closings.Of(witness), Math.Max(told.Counter, told.Closed)));
+        _isPurgeClaimed |= told.Counter > 0;
+        ulong closed = _closings.BelievedBy(_committee);
+        ulong purged = _purges.BelievedBy(_committee);
+        if (IsEnded || closed == 0)
         {
             return;
         }
 
-        _recovery.OnPurged(believed);
-        if (_role is { } role && _recovery.IsPurged(role.Header.Incarnation))
+        _recovery.OnClosed(closed, purged);
+        if (_role is { } role && _recovery.IsClosed(role.Header.Incarnation))
         {
             // Unlike after "full", a new incarnation is sure to help, so it does not wait for a timeout.
             (_callForNew, _newNotBefore) = (RefusalReason.Retired, 0);
             BeginAgain();
-            _recovery.OnPurged(believed);
+            _recovery.OnClosed(closed, purged);
         }
     }
 

@@ -72,7 +72,7 @@ internal sealed partial class PublisherDriver
 #if PLANTED
         Crypto.Planted.Is("release-not-verified") ||
 #endif
-        (release.Epoch == _committee.Epoch && !_recovery.IsPurged(release.Incarnation)
+        (release.Epoch == _committee.Epoch && !_recovery.IsClosed(release.Incarnation)
             && release.IsSigned(_recovery.HeaderOf(release.Incarnation), _scheme));
 
     private void SendToAll(IPublishRequest frame)

@@ -114,6 +114,7 @@ internal sealed partial class PublisherDriver
         _recovery.OnCommittee(next);
         _claims = NewClaims();
         _purges = new PurgeClaims();
+        _closings = new PurgeClaims();
     }
 
     /// <summary>A session with the witness is open.</summary>
@@ -192,7 +193,7 @@ internal sealed partial class PublisherDriver
                 TryOpen();
                 break;
             case PurgeReply purge:
-                OnPurge(witness, purge.Counter);
+                OnPurge(witness, purge);
                 break;
             case BodyReply body:
                 _recovery.OnBody(body.Body);
@@ -346,7 +347,7 @@ internal sealed partial class PublisherDriver
         }
 
         IReadOnlyList<VerifiedBatch> heldBack = _recovery.TakeHeldBack(_nowMs);
-        if (_claims?.Won is var (release, tip) && !_recovery.IsPurged(release.Incarnation))
+        if (_claims?.Won is var (release, tip) && !_recovery.IsClosed(release.Incarnation))
         {
             ContinueReleased(release, tip);
         }

@@ -37,6 +37,7 @@ internal sealed class PublisherRecovery
     private bool _isClusterReset;
     private bool _isJournalPurged;
     private ulong? _purgedUpTo;
+    private ulong? _closedUpTo; // never below the purge
     private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
 
     public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
@@ -85,16 +86,21 @@ internal sealed class PublisherRecovery
     /// <summary>P9: the run's own last certified batch. A new incarnation follows it, even if other runs have higher streams.</summary>
     public (StreamHeader Header, VerifiedCertificate Certificate)? OwnTip { get; set; }
 
+    private bool IsJournalClosed => _journal?.Incarnation is { } last && IsClosed(last);
+
     public bool AwaitsStanding(WitnessIndex witness) => _questions[witness.Value] > 0;
 
     public StreamHeader HeaderOf(Incarnation incarnation) => new(_committee.Cluster, _signer.PublicKey, _topic, incarnation);
 
     public bool IsPurged(Incarnation incarnation) => incarnation.Counter <= _purgedUpTo;
 
-    /// <summary>X5: no stream up to this counter is continued, finished or linked to.</summary>
-    public void OnPurged(ulong counter)
+    public bool IsClosed(Incarnation incarnation) => incarnation.Counter <= _closedUpTo;
+
+    /// <summary>X5: a closed stream is not continued. A purged one is not finished or linked to either.</summary>
+    public void OnClosed(ulong closed, ulong purged)
     {
-        _purgedUpTo = Math.Max(counter, _purgedUpTo ?? 0);
+        _closedUpTo = Math.Max(closed, _closedUpTo ?? 0);
+        _purgedUpTo = purged > (_purgedUpTo ?? 0) ? purged : _purgedUpTo;
         _linkTarget = _linkTarget is { } target && IsPurged(target.Header.Incarnation) ? null : _linkTarget;
         _finishing.GiveUp(IsPurged);
     }
@@ -205,10 +211,10 @@ internal sealed class PublisherRecovery
         return SetJournalAside();
     }
 
-    /// <summary>P6: a refusal ends the stream, but the batches that were kept before it must stay in the journal.</summary>
+    /// <summary>P6, X5: a refusal or closing ends the stream, but the batches that were kept before it must stay in the journal.</summary>
     private IReadOnlyList<VerifiedBatch> TakeBeforeRefused()
     {
-        if (!FollowsRefusal || _restored is not { } restored)
+        if (!(FollowsRefusal || IsJournalClosed) || _restored is not { } restored)
         {
             return [];
         }
@@ -219,7 +225,6 @@ internal sealed class PublisherRecovery
 
     private IReadOnlyList<VerifiedBatch> SetJournalAside()
     {
-
         IReadOnlyList<VerifiedBatch> heldBack = _restored?.Uncovered ?? [];
         (_journal, _restored) = (null, null);
         return heldBack;
@@ -232,6 +237,7 @@ internal sealed class PublisherRecovery
 #endif
         _isClusterReset ? ClusterReset
         : _isJournalPurged ? Purged
+        : IsJournalClosed ? "The topic's streams were closed for a purge, so publishing goes on in a new one."
         : _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
         : _journal.Incarnation is not { } incarnation || _restored is not { } restored
             ? "The journal has no session to resume."
@@ -280,7 +286,7 @@ internal sealed class PublisherRecovery
         }
 
         Incarnation known = _journal?.Incarnation ?? _above;
-        known = IsPurged(known) ? new Incarnation(_purgedUpTo!.Value, 0) : known;
+        known = IsClosed(known) ? new Incarnation(_closedUpTo!.Value, 0) : known;
         return (_inquiry.Highest > known ? _inquiry.Highest : known, link);
     }
 
