@@ -310,6 +310,19 @@ public sealed class DirectoryRulesTests
     }
 
     [Fact]
+    public void D1_a_failed_removal_that_arrives_late_does_not_overrule_a_later_change()
+    {
+        Change(edit => edit.SetTopic(new("acme/a", [], [])));
+        DirectoryEdit failed = new(Cluster, Acme, Ed25519.Instance), later = new(Cluster, Acme, Ed25519.Instance);
+        failed.RemoveTopic("acme/a", keepMessages: true);
+        later.SetTopic(new("acme/a", ["*"], []));
+
+        _records.AddRange(later.ToSteps(2000).Setting.Concat(failed.ToSteps(1000).Removing).Select(record => (Acme, record)));
+
+        Assert.Equal(["*"], Assert.Single(Cluster.Directory.Topics).Publishers);
+    }
+
+    [Fact]
     public void Adopting_repeats_the_purges_of_another_admin_with_their_counters()
     {
         Raw(Second, 1234, new TopicPurge("acme/a"));

@@ -90,7 +90,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         try
         {
             Edit(edit, ref lot);
-            records = edit.ToRecords();
+            records = edit.ToRecords(ClockMs);
         }
         catch (DirectoryException)
         {

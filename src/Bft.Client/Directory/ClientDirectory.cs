@@ -177,7 +177,8 @@ public sealed class ClientDirectory
     public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
-        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = edit.ToSteps();
+        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) =
+            edit.ToSteps(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         List<TopicInfo> purged = [];
         WitnessIndex[]? pending = null;
         await PurgeAsync(isFirst: true).ConfigureAwait(false);

@@ -13,14 +13,14 @@ public sealed partial class DirectoryEdit
     /// Returns the records to publish. Those that take something away come first, and make room for the others.
     /// </summary>
     /// <exception cref="DirectoryException">The result would exceed a limit of the organisation.</exception>
-    internal DirectoryRecord[] ToRecords()
+    internal DirectoryRecord[] ToRecords(long nowMs = 0)
     {
         RequireRoom(Organisation.ClientsMax, "clients", "clientsMax", entry => entry is DirectoryClient);
         RequireRoom(Organisation.TopicsMax, "topics and groups", "topicsMax", entry => entry is DirectoryTopic or DirectoryGroup);
         Refuse(_before.Version < Sequence.MaxValue - 2 ? null
             : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
         return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal))
-            .Select(entry => new DirectoryRecord(entry, _before.Version + 1))];
+            .Select(entry => new DirectoryRecord(entry, BaseVersion(nowMs) + 1))];
     }
 
     /// <summary>
@@ -28,7 +28,7 @@ public sealed partial class DirectoryEdit
     /// The purges come before the last step, because a topic whose entry is gone falls under a wider one.
     /// </summary>
     /// <inheritdoc cref="ToRecords" path="/exception"/>
-    internal (DirectoryRecord[] Revoking, DirectoryRecord[] Setting, DirectoryRecord[] Removing) ToSteps()
+    internal (DirectoryRecord[] Revoking, DirectoryRecord[] Setting, DirectoryRecord[] Removing) ToSteps(long nowMs = 0)
     {
         ILookup<int, DirectoryEntry> steps = ToRecords().Select(record => record.Entry).ToLookup(entry => entry switch
         {
@@ -41,10 +41,10 @@ public sealed partial class DirectoryEdit
             .Where(entry => entry is DirectoryTopic or DirectoryGroup).Select(entry => WithLists(entry!, _ => []));
         return (RecordsOf(steps[1].Concat(closed), 1), RecordsOf(steps[2], 2), RecordsOf(steps[3], 3));
 
-        // A client's removal has the version of a change that is made at the same time, and so wins over it.
+        // A client's removal has the version of a change from the same base, and so wins over it.
         DirectoryRecord[] RecordsOf(IEnumerable<DirectoryEntry> entries, ulong step) =>
             [.. entries.Select(
-                entry => new DirectoryRecord(entry, _before.Version + (entry is Removal ? Math.Max(step, 2) : step)))];
+                entry => new DirectoryRecord(entry, BaseVersion(nowMs) + (entry is Removal ? Math.Max(step, 2) : step)))];
     }
 
     /// <summary>Divides records into the changes that carry them.</summary>
@@ -112,6 +112,9 @@ public sealed partial class DirectoryEdit
         DirectoryGroup group => group with { Members = change(group.Members), Readers = change(group.Readers) },
         _ => entry,
     };
+
+    /// <summary>D1: the clock puts an edit above an earlier one that has failed, and that may yet take effect.</summary>
+    private ulong BaseVersion(long nowMs) => Math.Max(_before.Version, (ulong)Math.Max(0, nowMs));
 
     private string Full(string name) => DirectoryNames.FullOf(name, Organisation.Name);
 

@@ -121,9 +121,12 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
     protected IEnumerable<T> NoticesOf<T>(BftClient client) =>
         Notices.Where(one => one.Client == client.Identity).Select(one => one.Notice).OfType<T>();
 
-    protected Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries) =>
-        PublishRawAsync(
-            client, new DirectoryChange(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, 99))]));
+    protected Task PublishRawAsync(BftClient client, string organisation, params DirectoryEntry[] entries)
+    {
+        ulong version = (ulong)DateTimeOffset.UtcNow.AddSeconds(1).ToUnixTimeMilliseconds();
+        return PublishRawAsync(
+            client, new DirectoryChange(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, version))]));
+    }
 
     private protected async Task PublishRawAsync(BftClient client, DirectoryChange change)
     {
