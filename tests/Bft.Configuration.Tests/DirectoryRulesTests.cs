@@ -323,6 +323,24 @@ public sealed class DirectoryRulesTests
     }
 
     [Fact]
+    public void D10_a_removal_that_has_waited_deletes_no_more_than_it_has_shown_and_purges_once()
+    {
+        Raw(Acme, 1, new DirectoryTopic("acme/*", [], []), new DirectoryTopic("acme/kept", [], []), Client("bob@acme", 8));
+        DirectoryEdit prefix = new(Cluster, Second, Ed25519.Instance), client = new(Cluster, Second, Ed25519.Instance);
+        prefix.RemoveTopic("acme/*");
+        client.RemoveClient("bob");
+
+        Change(edit => edit.RemoveTopic("acme/kept", keepMessages: true));
+        Change(edit => edit.RotateClient(Client("bob@acme", 9)));
+
+        PurgeRequest purge = Assert.Single(prefix.Rebase(Cluster, null).Purges);
+        Assert.True(purge.Includes(new Topic("acme/other")));
+        Assert.False(purge.Includes(new Topic("acme/kept")));
+        Assert.Empty(prefix.Rebase(Cluster, prefix.Changes).Purges);
+        Assert.Throws<DirectoryException>(() => client.Rebase(Cluster, null));
+    }
+
+    [Fact]
     public void Adopting_repeats_the_purges_of_another_admin_with_their_counters()
     {
         Raw(Second, 1234, new TopicPurge("acme/a"));

@@ -92,6 +92,9 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
             new PurgeFrame(new Topic("orders"), 7) { Streams = [new StreamId(new Digest(Bytes(32, 2)))], Question = 3 }, 27,
             new V1.Purge { Topic = "orders", Counter = 7, Streams = { Of(32, 2) }, Question = 3 }),
         new("closing", new PurgeFrame(new Topic("orders"), 0) { Closed = 9 }, 27, new V1.Purge { Topic = "orders", Closed = 9 }),
+        new("lease",
+            new DirectoryFrame(new Digest(Bytes(32, 2))) { Step = LeaseStep.Renew, Ticket = 4, Term = 5, MustWait = true }, 28,
+            new V1.DirectoryMessage { Digest = Of(32, 2), Step = V1.LeaseStep.Renew, Ticket = 4, Term = 5, MustWait = true }),
         new("directory", new DirectoryFrame(new Digest(Bytes(32, 2)), Bytes(4, 7)), 28,
             new V1.DirectoryMessage { Digest = Of(32, 2), Message = Of(4, 7) }),
         new("standing", new StandingFrame(Topic, [Certificate, Bytes(78, 7)], [Statement, Longest]), 19, new V1.Standing

@@ -58,7 +58,7 @@ internal static class DirectoryRun
             DirectoryResult result = await CallAsync(
                 session, connection, stop => directory.ApplyAsync(edit, stop),
                 "The change may still take effect. It is safe to run the command again.");
-            Show(session, connection.Cluster, edit, result);
+            Show(session, connection.Cluster, edit.Applied!, result);
         };
 
     public static Connection Open(Session session) => Connection.Open(
@@ -76,8 +76,7 @@ internal static class DirectoryRun
         await using ProgressLine progress =
             new(session, () => $"The directory: {Counted.Batches(connection.Client.BatchesTransferred)} so far", false);
         Task<T> calling = call(stop.Token);
-        if (!await new BusyLine(timeout, connection.Cluster.Committee)
-            .WaitAsync(calling, () => Moved.By(connection.Client), TimeProvider.System))
+        if (!await WaitAsync(calling, connection.Client, timeout))
         {
             await stop.CancelAsync();
         }
@@ -90,6 +89,8 @@ internal static class DirectoryRun
         {
             string problem = connection.Watch.KnownCause is { } cause
                 ? $"nothing was certified within {timeout.TotalSeconds} s. {cause}"
+                : connection.Client.Directory.IsQueued
+                ? $"another admin command of this organisation has not ended within {timeout.TotalSeconds} s."
                 : $"too few witnesses answered within {timeout.TotalSeconds} s. `bft status` shows which.";
             throw new CommandException(ExitCode.Timeout, $"{problem} {outcome ?? "Nothing was changed."}");
         }
@@ -97,6 +98,27 @@ internal static class DirectoryRun
         {
             Session.Warn(outcome);
             throw;
+        }
+    }
+
+    /// <summary>Returns false after the timeout. The changes of commands that have their turn first count as progress.</summary>
+    private static async Task<bool> WaitAsync(Task work, BftClient client, TimeSpan timeout)
+    {
+        while (true)
+        {
+            long batches = client.BatchesTransferred;
+            bool wasQueued = false;
+            bool hasEnded = await new BusyLine(timeout, client.Cluster.Committee).WaitAsync(work, Observe, TimeProvider.System);
+            if (hasEnded || !wasQueued || client.BatchesTransferred == batches)
+            {
+                return hasEnded;
+            }
+
+            Moved Observe()
+            {
+                wasQueued |= client.Directory.IsQueued;
+                return Moved.By(client);
+            }
         }
     }
 

@@ -37,6 +37,7 @@ internal sealed class ListOptions(string name, string who)
                 ExitCode.Invalid);
         }
 
+        edit.ReplacesLists |= session.Has(Set);
         return after;
     }
 

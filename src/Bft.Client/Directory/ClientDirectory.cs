@@ -17,15 +17,22 @@ public sealed record DirectoryResult(
 /// <summary>Reads and changes the cluster's directory. <c>BftClient.Cluster</c> shows what the client knows of it.</summary>
 public sealed class ClientDirectory
 {
+    private const int LeaseLossesMax = 8;
+
     /// <summary>A witness that lags would refuse a new client, so a change waits this long for the last ones too.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ConfirmationMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ReadingPause = TimeSpan.FromSeconds(3);
 
     private readonly BftClient _client;
+    private volatile bool _isQueued;
 
     internal ClientDirectory(BftClient client) => _client = client;
+
+    /// <summary>Whether the witnesses' last answer was that another change of the organisation comes first.</summary>
+    public bool IsQueued => _isQueued;
 
     private DirectoryFollower Follower => _client.Committees.Directory!;
 
@@ -172,19 +179,81 @@ public sealed class ClientDirectory
     /// Publishes an edit, and waits until n − f witnesses enforce it. After a failure or cancellation, part of it may
     /// apply.
     /// </summary>
-    /// <exception cref="DirectoryException">The edit is refused, or another admin's change has won over it.</exception>
+    /// <remarks>An organisation's edits take turns, and each is merged with those that were applied since it began.</remarks>
+    /// <exception cref="DirectoryException">The edit is refused, or conflicts with another one.</exception>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses confirmed it within a minute.</exception>
     public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
-        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) =
-            edit.ToSteps(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         List<TopicInfo> purged = [];
+        IReadOnlyList<DirectoryEntry>? published = null;
+        AdminLease lease = new(_client.Committees);
+        await using (lease.ConfigureAwait(false))
+        {
+            while (lease.Losses < LeaseLossesMax)
+            {
+                await AcquireAsync(lease, cancellationToken).ConfigureAwait(false);
+                ClusterFile present = await RetryAsync(_ => RefreshAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
+                DirectoryEdit merged = edit.Rebase(present, published);
+
+                // D10: a time within the lease is below that of the next holder, however late these records arrive.
+                long nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+                if (!await lease.IsHeldAsync(cancellationToken).ConfigureAwait(false))
+                {
+                    continue;
+                }
+
+                WitnessIndex[] pending = await TakeStepsAsync(merged, nowMs, purged, cancellationToken).ConfigureAwait(false);
+                published = [.. merged.Changes];
+                if (await lease.IsHeldAsync(cancellationToken).ConfigureAwait(false))
+                {
+                    RequireWon(merged);
+                    edit.Applied = merged;
+                    return new DirectoryResult(published, [.. purged.DistinctBy(one => one.Topic)], pending);
+                }
+            }
+        }
+
+        throw new DirectoryException(
+            "The witnesses could not confirm that no other change was made at the same time, so this one may not be in force. "
+            + "Check `bft status`, and try again.");
+    }
+
+    private async Task AcquireAsync(AdminLease lease, CancellationToken cancellationToken)
+    {
+        long lastRead = Stopwatch.GetTimestamp();
+        while (!await RetryAsync(_ => lease.TryAcquireAsync(cancellationToken), cancellationToken).ConfigureAwait(false))
+        {
+            _isQueued = true;
+            if (Stopwatch.GetElapsedTime(lastRead) > ReadingPause)
+            {
+                // The others' changes show that the queue moves, and need not be read within the lease.
+                await RetryAsync(_ => RefreshAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
+                lastRead = Stopwatch.GetTimestamp();
+            }
+        }
+
+        _isQueued = false;
+    }
+
+    private void RequireWon(DirectoryEdit edit, IEnumerable<DirectoryEntry>? published = null)
+    {
+        if (edit.WhyLost(_client.Cluster.Directory, published) is { } lost)
+        {
+            throw new DirectoryException(lost);
+        }
+    }
+
+    /// <summary>Publishes an edit, adds what it deletes to a list, and returns the witnesses that have not confirmed it.</summary>
+    private async Task<WitnessIndex[]> TakeStepsAsync(
+        DirectoryEdit edit, long nowMs, List<TopicInfo> purged, CancellationToken cancellationToken)
+    {
+        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = edit.ToSteps(nowMs);
         WitnessIndex[]? pending = null;
         await PurgeAsync(isFirst: true).ConfigureAwait(false);
         await StepAsync(revoking).ConfigureAwait(false);
         await StepAsync(setting).ConfigureAwait(false);
-        RequireWon(revoking.Select(record => record.Entry));
+        RequireWon(edit, revoking.Select(record => record.Entry));
 
         // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
         await PurgeAsync(isFirst: false).ConfigureAwait(false);
@@ -194,17 +263,7 @@ public sealed class ClientDirectory
             await StepAsync([.. kind]).ConfigureAwait(false);
         }
 
-        RequireWon(null);
-        return new DirectoryResult(
-            [.. edit.Changes], purged, pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false));
-
-        void RequireWon(IEnumerable<DirectoryEntry>? published)
-        {
-            if (edit.WhyLost(_client.Cluster.Directory, published) is { } lost)
-            {
-                throw new DirectoryException(lost);
-            }
-        }
+        return pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false);
 
         async Task StepAsync(DirectoryRecord[] records)
         {

@@ -5,7 +5,11 @@ using Grpc.Core;
 
 namespace Bft.Client;
 
-internal sealed record DirectoryReport(Digest Digest, DirectoryAnswer Answer);
+internal sealed record DirectoryReport(Digest Digest, DirectoryAnswer Answer)
+{
+    /// <summary>D10: the lease's term, or null if the command must wait. A witness without leases always says 0.</summary>
+    public ulong? Term { get; init; } = 0;
+}
 
 /// <summary>D9: asks the witnesses about their directories.</summary>
 internal static class DirectoryCalls
@@ -58,7 +62,8 @@ internal static class DirectoryCalls
             async Task<WitnessAnswer<DirectoryReport>> AskOneAsync(WitnessConnection connection, CancellationToken enough)
             {
                 WitnessAnswer<DirectoryReport> answer =
-                    await AskAsync(connection, view.Session, new([], []) { Purges = purges }, enough).ConfigureAwait(false);
+                    await AskAsync(connection, view.Session, new DirectoryQuestion([], []) { Purges = purges }, enough)
+                        .ConfigureAwait(false);
                 return answer.Value is null || (answer.Value.Answer.Consent is { } signature
                     && PurgeConsent.IsGiven(view.Committee, statement, answer.Witness, signature, Ed25519.Instance))
                     ? answer
@@ -66,8 +71,12 @@ internal static class DirectoryCalls
             }
         });
 
-    private static async Task<WitnessAnswer<DirectoryReport>> AskAsync(
-        WitnessConnection connection, SessionOpener session, DirectoryQuestion question, CancellationToken cancellationToken)
+    private static Task<WitnessAnswer<DirectoryReport>> AskAsync(
+        WitnessConnection connection, SessionOpener session, DirectoryQuestion question, CancellationToken cancellationToken) =>
+        AskAsync(connection, session, new DirectoryFrame(default, question.Encode()), cancellationToken);
+
+    public static async Task<WitnessAnswer<DirectoryReport>> AskAsync(
+        WitnessConnection connection, SessionOpener session, DirectoryFrame question, CancellationToken cancellationToken)
     {
         DirectoryReport? report = null;
         (string? problem, bool isRefusal) = await Question.AskAsync(
@@ -90,17 +99,17 @@ internal static class DirectoryCalls
     }
 
     private static async Task<DirectoryReport?> ReadAsync(
-        Route route, SessionOpener session, DirectoryQuestion question, CancellationToken limit)
+        Route route, SessionOpener session, DirectoryFrame question, CancellationToken limit)
     {
         using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call =
             route.Client.Directory(new CallOptions(cancellationToken: limit));
         await session.OpenAsync(call, route, limit).ConfigureAwait(false);
-        await call.RequestStream.WriteAsync(new DirectoryFrame(default, question.Encode()), limit).ConfigureAwait(false);
+        await call.RequestStream.WriteAsync(question, limit).ConfigureAwait(false);
         await call.RequestStream.CompleteAsync().ConfigureAwait(false);
         return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false)
             && call.ResponseStream.Current is DirectoryFrame frame
             && DirectoryAnswer.Parse(frame.Message.Span) is { } answer
-            ? new DirectoryReport(frame.Digest, answer)
+            ? new DirectoryReport(frame.Digest, answer) { Term = frame.MustWait ? null : frame.Term }
             : null;
     }
 }

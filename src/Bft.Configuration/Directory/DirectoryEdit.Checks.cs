@@ -172,6 +172,7 @@ public sealed partial class DirectoryEdit
         Retire(old?.Key == client.Key ? null : old);
         Put(client);
         _newKeys[client.Key] = client.Name;
+        _replay.Add(later => later.SetClient(EntryMerge.Of(old, client, later.FindClient(client.Name))));
     }
 
     private void Unlist(string client)
@@ -183,6 +184,12 @@ public sealed partial class DirectoryEdit
         }
     }
 
+    private void PurgeLeftMail()
+    {
+        _purges.AddRange(BuiltInTopics.OfClient("*").Select(pattern => new PurgeRequest(pattern, IsLeftMail) { IsFirst = true }));
+        _replay.Add(later => later.PurgeLeftMail());
+    }
+
     private bool IsLeftMail(Topic topic) =>
         BuiltInTopics.Split(topic.Name) is var (_, name) && Before(new(EntryKind.Client, name)) is Removal;
 
@@ -191,6 +198,7 @@ public sealed partial class DirectoryEdit
         Refuse(WhyNot(retired) ?? (Find(retired.Id) is null ? WhyNotItsKey(retired, retired.Key) : null));
         Put(retired);
         _newKeys[retired.Key] = retired.Name;
+        _replay.Add(later => later.SetRetired(retired));
     }
 
     private string? WhyNotItsKey(DirectoryEntry entry, PublicKey key) =>
@@ -210,19 +218,23 @@ public sealed partial class DirectoryEdit
         }
     }
 
-    private void RemoveTopic(string pattern, string[] spared)
+    /// <summary>A repetition passes <paramref name="wasShown"/>, so that it purges no topic of another entry unasked.</summary>
+    private void RemoveTopic(string pattern, string[] spared, Predicate<Topic>? wasShown = null)
     {
         Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
         DirectoryEntry known = Find(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
             $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
         Put(known as Removal ?? new Removal(EntryKind.Topic, pattern) { HasPurged = !IsSpared(pattern) });
+        _replay.Add(later => later.RemoveAgain(known, () => later.RemoveTopic(pattern, spared, Includes)));
         if (known is DirectoryTopic && !IsSpared(pattern))
         {
             _closed.Add(known.Id);
-            _purges.Add(new PurgeRequest(pattern, topic =>
-                Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory
-                    && !IsSpared(topic.Name), IsRemoval: true));
+            _purges.Add(new PurgeRequest(pattern, Includes, IsRemoval: true));
         }
+
+        bool Includes(Topic topic) =>
+            Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory
+            && !IsSpared(topic.Name) && wasShown?.Invoke(topic) != false;
 
         bool IsSpared(string name) => spared.Any(other => TopicPatterns.Covers(other, name));
     }

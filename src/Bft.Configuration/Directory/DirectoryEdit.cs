@@ -23,6 +23,7 @@ public sealed partial class DirectoryEdit
     private readonly List<PurgeRequest> _purges = [];
     private readonly List<string> _notes = [];
     private readonly HashSet<EntryId> _closed = [];
+    private readonly List<Action<DirectoryEdit>> _replay = []; // repeats each change on a later directory
 
     internal DirectoryEdit(ClusterFile cluster, PublicKey admin, ISignatureScheme scheme)
     {
@@ -45,6 +46,12 @@ public sealed partial class DirectoryEdit
     internal ClusterFile Cluster { get; }
 
     internal PublicKey Admin { get; }
+
+    /// <summary>D10: the edit as it was merged and published, or null before that.</summary>
+    internal DirectoryEdit? Applied { get; set; }
+
+    /// <summary>D10: whether the lists were given whole, so that another change of them is a conflict.</summary>
+    internal bool ReplacesLists { get; set; }
 
     internal IReadOnlyList<PurgeRequest> Purges => _purges;
 
@@ -95,6 +102,7 @@ public sealed partial class DirectoryEdit
         Retire(known as DirectoryClient);
         RemoveWithTopics(known, BuiltInTopics.OfClient(known.Name));
         Unlist(known.Name);
+        _replay.Add(later => later.RemoveAgain(known, () => later.RemoveClient(name)));
     }
 
     /// <summary>Adds or replaces the entry for a topic or prefix.</summary>
@@ -104,7 +112,10 @@ public sealed partial class DirectoryEdit
         Refuse(TopicPatternCheck.WhySuspect(topic.Name) is { } doubt
             ? $"'{topic.Name}' would probably miss the topics that you mean. {doubt}"
             : null);
-        Put(Resolved(topic));
+        DirectoryTopic? before = FindTopic(topic.Name);
+        DirectoryTopic after = (DirectoryTopic)Resolved(topic);
+        Put(after);
+        _replay.Add(later => later.SetTopic(EntryMerge.Of(before, after, later.FindTopic(after.Name), ReplacesLists)));
         NoteOverruled(topic.Name);
     }
 
@@ -122,6 +133,7 @@ public sealed partial class DirectoryEdit
         bool isOfBuiltIn = BuiltInTopics.Includes(pattern);
         _purges.Add(new PurgeRequest(pattern, topic => isOfBuiltIn || !BuiltInTopics.Includes(topic.Name)));
         NamedPurges.AddRange(pattern.EndsWith('*') ? [] : [new Topic(pattern)]);
+        _replay.Add(later => later.PurgeTopic(pattern));
         if (Find(new(EntryKind.Topic, pattern)) is Removal removed)
         {
             Put(removed with { HasPurged = true });
@@ -132,9 +144,11 @@ public sealed partial class DirectoryEdit
     public void SetGroup(DirectoryGroup group)
     {
         ArgumentNullException.ThrowIfNull(group);
-        DirectoryGroup before = FindGroup(group.Name) ?? new DirectoryGroup(group.Name, []);
-        Put(Resolved(group with { Name = GroupName(group.Name) }));
-        FollowGroup(before, FindGroup(group.Name)!);
+        DirectoryGroup? before = FindGroup(group.Name);
+        DirectoryGroup after = (DirectoryGroup)Resolved(group with { Name = GroupName(group.Name) });
+        Put(after);
+        FollowGroup(before ?? new DirectoryGroup(group.Name, []), after);
+        _replay.Add(later => later.SetGroup(EntryMerge.Of(before, after, later.FindGroup(after.Name), ReplacesLists)));
         Array.ForEach(BuiltInTopics.OfGroup(GroupName(group.Name)), NoteOverruled);
     }
 
@@ -144,6 +158,7 @@ public sealed partial class DirectoryEdit
         DirectoryEntry known = Find(new(EntryKind.Group, GroupName(name)))
             ?? throw new DirectoryException($"{Organisation.Name} has no group '{name}' in the directory.");
         RemoveWithTopics(known, BuiltInTopics.OfGroup(known.Name));
+        _replay.Add(later => later.RemoveAgain(known, () => later.RemoveGroup(known.Name)));
     }
 
     /// <summary>Adds and replaces entries as a file says. A client with another key is rotated.</summary>
@@ -154,6 +169,7 @@ public sealed partial class DirectoryEdit
         ArgumentNullException.ThrowIfNull(file);
         Refuse((file.Organisation ?? Organisation.Name) == Organisation.Name ? null
             : $"The file describes {file.Organisation}, but this key is an admin of {Organisation.Name}.");
+        ReplacesLists = true;
         HashSet<EntryId> listed =
             [.. file.Entries.Select(
                 entry => entry is DirectoryGroup ? entry.Id with { Name = GroupName(entry.Name) } : entry.Id)];
@@ -165,9 +181,11 @@ public sealed partial class DirectoryEdit
             [.. file.Entries.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic)
                 .Select(topic => topic.Name)];
         Each<DirectoryTopic>(unlisted, topic => RemoveTopic(topic.Name, added));
-        _purges.AddRange(prune
-            ? BuiltInTopics.OfClient("*").Select(pattern => new PurgeRequest(pattern, IsLeftMail) { IsFirst = true })
-            : []);
+        if (prune)
+        {
+            PurgeLeftMail();
+        }
+
         Each<RetiredKey>(file.Entries, SetRetired);
         Each<DirectoryClient>(file.Entries, SetClient);
         Each<DirectoryTopic>(file.Entries, SetTopic);
@@ -189,6 +207,8 @@ public sealed partial class DirectoryEdit
         {
             _changes.TryAdd(id, signed.Record.Entry);
         }
+
+        _replay.Add(later => later.Adopt());
     }
 }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Wire.Frames;
@@ -6,9 +7,10 @@ using Grpc.Core;
 namespace Bft.Node;
 
 /// <summary>Answers the one question of a Directory call.</summary>
-internal sealed class DirectoryCall(NodeIdentity identity, DirectoryKeeper keeper, CoreMailbox core)
+internal sealed class DirectoryCall(
+    NodeIdentity identity, DirectoryKeeper keeper, CoreMailbox core, ConcurrentDictionary<string, LeaseQueue> leases)
 {
-    /// <summary>A witness that has not applied the batches by then says so, and the client asks again.</summary>
+    /// <summary>A witness that has not applied the batches or given the lease by then says so, and the client asks again.</summary>
     private const int WaitMaxMs = 500;
 
     /// <exception cref="RpcException">The question is malformed.</exception>
@@ -21,7 +23,14 @@ internal sealed class DirectoryCall(NodeIdentity identity, DirectoryKeeper keepe
         ClusterDirectory present = identity.Cluster.Directory;
         if (question is { Tips: [], Topics: [], Purges: [] } || present.ManagedBy(asker) is null)
         {
-            return new DirectoryFrame(present.Digest, new DirectoryAnswer(question.Tips is [], [], present.Ownership).Encode());
+            DirectoryFrame plain = new(present.Digest, new DirectoryAnswer(question.Tips is [], [], present.Ownership).Encode());
+            if (request is not DirectoryFrame { Step: not LeaseStep.None } lease || present.ManagedBy(asker) is not { } own)
+            {
+                return plain;
+            }
+
+            ulong? term = await TakeLeaseStepAsync(own, lease, cancellationToken);
+            return plain with { Term = term ?? 0, MustWait = term is null };
         }
 
         for (long end = Environment.TickCount64 + WaitMaxMs; ;)
@@ -34,6 +43,25 @@ internal sealed class DirectoryCall(NodeIdentity identity, DirectoryKeeper keepe
             if (leftMs <= 0 || DirectoryAnswer.Parse(answer.Message.Span) is not { HasApplied: false })
             {
                 return answer;
+            }
+
+            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<ulong?> TakeLeaseStepAsync(Organisation own, DirectoryFrame question, CancellationToken cancellationToken)
+    {
+        LeaseQueue queue = leases.GetOrAdd(own.Name, static _ => new LeaseQueue((ulong)Random.Shared.NextInt64()));
+        for (long end = Environment.TickCount64 + WaitMaxMs; ;)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            Task changed = queue.Changed.Next;
+            ulong? term = queue.Take(question.Step, question.Ticket, Environment.TickCount64);
+            long leftMs = end - Environment.TickCount64;
+            if (term is not null || question.Step != LeaseStep.Request || leftMs <= 0)
+            {
+                return term;
             }
 
             await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken)

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Verification;
@@ -18,6 +19,8 @@ internal sealed class WitnessService(
 {
     /// <summary>How long a publisher's call goes on once the client closed its side: a flush, and what waits before it, take far less.</summary>
     private static readonly TimeSpan LastAnswersTime = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentDictionary<string, LeaseQueue> _leases = new(StringComparer.Ordinal); // bound: the organisations
 
     private static readonly TimeSpan TakeOverPoll = TimeSpan.FromMilliseconds(10);
 
@@ -113,7 +116,7 @@ internal sealed class WitnessService(
                 IStatusRequest? request = await requestStream.MoveNext(limit.Token) ? requestStream.Current : null;
                 await AwaitTakeOverAsync(over);
                 await responseStream.WriteAsync(
-                    await new DirectoryCall(identity, Keeper, core).AnswerAsync(request, session.Client, over), over);
+                    await new DirectoryCall(identity, Keeper, core, _leases).AnswerAsync(request, session.Client, over), over);
             },
             context.CancellationToken);
 

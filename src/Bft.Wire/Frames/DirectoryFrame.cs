@@ -14,20 +14,39 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
 {
     private const int LengthMax = 1024 * 1024;
 
+    /// <summary>D10: in a question, what an admin's command does with its organisation's lease.</summary>
+    public LeaseStep Step { get; init; }
+
+    /// <summary>In a question, the number of that command. Lower numbers get the lease first.</summary>
+    public ulong Ticket { get; init; }
+
+    /// <summary>In an answer, a number that changes with the lease's holder. It is 0 from a witness without leases.</summary>
+    public ulong Term { get; init; }
+
+    /// <summary>In an answer, whether the command does not hold the lease.</summary>
+    public bool MustWait { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Directory;
 
     public static DirectoryFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> digest = default, message = default;
+        ulong step = 0, ticket = 0, term = 0;
+        bool mustWait = false;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref digest) || reader.Bytes(2, ref message);
+            reader.Bytes(1, ref digest);
+            reader.Bytes(2, ref message);
+            reader.Number(3, ref step);
+            reader.Number(4, ref ticket);
+            reader.Number(5, ref term);
+            reader.Flag(6, ref mustWait);
         }
 
-        return reader.IsWhole && digest.TryDigest(out Digest value)
+        return reader.IsWhole && digest.TryDigest(out Digest value) && step <= (ulong)LeaseStep.Release
             && message.TryOptional(1, LengthMax, out ReadOnlyMemory<byte> copy)
-            ? new DirectoryFrame(value, copy)
+            ? new DirectoryFrame(value, copy) { Step = (LeaseStep)step, Ticket = ticket, Term = term, MustWait = mustWait }
             : null;
     }
 
@@ -35,5 +54,9 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
     {
         writer.Digest(1, Digest);
         writer.Bytes(2, Message.Span);
+        writer.Number(3, (ulong)Step);
+        writer.Number(4, Ticket);
+        writer.Number(5, Term);
+        writer.Flag(6, MustWait);
     }
 }
