@@ -10,12 +10,12 @@ using Bft.Wire.Frames;
 
 namespace Bft.Client.Tests;
 
+[Trait("Category", "CI")]
 public sealed class FaultTests
 {
     private static readonly WitnessIndex Last = new(3);
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task P5_one_witness_down_from_the_start_stops_nothing()
     {
         await using LocalCluster cluster = new();

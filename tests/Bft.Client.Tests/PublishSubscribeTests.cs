@@ -96,6 +96,7 @@ public sealed class PublishSubscribeTests(SharedCluster shared)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task R7_history_and_live_arrive_in_order_byte_for_byte()
     {
         Topic topic = Clients.NewTopic();

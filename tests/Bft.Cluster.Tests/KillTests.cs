@@ -13,6 +13,7 @@ namespace Bft.Cluster.Tests;
 
 /// <summary>kill -9 of some witnesses, or of all at once, under load, again and again.</summary>
 /// <remarks>BFT_KILL_ROUNDS says how often (default 2, or 4 in the long run), BFT_KILL_SEED which (default: chance).</remarks>
+[Trait("Category", "CI")]
 public sealed class KillTests(ITestOutputHelper output)
 {
     private const int TwinsPerRound = 6;

@@ -9,6 +9,7 @@ namespace Bft.Compatibility.Tests;
 public sealed class TieringUpgradeTests
 {
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task Released_segments_move_to_the_store_and_are_read_from_there()
     {
         Fixture fixture = new("94b9a2b");

@@ -60,6 +60,7 @@ public sealed class CorpusTests
 
     [Theory]
     [MemberData(nameof(Quick))]
+    [Trait("Category", "CI")]
     public void A_burst_of_changes_breaks_nothing(string name)
     {
         Target target = AllTargets.Create(name)!;

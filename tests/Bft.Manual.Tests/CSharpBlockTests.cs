@@ -13,6 +13,7 @@ public sealed class CSharpBlockTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Pages))]
+    [Trait("Category", "CI")]
     public async Task The_programs_of_a_page_compile_without_a_warning(string page)
     {
         foreach ((int index, string program) in new Page(page).Programs.Index())

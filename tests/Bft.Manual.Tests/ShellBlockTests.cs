@@ -62,7 +62,7 @@ public sealed class ShellBlockTests : IDisposable
 
     [Theory]
     [MemberData(nameof(OtherPages))]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task A_page_runs(string page) => RunAsync(page);
 
     public void Dispose() => _directory.Dispose();

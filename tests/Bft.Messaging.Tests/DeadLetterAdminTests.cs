@@ -5,6 +5,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Messaging.Tests;
 
+[Trait("Category", "CI")]
 public sealed class DeadLetterAdminTests : GroupTest
 {
     [Fact]
@@ -64,7 +65,6 @@ public sealed class DeadLetterAdminTests : GroupTest
     }
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task A_letter_that_was_published_twice_runs_its_job_once_and_junk_runs_nothing()
     {
         await PublishAsync("jobs", "bad");

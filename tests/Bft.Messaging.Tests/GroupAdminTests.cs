@@ -4,6 +4,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Messaging.Tests;
 
+[Trait("Category", "CI")]
 public sealed class GroupAdminTests : GroupTest
 {
     [Fact]
@@ -120,7 +121,6 @@ public sealed class GroupAdminTests : GroupTest
     }
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task A_reset_ends_the_loss_of_progress_in_its_own_topic_only()
     {
         (GroupAdmin admin, ConsumeOptions small) = (new(Alice, "small"), Mill with { Group = "small" });

@@ -7,10 +7,10 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Messaging.Tests;
 
+[Trait("Category", "CI")]
 public sealed class HistoryTests : ClusterTest
 {
     [Fact]
-    [Trait("Category", "CI")]
     public async Task Many_listings_in_quick_succession_all_succeed()
     {
         await Cluster.CreateBus("alice").PublishAsync("a", Text("x"), cancellationToken: Limit);
@@ -24,7 +24,7 @@ public sealed class HistoryTests : ClusterTest
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Topics_are_counted_paged_and_shown_only_to_their_readers()
     {
         MessageBus alice = Cluster.CreateBus("alice"), bob = Cluster.CreateBus("bob");
@@ -89,7 +89,7 @@ public sealed class HistoryTests : ClusterTest
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Since_skips_nothing_new_and_counts_the_time_for_which_the_witnesses_were_stopped()
     {
         await Cluster.CreateBus("alice").PublishAsync("timed", Text("old"), cancellationToken: Limit);

@@ -4,6 +4,7 @@ using Bft.Protocol.Bodies;
 namespace Bft.Messaging.Tests;
 
 /// <summary>Several hosts write a table or publish encryption keys with one identity.</summary>
+[Trait("Category", "CI")]
 public sealed class NewestValueTests : ClusterTest
 {
     private static readonly SendOptions Encrypted = new() { Encrypt = true };

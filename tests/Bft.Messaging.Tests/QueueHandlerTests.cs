@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 namespace Bft.Messaging.Tests;
 
 /// <summary>Handlers that are slow, that fail, or that cannot work at all.</summary>
+[Trait("Category", "CI")]
 public sealed class QueueHandlerTests : ClusterTest
 {
     private static readonly ConsumeOptions Workers = new() { Group = "workers" };

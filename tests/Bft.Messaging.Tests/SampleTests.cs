@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Bft.Messaging.Tests;
 
-[Trait("Category", "CI")]
+[Trait("Category", "Long")]
 public sealed class SampleTests
 {
     [Theory]

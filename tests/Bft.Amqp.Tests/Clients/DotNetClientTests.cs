@@ -34,6 +34,7 @@ public sealed class DotNetClientTests(Brokers brokers) : ClientTests(brokers)
     public Task A_dead_workers_job_goes_to_another(Target target) => WorkAsync(target, []);
 
     [ClientTheory, MemberData(nameof(Targets))]
+    [Trait("Category", "CI")]
     public Task A_dead_workers_job_in_a_quorum_queue_goes_to_another(Target target) =>
         WorkAsync(target, new() { ["x-queue-type"] = "quorum" });
 

@@ -10,6 +10,7 @@ public sealed class FailureTests(ITestOutputHelper output)
     private const int ReplacedExitCode = 15;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Killing_the_gateway_and_a_witness_and_deleting_the_disk_loses_no_confirmed_message()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();
@@ -73,7 +74,7 @@ public sealed class FailureTests(ITestOutputHelper output)
 
     /// <summary>The standby has deleted the transient exchanges, so a late message may reach none of its queues.</summary>
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_gateway_that_thaws_after_a_takeover_confirms_nothing()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();

@@ -78,6 +78,7 @@ public sealed class LaunchTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_witnesses_run_the_program_that_the_variable_names()
     {
         string[] arguments = ["bench", "receipt", "--seconds", "0.2", "--warm-up", "0.2"];

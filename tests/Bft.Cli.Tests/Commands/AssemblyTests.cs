@@ -5,6 +5,7 @@ using Bft.Configuration;
 namespace Bft.Cli.Tests.Commands;
 
 /// <summary>`bft witness init`, `bft init --from` and `bft check`.</summary>
+[Trait("Category", "CI")]
 public sealed class AssemblyTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();

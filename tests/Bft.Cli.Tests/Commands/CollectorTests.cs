@@ -10,6 +10,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace Bft.Cli.Tests.Commands;
 
 /// <summary>A witness's OTLP exporter and the standard variables.</summary>
+[Trait("Category", "CI")]
 public sealed class CollectorTests : IDisposable
 {
     private readonly TestCluster _cluster = new();

@@ -11,6 +11,7 @@ public sealed class DemoTests : IDisposable
     public void Dispose() => _temporary.Dispose();
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Every_step_is_done_and_nothing_is_left_behind()
     {
         using BftProcess process = BftProcess.Start(Demo("--json"));
@@ -26,6 +27,7 @@ public sealed class DemoTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_signal_in_the_middle_leaves_nothing_behind_either()
     {
         using BftProcess process = BftProcess.Start(Demo());

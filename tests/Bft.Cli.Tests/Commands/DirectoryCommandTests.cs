@@ -21,7 +21,7 @@ public sealed class DirectoryCommandTests(RunningCluster running) : IClassFixtur
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_gateway_starts_without_one_of_its_topics_and_says_so()
     {
         await OkAsync("client add dave");

@@ -5,6 +5,7 @@ namespace Bft.Cli.Tests.Commands;
 /// <summary>`publish` and `subscribe` when the disk refuses, or the process is killed.</summary>
 [Collection(RunningClusterCollection.Name)]
 [Trait("Platform", "Linux")]
+[Trait("Category", "CI")]
 public sealed class DiskFaultTests(RunningCluster running)
 {
     /// <summary>
@@ -32,6 +33,7 @@ public sealed class DiskFaultTests(RunningCluster running)
     }
 
     [StraceFact]
+    [Trait("Category", "Long")]
     public async Task R3_the_cursor_does_not_move_past_what_was_not_flushed()
     {
         BftResult result = await RunAsync("output-flush", $"""

@@ -63,6 +63,7 @@ public sealed class HistoryTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_context_stands_for_the_cluster_until_an_option_or_a_variable_names_another()
     {
         BftResult result = await BftProcess.ShellAsync(

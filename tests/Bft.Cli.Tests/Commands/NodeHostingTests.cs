@@ -5,6 +5,7 @@ using Bft.Cli.Tests.Support;
 namespace Bft.Cli.Tests.Commands;
 
 /// <summary>`bft node` on hosts as they are: without a home or working directory, with mounted keys and broken outputs.</summary>
+[Trait("Category", "CI")]
 public sealed class NodeHostingTests : IDisposable
 {
     private readonly TestCluster _cluster = new();

@@ -77,7 +77,7 @@ public sealed class PatternCrashTests(ITestOutputHelper log)
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_large_message_arrives_whole_through_a_crash_of_the_reader_in_bounded_memory()
     {
         int mebibytes = TestRun.Size(48, 1024);

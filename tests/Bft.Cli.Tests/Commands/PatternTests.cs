@@ -11,6 +11,7 @@ public sealed class PatternTests(RunningCluster running)
     private readonly TestCluster _cluster = running.Cluster;
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task A_command_that_fails_or_hangs_is_retried_and_its_job_becomes_a_dead_letter()
     {
         await _cluster.RunAsync("good\nbad\nslow\n"u8.ToArray(), "publish", "jobs", "--lines", "-");

@@ -10,6 +10,7 @@ public sealed class PortableCommandTests(RunningCluster running)
     private readonly TestCluster _cluster = running.Cluster;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Every_client_command_works()
     {
         BftResult result = await RunAsync("""

@@ -187,6 +187,7 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Runs_continue_one_stream_and_a_second_at_the_same_time_has_its_own()
     {
         JsonElement first = Published(await _cluster.RunAsync("publish", "streams", "--message", "1", "--json"));
@@ -223,6 +224,7 @@ public sealed class PublishTests(RunningCluster running)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Signals_end_it_with_their_codes_and_say_what_was_certified()
     {
         foreach ((Action<BftProcess> signal, ExitCode code) in new (Action<BftProcess>, ExitCode)[] { (bft => bft.Terminate(), ExitCode.Terminated), (bft => bft.Interrupt(), ExitCode.Interrupted) })

@@ -5,7 +5,7 @@ namespace Bft.Cli.Tests.Commands;
 public sealed class StatusTests
 {
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Every_witness_is_shown_and_the_code_says_whether_a_quorum_answers()
     {
         using TestCluster cluster = new();

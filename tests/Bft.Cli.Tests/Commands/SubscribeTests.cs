@@ -169,7 +169,7 @@ public sealed class SubscribeTests(RunningCluster running)
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Nothing_to_read_ends_with_the_time()
     {
         BftResult result = await _cluster.RunAsync("subscribe", "silence", "--timeout", "9500ms");

@@ -6,7 +6,7 @@ namespace Bft.Cli.Tests.Commands;
 public sealed class UnreachableTests
 {
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Without_a_timeout_a_cluster_that_is_not_there_is_given_up_soon()
     {
         using TestCluster cluster = new();
@@ -67,7 +67,7 @@ public sealed class UnreachableTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Notes_are_written_with_json_too_and_not_when_quiet()
     {
         using TestCluster cluster = new();

@@ -42,7 +42,7 @@ public sealed class MqttTests(RunningCluster running)
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_subscriber_that_falls_behind_the_recent_messages_misses_nothing()
     {
         using TestGateway gateway = await new TestGateway(_cluster, "--topic", "gw-slow").StartAsync();

@@ -14,6 +14,7 @@ public sealed class RetainedTests(RunningCluster running)
     private readonly TestCluster _cluster = running.Cluster;
 
     [ProgramFact("curl")]
+    [Trait("Category", "Long")]
     public async Task A_late_old_message_replaces_no_newer_one_no_deletion_and_no_expired_one_even_after_a_restart()
     {
         const string Topic = "gw-newest";

@@ -3,6 +3,7 @@ using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Proofs;
 
+[Trait("Category", "CI")]
 public sealed class AuthorTests
 {
     [Fact]

@@ -85,6 +85,7 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task No_byte_can_be_changed_or_cut_off_unnoticed()
     {
         byte[] export = await ExportAsync("every-byte", 2);
@@ -113,6 +114,7 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
     }
 
     [ProgramFact("python3")]
+    [Trait("Category", "Long")]
     public async Task Many_messages_are_exported_and_verified_in_bounded_memory()
     {
         int count = TestRun.Size(300_000, 10_000_000);

@@ -40,7 +40,7 @@ public sealed class CauseTests(SharedCluster shared)
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task After_a_wipe_a_restarted_publisher_goes_on_and_a_certificate_from_before_is_named_as_the_cause()
     {
         await using LocalCluster cluster = await LocalCluster.StartedAsync();

@@ -49,6 +49,7 @@ public sealed class SharedRouteTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task D5_one_that_is_held_back_holds_up_no_other_on_the_same_connection()
     {
         await using LocalCluster cluster = new();

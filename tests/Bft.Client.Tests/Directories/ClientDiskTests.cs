@@ -4,6 +4,7 @@ using Bft.Storage;
 
 namespace Bft.Client.Tests;
 
+[Trait("Category", "CI")]
 public sealed class ClientDiskTests : DirectoryCluster
 {
     [Fact]
@@ -69,7 +70,6 @@ public sealed class ClientDiskTests : DirectoryCluster
     }
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task X5_the_new_owner_of_a_mailbox_that_was_empty_gets_no_mail_of_the_old_one()
     {
         const string Inbox = "inbox/bob@acme";

@@ -11,12 +11,12 @@ using Grpc.Core;
 namespace Bft.Client.Tests.Publishing;
 
 /// <summary>P7 with real witnesses: what a publisher learns of its earlier runs before it signs anything.</summary>
+[Trait("Category", "CI")]
 public sealed class InquiryTests
 {
     private static readonly PublisherOptions NoJournal = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromMilliseconds(300) };
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task P7_nothing_is_signed_before_n_minus_f_witnesses_have_answered()
     {
         await using LocalCluster cluster = new();

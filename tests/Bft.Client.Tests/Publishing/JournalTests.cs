@@ -29,6 +29,7 @@ public sealed class JournalTests(SharedCluster shared)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task P3_what_was_signed_and_not_certified_is_sent_by_the_next_start()
     {
         using TemporaryFolder data = new();

@@ -104,7 +104,7 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
 
     /// <summary>One run in a thousand ends as if killed: without a release, and with a second message on its way.</summary>
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task P9_many_short_runs_of_one_key_need_few_streams_and_lose_nothing()
     {
         (int runs, int atOnce) = TestRun.Size((400, 8), (100_000, 50));

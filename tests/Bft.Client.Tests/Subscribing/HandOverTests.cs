@@ -11,6 +11,7 @@ using Bft.Wire.Services;
 namespace Bft.Client.Tests.Subscribing;
 
 /// <summary>The case to remember: a publisher and a witness that collude show a certificate to one receiver only, and are never heard of again.</summary>
+[Trait("Category", "CI")]
 public sealed class HandOverTests
 {
     private static readonly WitnessIndex Liar = new(3);
@@ -153,7 +154,6 @@ public sealed class HandOverTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task A_witness_that_floods_the_call_is_read_as_far_as_it_may_cost()
     {
         await using LocalCluster cluster = new();

@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 namespace Bft.Client.Tests.Subscribing;
 
 /// <summary>R4 for old history: a witness sends only heartbeats until a whole batch has come from its object store.</summary>
-[Trait("Category", "CI")]
+[Trait("Category", "Long")]
 public sealed class SlowStoreTests : DriverFixture
 {
     private const int BatchBytes = 1 << 20;

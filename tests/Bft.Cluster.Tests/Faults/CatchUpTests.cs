@@ -6,7 +6,7 @@ using Bft.Protocol.Model;
 namespace Bft.Cluster.Tests.Faults;
 
 /// <summary>A witness that was down fetches what it missed (W5, W8, S1).</summary>
-[Trait("Category", "CI")]
+[Trait("Category", "Long")]
 public sealed class CatchUpTests : IAsyncLifetime
 {
     private const int Messages = 300_000;

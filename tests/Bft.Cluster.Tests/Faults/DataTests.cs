@@ -28,6 +28,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
         RefusedAsync(NodeExitCode.ForeignData, "witness", () => DataFolder.Copy(_cluster.DataOf(2), Data));
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_data_of_another_cluster_end_the_start_with_33()
     {
         await using ProcessCluster other = await ProcessCluster.MadeAsync();
@@ -53,6 +54,7 @@ public sealed class DataTests(DataCluster shared) : IClassFixture<DataCluster>
     });
 
     [Fact]
+    [Trait("Category", "Long")]
     public Task W9_a_witness_whose_last_records_are_gone_is_told_so_and_acks_no_more() => LostAsync(() =>
     {
         Array.ForEach([.. Directory.GetFiles(Data, "*.journal").Where(file => file != First)], File.Delete);

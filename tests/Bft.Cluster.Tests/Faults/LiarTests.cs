@@ -29,6 +29,7 @@ public sealed class LiarTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task C2_a_witness_that_acks_all_and_keeps_nothing_changes_nothing_and_is_proven_guilty_and_nobody_else()
     {
         AckBook book = new(_cluster.File.Committee);

@@ -75,7 +75,7 @@ public sealed class BatchTests(SharedCluster shared)
     });
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task W4_batches_ahead_of_their_turn_are_bounded_over_all_streams() => AttackAsync(192, async (call, chain) =>
     {
         // 640 MiB, none of which may ever be acked: its predecessors do not exist. What is kept of it is 64 MiB, in arrays of up to twice that.
@@ -91,7 +91,7 @@ public sealed class BatchTests(SharedCluster shared)
     });
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_reader_that_does_not_read_holds_up_nobody()
     {
         // 64 MiB for it to read, more than its windows.

@@ -11,6 +11,7 @@ namespace Bft.Cluster.Tests.Hostile;
 
 /// <summary>What somebody without a key can send to a witness's port.</summary>
 [Collection(SharedClusterTests.Name)]
+[Trait("Category", "CI")]
 public sealed class ConnectionTests(SharedCluster shared)
 {
     private const int GrownMax = 64; // MiB

@@ -28,11 +28,11 @@ public sealed class FloodTests(SharedCluster shared, ITestOutputHelper output) :
 
     [Theory]
     [MemberData(nameof(Bodies))]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task Bodies_of_strangers_end_the_connection_before_they_take_memory(string path) => AttackAsync(path);
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task Headers_above_their_limit_end_the_connection() => AttackAsync("a header bomb");
 
     [Theory]
@@ -45,7 +45,7 @@ public sealed class FloodTests(SharedCluster shared, ITestOutputHelper output) :
     public Task A_byte_now_and_then_keeps_no_connection() => AttackAsync("a byte a second");
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task Lengths_and_flags_that_lie_end_the_call() => AttackAsync("oversized declarations");
 
     private async Task AttackAsync(string kind)

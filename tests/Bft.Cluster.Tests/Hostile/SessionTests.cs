@@ -8,12 +8,13 @@ namespace Bft.Cluster.Tests.Hostile;
 
 /// <summary>What can be sent in place of a hello.</summary>
 [Collection(SharedClusterTests.Name)]
+[Trait("Category", "CI")]
 public sealed class SessionTests(SharedCluster shared)
 {
     private ProcessCluster Cluster => shared.Cluster;
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task Without_a_hello_the_call_ends_in_ten_seconds() =>
         AttackAsync(StatusCode.Unauthenticated, "Timed out after 10 s waiting for the hello.", (_, _, _) => Task.CompletedTask);
 

@@ -112,6 +112,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_retention_deletes_objects_although_their_statements_are_kept()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
@@ -141,6 +142,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task A_reload_applies_a_smaller_localBytes()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync(localBytes: "96MiB");

@@ -18,7 +18,7 @@ public sealed class RunbookTests : IAsyncLifetime, IAsyncDisposable
     private ClusterFolder Folder => _cluster.Folder;
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_witness_with_a_rotated_key_replaces_its_TLS_key_and_moves()
     {
         await RotateKeyAsync(3);

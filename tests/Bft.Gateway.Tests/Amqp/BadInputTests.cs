@@ -7,6 +7,7 @@ using static Bft.Gateway.Tests.Amqp.AmqpSteps;
 namespace Bft.Gateway.Tests.Amqp;
 
 [Collection(GatewayClusterCollection.Name)]
+[Trait("Category", "CI")]
 public sealed class BadInputTests(GatewayCluster cluster)
 {
     private static readonly Table EveryType =

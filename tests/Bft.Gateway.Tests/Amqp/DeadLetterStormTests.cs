@@ -3,6 +3,7 @@ using Bft.Gateway.Amqp;
 namespace Bft.Gateway.Tests.Amqp;
 
 /// <summary>Dead letters that multiply come to an end, stay within the memory, and leave time for other queues.</summary>
+[Trait("Category", "CI")]
 public sealed class DeadLetterStormTests
 {
     private const int Delayed = 500;
@@ -191,7 +192,7 @@ public sealed class DeadLetterStormTests
     [Theory]
     [InlineData(false, 1.3)]
     [InlineData(true, 1.6)]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void Letters_for_one_queue_keep_the_state_within_its_retention_and_none_is_lost(bool areTaken, double fillMax)
     {
         MessageQueue dead = Declare("dead", 1)[0];

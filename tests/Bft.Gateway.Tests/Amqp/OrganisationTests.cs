@@ -11,6 +11,7 @@ using static Bft.Gateway.Tests.Amqp.AmqpSteps;
 namespace Bft.Gateway.Tests.Amqp;
 
 /// <summary>The organisations acme and globex each have a gateway, whose key is their client gate.</summary>
+[Trait("Category", "CI")]
 public sealed class OrganisationTests : IAsyncLifetime
 {
     private const string Orders = "acme/orders";
@@ -80,7 +81,6 @@ public sealed class OrganisationTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("Category", "CI")]
     public async Task An_ack_is_saved_only_with_the_results_that_its_worker_has_published_before()
     {
         await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));

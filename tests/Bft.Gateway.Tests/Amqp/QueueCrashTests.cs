@@ -9,6 +9,7 @@ namespace Bft.Gateway.Tests.Amqp;
 public sealed class QueueCrashTests
 {
     [Fact]
+    [Trait("Category", "CI")]
     public void No_confirmed_message_is_lost_and_each_repeat_is_marked()
     {
         long repeats = 0;

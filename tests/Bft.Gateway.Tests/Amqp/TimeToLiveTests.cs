@@ -103,6 +103,7 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task The_slow_clock_of_another_publisher_does_not_expire_its_message()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());

@@ -33,6 +33,7 @@ public sealed class DirectoryTests : IAsyncLifetime
     [Theory]
     [InlineData(Site)]
     [InlineData("acme/*")]
+    [Trait("Category", "CI")]
     public async Task Rights_come_and_go_without_a_restart_and_a_rotated_key_keeps_the_state(string served)
     {
         await using LocalGateway gateway = await StartAsync(served);

@@ -8,7 +8,7 @@ namespace Bft.Gateway.Tests;
 
 /// <summary>A client that takes all it can leaves the others working, and limits refuse only what exceeds them.</summary>
 [Collection(GatewayClusterCollection.Name)]
-[Trait("Category", "CI")]
+[Trait("Category", "Long")]
 public sealed class FairnessTests(GatewayCluster cluster)
 {
     [Fact]

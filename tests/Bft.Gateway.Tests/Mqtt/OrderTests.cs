@@ -9,6 +9,7 @@ namespace Bft.Gateway.Tests;
 
 /// <summary>Nothing that a connection causes overtakes what it has sent before.</summary>
 [Collection(GatewayClusterCollection.Name)]
+[Trait("Category", "CI")]
 public sealed class OrderTests(GatewayCluster cluster)
 {
     private const int Devices = 50;
@@ -67,7 +68,7 @@ public sealed class OrderTests(GatewayCluster cluster)
     [Theory]
     [InlineData("taken-same", "taken-same")]
     [InlineData("taken-data", "taken-status")]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_takeover_comes_after_the_old_connections_messages_and_its_will(string data, string status)
     {
         await using LocalGateway gateway = await StartAsync(data, status);

@@ -52,7 +52,7 @@ public sealed class StopWithoutQuorumTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_burst_of_subscriptions_waits_only_once_for_a_message_that_is_not_certified()
     {
         const int Filters = 1000; // With a wait for each, the client would reach its deadline.
@@ -70,7 +70,7 @@ public sealed class StopWithoutQuorumTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_will_that_waits_for_a_quorum_comes_before_the_status_of_a_device_with_a_new_identifier()
     {
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = ["workers"] });

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Bft.Messaging.Tests;
 
+[Trait("Category", "CI")]
 public sealed class DirectoryClientTests : DirectoryTest
 {
     private static readonly ReadOptions ToEnd = new() { UntilEnd = true };

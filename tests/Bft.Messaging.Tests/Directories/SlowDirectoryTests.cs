@@ -3,7 +3,7 @@ using Bft.Client;
 namespace Bft.Messaging.Tests;
 
 /// <summary>A message arrives while its reader is held up in reading the change that names the sender.</summary>
-[Trait("Category", "CI")]
+[Trait("Category", "Long")]
 public sealed class SlowDirectoryTests : DirectoryTest
 {
     private readonly TaskCompletionSource _stuck = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -46,6 +46,7 @@ public sealed class DurabilityTests
     [Theory]
     [InlineData(1)]       // flushed by the core itself
     [InlineData(100_000)] // by the journal's thread
+    [Trait("Category", "CI")]
     public async Task A_failed_flush_ends_all_signing_and_the_process_with_its_exit_code(int length)
     {
         await using LocalCluster cluster = await LocalCluster.StartedAsync();
@@ -130,6 +131,7 @@ public sealed class DurabilityTests
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task W6_a_batch_that_f_1_witnesses_got_is_fetched_by_the_others_and_certified()
     {
         await using LocalCluster cluster = await LocalCluster.StartedAsync();

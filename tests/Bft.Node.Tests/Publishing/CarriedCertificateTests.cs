@@ -6,6 +6,7 @@ using Grpc.Core;
 namespace Bft.Node.Tests.Publishing;
 
 /// <summary>Witness 3 runs alone at the end, so only the publisher can give it the first batch's certificate.</summary>
+[Trait("Category", "CI")]
 public sealed class CarriedCertificateTests
 {
     [Theory]

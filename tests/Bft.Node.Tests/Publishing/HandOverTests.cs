@@ -7,6 +7,7 @@ using Grpc.Core;
 
 namespace Bft.Node.Tests.Publishing;
 
+[Trait("Category", "CI")]
 public sealed class HandOverTests
 {
     private readonly PendingWriteBacks _book = new();

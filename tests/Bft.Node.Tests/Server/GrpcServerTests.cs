@@ -41,6 +41,7 @@ public sealed class GrpcServerTests : IAsyncLifetime
 
     /// <summary>The witness's own windows rely on Kestrel returning credit in time, which is no public contract.</summary>
     [Fact]
+    [Trait("Category", "CI")]
     public async Task One_call_carries_more_than_the_windows_that_Kestrel_is_given()
     {
         using TestPublisher publisher = await new TestPublisher(_cluster, topic: "unknown").ConnectAsync(0);

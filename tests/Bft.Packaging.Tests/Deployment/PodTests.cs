@@ -55,6 +55,7 @@ public sealed class PodTests : IDisposable
     }
 
     [ProgramFact("helm", "setpriv")]
+    [Trait("Category", "Long")]
     public async Task A_gateway_with_a_Service_uses_the_mounted_certificate_and_passwords()
     {
         JsonNode[] manifests = await Chart.RenderAsync(Chart.Trial, "--set=gateway.tlsSecret=tls,gateway.usersSecret=users");
@@ -88,6 +89,7 @@ public sealed class PodTests : IDisposable
     }
 
     [ProgramFact("helm", "setpriv", "minio")]
+    [Trait("Category", "Long")]
     public async Task A_witness_follows_the_Secret_of_its_object_store()
     {
         await using ObjectStoreServer store = await ObjectStoreServer.StartedAsync();

@@ -259,6 +259,7 @@ public sealed class AckingTests : IDisposable
 
     /// <summary>Streams are found by the first forty bits of their ids; a million incarnations are enough for two that share them.</summary>
     [Fact]
+    [Trait("Category", "CI")]
     public void W3_streams_whose_ids_begin_alike_are_not_taken_for_one()
     {
         VerifiedBatch[] firsts = [.. BeginAlike().Select(incarnation => _cluster.Stream(incarnation: incarnation).Append())];

@@ -9,6 +9,7 @@ public sealed class AdversaryTests
     [InlineData(AdversaryKind.Mutator)]
     [InlineData(AdversaryKind.Colluder)]
     [InlineData(AdversaryKind.Silent)]
+    [Trait("Category", "CI")]
     public void Each_kind_attacks_and_f_of_them_break_nothing(AdversaryKind kind)
     {
         long attacks = 0;
@@ -54,7 +55,7 @@ public sealed class AdversaryTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void More_than_f_colluders_and_an_equivocator_make_a_fork_that_is_seen()
     {
         int seen = 0;

@@ -6,7 +6,7 @@ public sealed class FloodTests
     private const ulong SeedsMax = 100;
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void C3_floods_reach_every_limit_and_each_sender_keeps_its_share()
     {
         RunPlan plan = new()

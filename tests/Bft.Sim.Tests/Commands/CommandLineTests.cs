@@ -57,6 +57,7 @@ public sealed class CommandLineTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "CI")]
     public async Task Many_runs_are_one_json_object()
     {
         (int code, string output, _) = await RunAsync("--seeds", "1..4", "--profile", "quick", "--json");
@@ -70,7 +71,7 @@ public sealed class CommandLineTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_printed_plan_runs_and_a_picture_is_drawn()
     {
         (_, string plan, _) = await RunAsync("--print-plan", "--seed", "5", "--profile", "quick");

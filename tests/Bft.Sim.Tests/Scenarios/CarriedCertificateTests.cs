@@ -4,6 +4,7 @@ namespace Bft.Sim.Tests.Scenarios;
 public sealed class CarriedCertificateTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public void P5_seeds_pass_in_which_batches_carry_certificates()
     {
         int carried = 0;

@@ -63,6 +63,7 @@ public sealed class CommitteeTests
     [InlineData(8053)] // Retention deleted certificates that no other witness had yet.
     [InlineData(17937)] // A receiver counted only the bodies of the batches that it held back.
     [InlineData(18077)] // A publisher with a short timeout left each incarnation before a quorum had room for it.
+    [Trait("Category", "CI")]
     public void A_seed_that_once_exposed_a_defect_passes(ulong seed) =>
         Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw("committee", seed))).Violation);
 

@@ -4,6 +4,7 @@ namespace Bft.Sim.Tests.Scenarios;
 public sealed class ReleaseTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public void P9_seeds_pass_in_which_runs_compete_for_released_streams()
     {
         HashSet<string> reached = [];

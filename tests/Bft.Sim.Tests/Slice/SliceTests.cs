@@ -116,7 +116,7 @@ public sealed class SliceTests(ITestOutputHelper output)
     [InlineData("quorum-2f")]
     [InlineData("ack-before-flush")]
     [InlineData("last-ack-wins")]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public Task A_planted_bug_is_found(string bug) => ProveAsync("--plant", bug);
 
     private async Task ProveAsync(params string[] options)
