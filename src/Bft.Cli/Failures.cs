@@ -22,7 +22,7 @@ internal static class Failures
         PublisherJournalException { InnerException: { } cause } when DiskOf(cause) is { } disk =>
             (ExitCode.Machine, $"cannot write the publisher's journal {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         _ when DiskOf(error) is { } disk => (ExitCode.Machine, $"cannot use {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
-        PublisherJournalException or CursorInUseException => (ExitCode.Machine, error.Message),
+        PublisherJournalException or CursorInUseException or JournalInUseException => (ExitCode.Machine, error.Message),
         TooFewAnswersException few => (few.IsRefusal ? ExitCode.Invalid : few.Answers == 0 ? ExitCode.Unreachable : ExitCode.UnderQuorum, few.Message),
         CommitteeException { Failure: CommitteeFailure.NotUrgent } => (ExitCode.Invalid, $"{error.Message}\n  Pass --urgent to approve it anyway."),
         CommitteeException { Failure: CommitteeFailure.Unreachable } => (ExitCode.Unreachable, error.Message),

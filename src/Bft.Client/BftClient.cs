@@ -71,6 +71,9 @@ public sealed partial class BftClient : IBftClient
     /// <summary>Lists, resets and deletes this client's durable cursors.</summary>
     public SavedCursors Cursors => new(this);
 
+    /// <summary>The unfinished messages that this client's publishers have left in its data directory.</summary>
+    public SavedJournals Journals => new(this);
+
     /// <summary>Reads the cluster's directory, and changes it if this client's key is an admin.</summary>
     public ClientDirectory Directory => new(this);
 

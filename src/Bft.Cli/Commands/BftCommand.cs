@@ -37,6 +37,7 @@ internal static class BftCommand
             SubscribeCommand.Create(),
             TopicsCommand.Create(),
             CursorsCommand.Create(),
+            JournalCommand.Create(),
             LagCommand.Create(),
             SendCommand.Create(),
             InboxCommand.Create(),

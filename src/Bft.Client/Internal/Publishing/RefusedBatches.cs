@@ -4,7 +4,7 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
-/// <summary>P6: the batches whose sender was told of a refusal. No later run sends them, even if a witness shows them.</summary>
+/// <summary>P6: the batches that were refused or discarded. No later run sends them, even if a witness shows them.</summary>
 internal sealed class RefusedBatches
 {
     private const int StreamsMax = 256;
@@ -26,7 +26,12 @@ internal sealed class RefusedBatches
     /// <summary>Adds a slot and all later ones of its stream.</summary>
     public void Add(Slot first)
     {
-        if (_first.TryAdd(first.Stream, first.Sequence) && _first.Count > StreamsMax)
+        if (!Contains(first))
+        {
+            _first[first.Stream] = first.Sequence;
+        }
+
+        if (_first.Count > StreamsMax)
         {
             _first.RemoveAt(0);
         }
