@@ -65,8 +65,9 @@ may_match() { # PROJECT: whether the filter can select one of its tests
   done
 }
 
+# The simulator's tests come first, so that the run ends with short projects and no core is idle for long.
 projects=()
-for project in $(basename -s .csproj tests/*/*.Tests.csproj); do
+for project in Bft.Sim.Tests $(basename -s .csproj tests/*/*.Tests.csproj | grep -vx Bft.Sim.Tests); do
   if may_match "$project"; then projects+=("$project"); fi
 done
 
