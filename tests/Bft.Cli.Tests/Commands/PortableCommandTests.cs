@@ -53,8 +53,8 @@ public sealed class PortableCommandTests(RunningCluster running)
             [
                 "check", "client", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead",
                 "directory", "encryption-key", "evidence", "export",
-                "gateway", "group", "help", "identity", "inbox", "init", "lag", "publish", "queues", "reply", "request", "send", "status", "subscribe",
-                "topic", "topics", "verify", "witness",
+                "gateway", "group", "help", "identity", "inbox", "init", "journal", "lag", "publish", "queues", "reply",
+                "request", "send", "status", "subscribe", "topic", "topics", "verify", "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }
