@@ -28,7 +28,17 @@ internal sealed class FreshAcks : Checker
 
     public override string Name => "fresh-acks";
 
-    public override void OnReplayed(int witness, ulong mark, bool isDiskLost) => MemoryOf(witness).Restore(mark, isDiskLost);
+    public override void OnReplayed(int witness, ulong mark, bool isDiskLost)
+    {
+        WitnessMemory memory = MemoryOf(witness);
+        memory.Restore(mark, isDiskLost);
+
+        // A commit that was under way at the crash may have stored a tip that was never reported.
+        foreach (BatchRef tip in Facts.ContentsOf(witness)?.Store.Streams.Select(log => log.Tip).OfType<BatchRef>() ?? [])
+        {
+            memory.StreamOf(tip.Stream).Tip = tip;
+        }
+    }
 
     public override void OnClock(int witness, long milliseconds) => MemoryOf(witness).OnClock((ulong)milliseconds);
 

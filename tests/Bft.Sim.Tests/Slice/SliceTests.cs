@@ -109,6 +109,10 @@ public sealed class SliceTests(ITestOutputHelper output)
         Assert.Null(Run.Perform(new RunRequest(1045, Sim.Profiles.Draw(Sim.Profiles.Directory, 1045))).Violation);
 
     [Fact]
+    public void W1_a_link_may_lead_to_a_tip_whose_commit_has_outlasted_a_power_cut() =>
+        Assert.Null(Run.Perform(new RunRequest(20052566, Sim.Profiles.Draw("swarm", 20052566))).Violation);
+
+    [Fact]
     [Trait("Category", "Long")]
     public Task Every_planted_bug_is_found() => ProveAsync();
 
