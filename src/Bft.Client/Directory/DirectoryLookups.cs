@@ -11,6 +11,22 @@ internal static class DirectoryLookups
 
     public static IEnumerable<PublicKey> FormerKeys(this BftClient client) => client.Cluster.FormerKeysOf(client.Identity);
 
+    /// <summary>Names the sender against whose share of this client's memory or disk a key's messages count.</summary>
+    /// <remarks>Another organisation can make any number of keys, so all of them are one sender. So are all unknown keys.</remarks>
+    public static string SenderOf(this BftClient client, PublicKey key)
+    {
+        ClusterFile cluster = client.Cluster;
+        ClusterDirectory directory = cluster.Directory;
+        if (directory.Organisations.Count < 2)
+        {
+            return cluster.NameOf(key) ?? key.ToString();
+        }
+
+        return directory.OrganisationOf(key) is { } other && other != directory.OrganisationOf(client.Identity)
+            ? $"*@{other}"
+            : cluster.NameOf(key) ?? "unknown keys";
+    }
+
     /// <summary>Returns the folder of the client's key, or the one that it has used before a rotation.</summary>
     public static string OwnFolder(this BftClient client, Func<PublicKey, string> pathOf) =>
         client.Cluster.FolderOf(client.Identity, pathOf);

@@ -67,6 +67,10 @@ public sealed class ClusterDirectory
     /// <inheritdoc cref="OrganisationEntries.HasNamed"/>
     internal bool HasNamed(string organisation, PublicKey key) => EntriesOf(organisation)?.HasNamed(key) == true;
 
+    /// <summary>D8: returns the organisation that a key is an admin of or has ever had a name in, or null.</summary>
+    internal string? OrganisationOf(PublicKey key) =>
+        (ManagedBy(key) ?? Organisations.FirstOrDefault(one => HasNamed(one.Name, key)))?.Name;
+
     /// <inheritdoc cref="OrganisationEntries.NamesEverGiven"/>
     internal IEnumerable<(PublicKey Key, string Name)> NamesEverGiven() =>
         _entries.Values.SelectMany(entries => entries.NamesEverGiven());

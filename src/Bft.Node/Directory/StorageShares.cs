@@ -73,15 +73,11 @@ internal sealed class StorageShares(BatchStore store)
 
     private static long BytesOf(IEnumerable<StreamLog> streams) => streams.Sum(log => log.BodyBytes);
 
-    /// <summary>Returns the organisation that a key has published for, or null for a client of cluster.yaml.</summary>
-    private static string? SenderOf(PublicKey key, ClusterDirectory directory) =>
-        (directory.ManagedBy(key) ?? directory.Organisations.FirstOrDefault(one => directory.HasNamed(one.Name, key)))?.Name;
-
     private static bool IsBuiltInKeys(ClusterFile cluster, Topic topic) =>
         topic == Keys && ReferenceEquals(cluster.EntryFor(topic, out _), BuiltInTopics.Keys);
 
     private static bool IsGuest(PublicKey key, Organisation owner, ClusterDirectory directory) =>
-        !directory.HasNamed(owner.Name, key) && SenderOf(key, directory) is { } sender && sender != owner.Name;
+        !directory.HasNamed(owner.Name, key) && directory.OrganisationOf(key) is { } sender && sender != owner.Name;
 
     private void FitOrganisation(Organisation owner, IEnumerable<TopicStreams> topics, ClusterFile cluster)
     {
@@ -124,7 +120,7 @@ internal sealed class StorageShares(BatchStore store)
     private void FitSenders(IEnumerable<StreamLog> streams, long bytes, ClusterDirectory directory)
     {
         ILookup<string?, StreamLog> senders =
-            streams.ToLookup(log => SenderOf(log.Header.Publisher, directory), StringComparer.Ordinal);
+            streams.ToLookup(log => directory.OrganisationOf(log.Header.Publisher), StringComparer.Ordinal);
         long forEach = ShareLevels.LevelOf(senders.Select(BytesOf), bytes);
         foreach (IEnumerable<StreamLog> sender in senders)
         {
