@@ -147,6 +147,8 @@ public static class Planted
         new("group-idle-heartbeats", "a member without jobs keeps writing"),
         new("group-records-list-all", "each record repeats the progress in all streams"),
         new("group-crash-uncounted", "a repeated delivery that a crash ends is not counted"),
+        new("group-senders-share-one-limit", "one sender's waiting jobs stop the reading of all others"),
+        new("group-joins-two-records", "the parts that a crashed member has left are joined with those of the next record"),
         new("group-one-delivery-more", "a job is delivered once more than MaxDeliver allows"),
     ];
 

@@ -21,7 +21,7 @@ internal sealed class GroupMember
         (_run, _stream, Life) = (run, stream, new ProcessLife(topic, run.NowMs));
         ulong number = (ulong)run.Random.NextInt64(1, long.MaxValue);
         Life.Runs.Add(number);
-        _member = new QueueMember(number, topic.Subject, run.Plan.Settings, run.Plan.IsGroup);
+        _member = new QueueMember(number, topic.Subject, run.Plan.Settings with { SenderOf = topic.SenderOf }, run.Plan.IsGroup);
         (_records, _jobs) = (new RecordFeed(run, _member, topic), new JobFeed(run, _member.Intake, topic));
         _handlers = new Handlers(run, _member, Life);
         JumpClock();

@@ -11,6 +11,8 @@ internal sealed class GroupOperator(GroupRun run)
 
     private RecordStream Stream => _stream ??= run.NewRecordStream();
 
+    public bool WritesTo(RecordStream stream) => stream == _stream;
+
     public void OnDeadLetter(JobTopic topic, GroupJob job) => _deadLetters.Enqueue((topic, job));
 
     public void OnLostProgress(JobTopic topic) => _lost.Add(topic);

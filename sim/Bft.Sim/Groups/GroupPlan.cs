@@ -35,6 +35,7 @@ internal sealed record GroupPlan
                 IsGroup && OneIn(4) ? random.Next(OneIn(4) ? 2000 : 30_000, 60_000) : null),
         };
         Settings = HasSmallBounds ? settings with { OpenMax = random.Next(2, 30), DelayedMax = random.Next(1, 10) } : settings;
+        HasHostileSender = HasSmallBounds && OneIn(2);
 
         bool OneIn(int runs) => random.Next(runs) == 0;
     }
@@ -83,6 +84,9 @@ internal sealed record GroupPlan
 
     /// <summary>Whether members reach their limits of open and delayed jobs.</summary>
     public bool HasSmallBounds { get; }
+
+    /// <summary>Whether one sender delays more jobs than a member can hold, until long after the run.</summary>
+    public bool HasHostileSender { get; }
 
     /// <summary>How soon every member of a connected group has heard a stored record.</summary>
     public long HeardWithinMs => DelayMaxMs + (2 * TickMs);

@@ -8,12 +8,19 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
     private readonly int[] _next = new int[topic.Streams.Count];
     private (IReadOnlyList<WantedJob> Jobs, long DueMs) _fetch = ([], 0);
     private int _reading;
+    private int _fetching;
 
     public void Step()
     {
+        if (_fetching != intake.Fetching)
+        {
+            _fetching = intake.Fetching;
+            _fetch = ([], 0);
+        }
+
         if (_reading != intake.Reading)
         {
-            (_reading, _fetch) = (intake.Reading, ([], 0));
+            _reading = intake.Reading;
             for (int s = 0; s < _next.Length; s++)
             {
                 _next[s] = JobTopic.IndexOf(topic.Streams[s], intake.PositionIn(topic.Streams[s][0].Facts.Id.Stream));

@@ -9,6 +9,7 @@ internal sealed class JobTopic
 {
     private readonly Dictionary<StreamKey, List<GroupJob>> _streams = [];
     private readonly StreamId _deadLetters;
+    private readonly StreamKey? _hostile;
 
     public JobTopic(GroupRun run, int number)
     {
@@ -17,13 +18,20 @@ internal sealed class JobTopic
         Streams = [.. Enumerable.Range(0, streams).Select(_ => NewJobs(run.NewStream(), run.Plan, run.Random))];
         Jobs = [.. Streams.SelectMany(jobs => jobs)];
         _streams[StreamKey.Of(_deadLetters)] = [];
+        if (run.Plan.HasHostileSender)
+        {
+            StreamId stream = run.NewStream();
+            _hostile = StreamKey.Of(stream);
+            _streams[_hostile.Value] = [.. Enumerable.Range(0, 2 * run.Plan.Settings.DelayedMax).Select(i => NeverDue(stream, i))];
+            Streams = [.. Streams, _streams[_hostile.Value]];
+        }
     }
 
     public string Subject { get; }
 
     public IReadOnlyList<List<GroupJob>> Streams { get; }
 
-    /// <summary>The jobs of all streams, and the retried dead letters.</summary>
+    /// <summary>The jobs of all streams but the hostile sender's, and the retried dead letters.</summary>
     public List<GroupJob> Jobs { get; }
 
     /// <summary>The generation of the last reset.</summary>
@@ -43,6 +51,10 @@ internal sealed class JobTopic
 
         return low;
     }
+
+    public bool HasJobsAt(long nowMs) => Streams.Any(jobs => jobs[0].PublishedAtMs <= nowMs);
+
+    public string SenderOf(StreamKey stream) => stream == _hostile ? "mallory" : stream.Low % 2 == 0 ? "alice" : "bob";
 
     public GroupJob Find(JobId id) => In(id.Range(endsBatch: false)).Single();
 
@@ -74,6 +86,14 @@ internal sealed class JobTopic
         letters.Add(job);
         Jobs.Add(job);
         return job;
+    }
+
+    private static GroupJob NeverDue(StreamId stream, int batch)
+    {
+        MessagePosition position = new(stream, new Sequence((ulong)batch), 0);
+        JobFacts facts = new(
+            JobId.Of(position), DueMs: 2 * GroupPlan.EpochMs, Key: 0, Bytes: 10, (byte)Partitions.Of([], position), EndsBatch: true);
+        return new GroupJob(position, facts, JobKind.Ordinary, publishedAtMs: 0);
     }
 
     private static JobKind DrawKind(GroupPlan plan, Random random) => random.Next(100) switch

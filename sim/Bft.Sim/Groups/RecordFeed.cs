@@ -36,7 +36,7 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
         if (!HasHistory && HasReached(_history))
         {
             HasHistory = true;
-            member.OnHistoryRead(hasJobs: jobs.Jobs.Exists(job => job.PublishedAtMs <= run.NowMs));
+            member.OnHistoryRead(hasJobs: jobs.HasJobsAt(run.NowMs));
         }
 
         if (_catchUp is { } catchUp && HasReached(catchUp.Ends))
@@ -64,7 +64,11 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
 
         for (; _next[s] < stream.Messages.Count && stream.Messages[_next[s]].AtMs <= upToMs; _next[s]++)
         {
-            member.OnMessage(stream.Messages[_next[s]].Message, isLive: s >= _history.Length || _next[s] >= _history[s]);
+            bool isLive = s >= _history.Length || _next[s] >= _history[s];
+            if (!member.OnMessage(stream.Messages[_next[s]].Message, isLive) && !run.Operator.WritesTo(stream))
+            {
+                run.Checkers.Report(new GroupViolation("durability", "kept-progress", "A member took a whole record for malformed."));
+            }
         }
     }
 }

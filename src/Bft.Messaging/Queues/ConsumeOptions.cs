@@ -72,6 +72,9 @@ public sealed record ConsumeOptions
     /// <summary>Is told of each job once it is certified as a dead letter, with the reason. It must not throw.</summary>
     public Action<MessagePosition, string>? OnDeadLetter { get; init; }
 
+    /// <summary>Lets a test reach <see cref="QueueSettings.OpenMax"/>.</summary>
+    internal int OpenMax { get; init; } = QueueSettings.UsualOpenMax;
+
     /// <summary>Returns how long a job waits after the delivery with this number has failed.</summary>
     public TimeSpan RetryDelayAfter(int deliveryCount)
     {

@@ -32,15 +32,17 @@ public sealed class Consumer : IAsyncDisposable
     {
         (_bus, _options, _store, _awaitsHandlers) = (bus, options, store, awaitsHandlers);
         long? ackWaitMs = options.AckWait == Timeout.InfiniteTimeSpan ? null : (long)options.AckWait.TotalMilliseconds;
+        TopicStreams streams = new(bus.Client, topic);
         QueueSettings settings = new(options.MaxAckPending, options.MaxDeliver, ackWaitMs, awaitsHandlers)
         {
             PayloadBytesMax = store.PayloadBytesMax,
+            OpenMax = options.OpenMax,
+            SenderOf = streams.SenderOf,
             Retention = store.Retention,
             IsolatesSuspects = options.IsolateSuspects,
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
-        TopicStreams streams = new(bus.Client, topic);
         ContentLoader loader = new(bus, streams, _shared, options.OnSkipped);
         _records = new RecordExchange(bus, streams, store, _shared);
         _purges = new PurgedJobs(streams, options, _shared);

@@ -20,8 +20,8 @@ internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, S
     /// <exception cref="MessagingStateException">Retention has deleted the group's progress.</exception>
     public void Check()
     {
-        (bool isLost, bool isFull, bool isStandingBy, long? oversized) =
-            shared.Use(member => (member.HasLostProgress, member.Intake.IsFull, member.IsStandingBy, member.OversizedBytes));
+        (bool isLost, string? paused, bool isStandingBy, long? oversized) =
+            shared.Use(member => (member.HasLostProgress, member.Intake.PausedSender, member.IsStandingBy, member.OversizedBytes));
         if (isLost)
         {
             throw new MessagingStateException(
@@ -29,9 +29,11 @@ internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, S
                 + "Decide where it continues with `bft group reset GROUP --topic TOPIC --to earliest` or `--to latest`.");
         }
 
-        if (isFull && IsTime(ref _fullAtMs))
+        if (paused is not null && IsTime(ref _fullAtMs))
         {
-            bus.Report(BusNoticeKind.Paused, jobs, null, "The consumer holds the most open or delayed jobs that it can. It reads on when some are finished.");
+            bus.Report(BusNoticeKind.Paused, jobs, null,
+                $"The consumer holds the most open or delayed jobs that it can for {paused}. "
+                + "It reads more of that sender's jobs when some are finished.");
         }
 
         if (isStandingBy && IsTime(ref _standByAtMs))

@@ -63,15 +63,15 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
     {
         while (true)
         {
-            int reading = 0;
+            int fetching = 0;
             IReadOnlyList<WantedJob> wanted = await shared.WhenAsync(
-                member => (reading = member.Intake.Reading) > 0 && member.Intake.Wanted() is [_, ..] some ? some : null,
+                member => (fetching = member.Intake.Fetching) > 0 && member.Intake.Wanted() is [_, ..] some ? some : null,
                 isChore: true,
                 cancellationToken).ConfigureAwait(false);
             ILookup<MessagePosition?, JobId> jobs = wanted.ToLookup(job => job.Origin?.Job ?? streams.PositionOf(job.Id), job => job.Id);
             IReadOnlyList<MessagePosition> missing = await _fetcher.FetchAsync(
                 jobs.Select(job => job.Key).OfType<MessagePosition>(),
-                found => OnFound(found, jobs[found.MessagePosition], reading),
+                found => OnFound(found, jobs[found.MessagePosition], fetching),
                 cancellationToken).ConfigureAwait(false);
             foreach (MessagePosition position in missing)
             {
@@ -154,7 +154,7 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
         return stage == Stage.Claimed;
     }
 
-    private void OnFound(in Delivery delivery, IEnumerable<JobId> jobs, int reading)
+    private void OnFound(in Delivery delivery, IEnumerable<JobId> jobs, int fetching)
     {
         if (JobDecoder.Decode(bus, delivery) is not (JobFacts facts, var content))
         {
@@ -164,7 +164,7 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
 
         shared.Change(member =>
         {
-            foreach (JobId job in jobs.Where(_ => member.Intake.Reading == reading))
+            foreach (JobId job in jobs.Where(_ => member.Intake.Fetching == fetching))
             {
                 // A retried dead letter has the place of the letter, whose batch is not known here.
                 member.Intake.OnFetched(job == facts.Id ? facts : facts with { Id = job, DueMs = 0, EndsBatch = false }, content);

@@ -20,7 +20,7 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
             {
                 foreach (StreamId stream in ends.Positions.Keys)
                 {
-                    Offset next = member.Intake.PositionIn(StreamKey.Of(stream));
+                    Offset next = NextIn(StreamKey.Of(stream), member.Intake);
                     start.Set(stream, new CursorPosition(new Sequence(next.Sequence), MessagesTaken: next.Index));
                 }
 
@@ -40,7 +40,10 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
         }
     }
 
-    /// <summary>Returns when it has met so many finished jobs that it is faster to begin again after them.</summary>
+    private Offset NextIn(StreamKey stream, JobIntake intake) =>
+        intake.IsPaused(stream) ? new Offset(streams.EndOf(stream).Value, 0) : intake.PositionIn(stream);
+
+    /// <summary>Returns when it has met so many finished or paused jobs that it is faster to begin again after them.</summary>
     private async Task ReadAsync(Cursor start, int reading, CancellationToken cancellationToken)
     {
         SubscriptionOptions options = new()
@@ -72,7 +75,7 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
                 }
 
                 shared.Wake();
-                Offset next = shared.Use(member => member.Intake.PositionIn(StreamKey.Of(batch.Header.Id)));
+                Offset next = shared.Use(member => NextIn(StreamKey.Of(batch.Header.Id), member.Intake));
                 if (next.Sequence > batch.Sequence.Value + MessageFetcher.SeekBatches)
                 {
                     return;

@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -11,7 +12,8 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
 
     private readonly Dictionary<StreamKey, (StreamId Stream, Sequence End)> _streams = []; // bound: the topic's streams
     private readonly Lock _gate = new();
-    private readonly Dictionary<StreamKey, ulong> _counters = []; // of the streams that were read; bound: the topic's streams
+    private readonly Dictionary<StreamKey, (ulong Counter, string Sender)> _read = []; // bound: the topic's streams
+    private readonly Dictionary<PublicKey, string> _senders = []; // a key keeps its first one; bound: the topic's publishers
     private ulong? _purgedUpTo;
 
     public BftClient Client => client;
@@ -68,8 +70,30 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
                 return false;
             }
 
-            _counters[StreamKey.Of(stream.Id)] = stream.Incarnation.Counter;
+            if (!_senders.TryGetValue(stream.Publisher, out string? sender))
+            {
+                _senders[stream.Publisher] = sender = client.SenderOf(stream.Publisher);
+            }
+
+            _read[StreamKey.Of(stream.Id)] = (stream.Incarnation.Counter, sender);
             return true;
+        }
+    }
+
+    /// <summary>Names the sender of a stream that was read. The name is empty for another stream, such as one of dead letters.</summary>
+    public string SenderOf(StreamKey stream)
+    {
+        lock (_gate)
+        {
+            return _read.GetValueOrDefault(stream).Sender ?? "";
+        }
+    }
+
+    public Sequence EndOf(StreamKey stream)
+    {
+        lock (_gate)
+        {
+            return _streams.GetValueOrDefault(stream).End;
         }
     }
 
@@ -78,7 +102,7 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
     {
         lock (_gate)
         {
-            return _counters.ContainsKey(stream);
+            return _read.ContainsKey(stream);
         }
     }
 
@@ -90,13 +114,13 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
             if (!(purge.Counter <= _purgedUpTo))
             {
                 _purgedUpTo = purge.Counter;
-                gone.UnionWith(_counters.Where(stream => stream.Value <= purge.Counter).Select(stream => stream.Key));
+                gone.UnionWith(_read.Where(stream => stream.Value.Counter <= purge.Counter).Select(stream => stream.Key));
             }
 
             foreach (StreamKey stream in gone)
             {
                 _streams.Remove(stream);
-                _counters.Remove(stream);
+                _read.Remove(stream);
             }
         }
 

@@ -6,7 +6,10 @@ namespace Bft.Messaging;
 internal readonly record struct WantedJob(JobId Id, Origin? Origin);
 
 /// <summary>Tells the host where to read the topic of the jobs, and takes what it has read.</summary>
-/// <remarks>The host reads each stream once and in order. Beside that, it fetches single jobs whose content was not kept.</remarks>
+/// <remarks>
+/// The host reads each stream in order. Beside that, it fetches single jobs whose content was not kept. A sender that has
+/// used up its share is paused: all its further messages are passed over, and are read again when it has room.
+/// </remarks>
 internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, OpenJobs jobs, ProgressChanges changes)
 {
     /// <summary>A failed job that retention has deleted must not hold up its key, and only a fetch shows the deletion.</summary>
@@ -14,11 +17,16 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
 
     private const int ProbesMax = 16;
 
+    /// <summary>Reading again costs a new subscription, so it happens at most this often.</summary>
+    private const long PauseMs = 500;
+
     private readonly ReadAhead _readAhead = new(settings, jobs, changes);
     private readonly Dictionary<StreamKey, Offset> _read = []; // bound: the topic's streams
     private readonly HashSet<JobId> _retried = []; // dead letters that were retried and are not fetched yet; bound: their marks
     private readonly HashSet<JobId> _awaited = []; // claims that this member must read before it can go on; bound: the claims
     private readonly HashSet<JobId> _deletedElsewhere = []; // deleted, unread jobs that another member holds; bound: the claims
+    private readonly HashSet<JobShare> _paused = []; // bound: the topic's senders
+    private long _pausedAtMs;
     private bool _hasUnreadMarks;
     private WantedJob[] _probes = [];
     private long _probedAtMs;
@@ -26,15 +34,21 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Changes whenever the host must begin to read again from <see cref="PositionIn"/>. It is 0 at first.</summary>
     public int Reading { get; private set; }
 
-    /// <summary>Whether the host should pass on the next message.</summary>
-    public bool HasRoom => !jobs.IsFull && (_readAhead.NeedsMore || _awaited.Count > 0);
+    /// <summary>Changes whenever a fetch that is on its way must be dropped. It is 0 before the reading begins.</summary>
+    public int Fetching { get; private set; }
 
-    /// <summary>Whether the member has paused because it holds the most open jobs that it can.</summary>
-    public bool IsFull => jobs.IsFull;
+    /// <summary>Whether the host should pass on the next message.</summary>
+    public bool HasRoom => _readAhead.NeedsMore || _awaited.Count > 0;
+
+    /// <summary>One of the senders that have used up their shares, or null.</summary>
+    public string? PausedSender => _paused.FirstOrDefault()?.Sender;
+
+    private bool HasPausedSender => _paused.Count > 0;
 
     public void OnTick(long nowMs)
     {
-        _readAhead.OnTick(nowMs);
+        _readAhead.OnTick(nowMs, HasPausedSender);
+        Resume(nowMs);
         if (nowMs - _probedAtMs >= ProbeEveryMs)
         {
             _probedAtMs = nowMs;
@@ -51,16 +65,30 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Returns the first offset of a stream that is neither read nor finished.</summary>
     public Offset PositionIn(StreamKey stream) => progress.SkipFinished(new JobId(stream, _read.GetValueOrDefault(stream)));
 
-    /// <summary>Returns true if the message is finished, so that the host need not decode it or wait for room.</summary>
+    /// <summary>Tells whether the host may leave out the rest of a stream until <see cref="Reading"/> changes.</summary>
+    public bool IsPaused(StreamKey stream) => HasPausedSender && jobs.Shares.Find(stream) is { } share && _paused.Contains(share);
+
+    /// <summary>Returns true if the message is finished or its sender is paused, so that the host goes on to the next.</summary>
     public bool TryPass(JobRange message, int partition)
     {
-        JobId id = new(message.Stream, message.From);
-        if (!progress.IsFinished(id, partition))
+        JobShare share = jobs.Shares.Of(message.Stream);
+        if (_paused.Contains(share))
+        {
+            return true;
+        }
+
+        if (progress.IsFinished(new JobId(message.Stream, message.From), partition))
+        {
+            OnNoJob(message, partition);
+            return true;
+        }
+
+        if (jobs.Shares.HasRoom(share))
         {
             return false;
         }
 
-        OnNoJob(message, partition);
+        _paused.Add(share);
         return true;
     }
 
@@ -130,14 +158,15 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
             return probes;
         }
 
-        if (_awaited.Count == 0 && _retried.Count == 0 && !(_hasUnreadMarks && jobs.IsFull) && !jobs.Claimed.Any(LacksContent))
+        if (_awaited.Count == 0 && _retried.Count == 0 && !(_hasUnreadMarks && HasPausedSender) && !jobs.Claimed.Any(LacksContent))
         {
             return [];
         }
 
         _retried.RemoveWhere(progress.IsFinished);
-        IEnumerable<JobId> unknown = (jobs.IsFull ? UnreadMarks() : []).Concat(_awaited.Where(IsOutOfReach))
-            .Concat(_retried.Take(jobs.IsFull || !_readAhead.NeedsMore ? 0 : settings.MaxAckPending));
+        IEnumerable<JobId> unknown = (HasPausedSender ? UnreadMarks() : []).Concat(_awaited.Where(IsOutOfReach))
+            .Concat(_retried.Take(_readAhead.NeedsMore ? settings.MaxAckPending : 0)
+                .Where(letter => jobs.Shares.HasRoom(jobs.Shares.Of(letter.Stream))));
         List<WantedJob> wanted = [.. unknown.Distinct().Select(id => new WantedJob(id, progress.MarkOf(id)?.Origin))];
         if (jobs.Claimed.Any(LacksContent))
         {
@@ -156,6 +185,8 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Begins the reading, or begins it again after a reset.</summary>
     public void Begin()
     {
+        Fetching++;
+        _paused.Clear();
         _read.Clear();
         _awaited.Clear();
         _retried.Clear();
@@ -186,6 +217,19 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     }
 
     private static bool LacksContent(OpenJob job) => job is { Content: null, Facts.IsLarge: false };
+
+    private void Resume(long nowMs)
+    {
+        if (!HasPausedSender)
+        {
+            _pausedAtMs = nowMs;
+        }
+        else if (nowMs - _pausedAtMs >= PauseMs && _paused.RemoveWhere(jobs.Shares.HasRoom) > 0)
+        {
+            _pausedAtMs = nowMs;
+            Reading++;
+        }
+    }
 
     /// <summary>A member that cannot read on fetches the jobs that others have marked, because they may be waiting for it.</summary>
     /// <remarks>Each open job before a marked one with its key is marked too, so taking all in order keeps the keys' order.</remarks>

@@ -16,8 +16,11 @@ internal readonly record struct JobFacts(JobId Id, long DueMs, ulong Key, int By
 /// <summary>A job that a member has read and that is not finished. Only the queue changes it.</summary>
 /// <param name="facts">What was read.</param>
 /// <param name="order">Its place among the jobs that this member has read.</param>
-internal sealed class OpenJob(JobFacts facts, long order)
+/// <param name="share">The share against which it counts.</param>
+internal sealed class OpenJob(JobFacts facts, long order, JobShare share)
 {
+    public JobShare Share => share;
+
     public JobFacts Facts => facts;
 
     public JobId Id => facts.Id;

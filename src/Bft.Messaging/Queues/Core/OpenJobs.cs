@@ -11,7 +11,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     private static readonly Comparer<OpenJob> ByTime = Comparer<OpenJob>.Create((left, right) =>
         left.TimeMs != right.TimeMs ? left.TimeMs.CompareTo(right.TimeMs) : left.Order.CompareTo(right.Order));
 
-    private readonly JobMap<OpenJob> _jobs = new(); // bound: OpenMax, and the claims beyond it
+    private readonly JobMap<OpenJob> _jobs = new(); // bound: the shares, and the claims beyond them
     private readonly Dictionary<KeyHash, KeyQueue> _keys = []; // bound: the same
     private readonly SortedSet<OpenJob> _ready = new(ByOrder); // bound: the same
     private readonly SortedSet<OpenJob> _readyElsewhere = new(ByOrder); // bound: the same
@@ -19,7 +19,6 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     private readonly SortedSet<OpenJob> _claimed = new(ByOrder); // bound: MaxAckPending, and what others lend at once
     private readonly SortedSet<OpenJob> _ahead = new(ByOrder); // bound: MaxAckPending
     private readonly SortedSet<OpenJob> _running = new(ByOrder); // with the dying ones; bound: MaxAckPending
-    private readonly DistantJobs _distant = new();
     private readonly int[] _readyIn = new int[Partitions.Count];
     private readonly ContentCache _cache = new(settings.CacheBytesMax);
     private long _order;
@@ -52,7 +51,10 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     /// <summary>The partitions, of any owner, in which an unclaimed job could run.</summary>
     public ulong ReadyPartitions { get; private set; }
 
-    public bool IsFull => _jobs.Count >= settings.OpenMax || _distant.Count >= settings.DelayedMax;
+    public JobShares Shares { get; } = new(settings);
+
+    /// <summary>A delayed job is opened early only while there is much room.</summary>
+    private long OpenByMs => clock.WallMs + (Shares.Open < settings.OpenMax / 2 ? SoonMs : 0);
 
     public OpenJob? Find(JobId id) => _jobs.TryGet(id, out OpenJob? job) ? job : null;
 
@@ -80,15 +82,17 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         {
             // A job that another member has claimed is due, whatever this member's clock says.
             Mark? mark = progress.MarkOf(facts.Id);
-            if (mark is null && facts.DueMs > clock.WallMs + (_jobs.Count < settings.OpenMax / 2 ? SoonMs : 0))
+            JobShare share = Shares.Of(facts.Id.Stream);
+            if (mark is null && facts.DueMs > OpenByMs)
             {
-                _distant.Add(facts);
+                Shares.AddDistant(share, facts);
                 return;
             }
 
-            OpenJob job = new(facts, ++_order) { Content = content };
+            OpenJob job = new(facts, ++_order, share) { Content = content };
             job.Mark = mark ?? job.Mark;
             _jobs.Set(job.Id, job);
+            Shares.CountOpen(share, +1);
             Update(job);
         }
     }
@@ -101,9 +105,12 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
 
     public void OnTick()
     {
-        while (_jobs.Count < settings.OpenMax && _distant.TryTake(clock.WallMs + (_jobs.Count < settings.OpenMax / 2 ? SoonMs : 0)) is { } next)
+        foreach (JobShare share in Shares.WithDistantJobs)
         {
-            Add(next, content: null);
+            while (Shares.TryTakeDistant(share, OpenByMs) is { } next)
+            {
+                Add(next, content: null);
+            }
         }
 
         while (_delayed.Min is { } due && due.TimeMs <= clock.WallMs)
@@ -131,12 +138,10 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         }
     }
 
-    public void RemoveDistant(IReadOnlySet<StreamKey> streams) => _distant.Remove(streams);
-
     /// <summary>Forgets all jobs. Those that are running keep their keys until they end.</summary>
     public void Clear()
     {
-        _distant.Clear();
+        Shares.ClearDistant();
         foreach ((JobId id, OpenJob job) in _jobs.Entries.ToArray())
         {
             job.IsFinished = true;
@@ -279,6 +284,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
 
     private void Remove(OpenJob job)
     {
+        Shares.CountOpen(job.Share, -1);
         if (Find(job.Id) == job)
         {
             _jobs.Remove(job.Id);

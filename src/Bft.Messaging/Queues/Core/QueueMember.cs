@@ -149,7 +149,7 @@ internal sealed class QueueMember : IProgressListener
     public void OnJobsPurged(string subject, IReadOnlySet<StreamKey> streams, bool isFinal)
     {
         _log.ProgressOf(subject).Forget(streams, isFinal);
-        _jobs.RemoveDistant(streams);
+        _jobs.Shares.OnPurged(streams);
         Intake.OnPurged(streams);
         (_owesSnapshot, _hasShrunk, _needsReview) = (true, true, true);
     }

@@ -7,11 +7,16 @@ namespace Bft.Messaging;
 /// <param name="AwaitsHandlers">Whether a delivery that has overrun goes on until the host ends it.</param>
 internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? AckWaitMs, bool AwaitsHandlers)
 {
-    /// <summary>Reading pauses at this many open jobs, without those whose sender has delayed them.</summary>
-    public int OpenMax { get; init; } = 250_000;
+    public const int UsualOpenMax = 250_000;
 
-    /// <summary>Reading pauses at this many jobs whose sender has delayed them.</summary>
+    /// <summary>The most open jobs of one sender, without those that it has delayed. See <see cref="JobShares"/>.</summary>
+    public int OpenMax { get; init; } = UsualOpenMax;
+
+    /// <summary>The most jobs of one sender that it has delayed.</summary>
     public int DelayedMax { get; init; } = 2_000_000;
+
+    /// <summary>Names the sender of a stream that has been read. All streams of one key must have the same sender.</summary>
+    public Func<StreamKey, string> SenderOf { get; init; } = _ => "";
 
     /// <summary>A member reads ahead until this many jobs of all partitions could run.</summary>
     public int ReadyMax { get; init; } = 16_384;

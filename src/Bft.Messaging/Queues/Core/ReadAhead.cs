@@ -3,7 +3,7 @@ namespace Bft.Messaging;
 /// <summary>Decides how far a member reads ahead of the jobs that run.</summary>
 /// <remarks>
 /// Members read the streams in different orders, so each may hold only jobs whose owners have not read them yet. A member
-/// that has nothing to assign therefore reads further. At its limit of open jobs, it marks the jobs that are waiting, and
+/// that has nothing to assign therefore reads further. While a sender is paused, it marks the jobs that are waiting, and
 /// their owners fetch them.
 /// </remarks>
 internal sealed class ReadAhead(QueueSettings settings, OpenJobs jobs, ProgressChanges changes)
@@ -19,12 +19,12 @@ internal sealed class ReadAhead(QueueSettings settings, OpenJobs jobs, ProgressC
         && jobs.Ready.Count + (jobs.ReadyElsewhere.Count / _reach) < settings.ReadyMax
         && jobs.ReadyBytes + (jobs.ReadyElsewhereBytes / _reach) < settings.ShareBytes;
 
-    public void OnTick(long nowMs)
+    public void OnTick(long nowMs, bool hasPausedSender)
     {
         _reach = jobs.ReadyElsewhere.Count == 0 ? 1 : _reach;
 
         // That includes a member without partitions, because it takes those only once it has read a job of theirs.
-        bool isStarved = jobs.Ready.Count + jobs.Claimed.Count == 0 && (jobs.IsFull || !NeedsMore);
+        bool isStarved = jobs.Ready.Count + jobs.Claimed.Count == 0 && (hasPausedSender || !NeedsMore);
 #if PLANTED
         isStarved &= !Crypto.Planted.Is("group-reads-no-further");
 #endif
@@ -34,14 +34,15 @@ internal sealed class ReadAhead(QueueSettings settings, OpenJobs jobs, ProgressC
         }
 
         _fedAtMs = nowMs;
-        if (isStarved && jobs.IsFull)
+        if (isStarved && hasPausedSender)
         {
             foreach (OpenJob job in jobs.ReadyElsewhere.Take(settings.MaxAckPending).ToArray())
             {
                 changes.Announce(job);
             }
         }
-        else if (isStarved)
+
+        if (isStarved && !NeedsMore)
         {
             _reach = Math.Min(2 * _reach, ReachMax);
         }

@@ -12,6 +12,13 @@ internal sealed class RecordAssembler
     public byte[]? Add(StreamKey stream, ulong sequence, RecordPart part)
     {
         Unfinished? record = Remove(stream);
+#if PLANTED
+        if (part.Number == 0 && record is not null && Crypto.Planted.Is("group-joins-two-records"))
+        {
+            record.Parts = 0;
+        }
+        else
+#endif
         if (part.Number == 0)
         {
             record = new Unfinished();
