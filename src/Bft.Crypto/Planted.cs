@@ -122,6 +122,8 @@ public static class Planted
         new("directory-confirmed-early", "a witness confirms a change that it has not applied"),
         new("removed-client-acked", "a removed client keeps its rights on a call that is open"),
         new("removed-client-renewed", "an old ack is signed again although its publisher has lost its right"),
+        new("guest-uses-up-retention", "a guest's messages push the owner's out of a topic's own limit"),
+        new("guest-pushes-out-other-topics", "an organisation's share levels all its topics alike, whoever has filled them"),
         new("take-over-ignores-directory", "an inventory counts before its changes and purges are applied"),
         new("closed-stream-acked", "a stream grows until its purge arrives, however late that is"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),

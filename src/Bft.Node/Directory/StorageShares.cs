@@ -6,7 +6,8 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>
-/// D8: keeps all topics of an organisation within its <c>retainBytes</c>. It runs on the core's thread.
+/// D8: keeps all topics of an organisation within its <c>retainBytes</c>, and divides a topic's own limit between the
+/// organisations that publish there. It runs on the core's thread.
 /// </summary>
 /// <remarks>
 /// The share is divided between ranks, and a rank's part between its entries, so a prefix counts once however many
@@ -19,7 +20,7 @@ internal sealed class StorageShares(BatchStore store)
 
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
-    private readonly Dictionary<Topic, Limit> _limits = []; // bound: the topics
+    private readonly Dictionary<Topic, List<ByteLimit>> _limits = []; // bound: the topics, times the organisations
     private long _ticks;
 
     public void OnTick(ClusterFile cluster)
@@ -50,9 +51,15 @@ internal sealed class StorageShares(BatchStore store)
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
         RetentionPolicy own = OwnPolicyOf(cluster, topic);
-        return _limits.TryGetValue(topic, out Limit? limit)
-            ? own with { Bytes = limit.Bytes, Only = limit.Only, IsStrict = true }
-            : own;
+        IEnumerable<ByteLimit>? limits = _limits.GetValueOrDefault(topic);
+        bool isDivided = cluster.Directory.Organisations.Count > 1 && store.ListOf(topic)?.BodyBytes > own.Bytes && !IsState(topic);
+#if PLANTED
+        isDivided &= !Planted.Is("guest-uses-up-retention");
+#endif
+        return own with
+        {
+            Limits = isDivided ? Divide(topic, own.Bytes!.Value, cluster).Concat(limits ?? []) : limits?.Append(new ByteLimit(own.Bytes)),
+        };
     }
 
     // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
@@ -67,9 +74,10 @@ internal sealed class StorageShares(BatchStore store)
             };
 
     /// <summary>The retention of a group's or gateway's state is meant to delete only what a snapshot has replaced.</summary>
+    private static bool IsState(Topic topic) => BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress or BuiltInTopics.Gateway, _);
+
     private static bool AsksForRetention(ClusterFile cluster, Topic topic) =>
-        BuiltInTopics.Split(topic.Name) is not (BuiltInTopics.Progress or BuiltInTopics.Gateway, _)
-        && OwnPolicyOf(cluster, topic) != RetentionPolicy.KeepAll;
+        !IsState(topic) && OwnPolicyOf(cluster, topic) != RetentionPolicy.KeepAll;
 
     private static long BytesOf(IEnumerable<StreamLog> streams) => streams.Sum(log => log.BodyBytes);
 
@@ -79,8 +87,30 @@ internal sealed class StorageShares(BatchStore store)
     private static bool IsGuest(PublicKey key, Organisation owner, ClusterDirectory directory) =>
         !directory.HasNamed(owner.Name, key) && directory.OrganisationOf(key) is { } sender && sender != owner.Name;
 
+    /// <summary>Only the organisations above an equal part lose messages. Keys without an organisation count as the owner's.</summary>
+    private IEnumerable<ByteLimit> Divide(Topic topic, long bytes, ClusterFile cluster)
+    {
+        ClusterDirectory directory = cluster.Directory;
+        Organisation? owner = directory.OwnerOf(topic);
+        ILookup<string?, IGrouping<PublicKey, StreamLog>> senders = store.StoredIn(topic).GroupBy(log => log.Header.Publisher).ToLookup(
+            key => owner is null || IsGuest(key.Key, owner, directory) ? directory.OrganisationOf(key.Key) : null,
+            StringComparer.Ordinal);
+        long level = ShareLevels.LevelOf(senders.Select(keys => keys.Sum(BytesOf)), bytes);
+        foreach (IEnumerable<IGrouping<PublicKey, StreamLog>> keys in senders)
+        {
+            yield return new ByteLimit(level, senders.Count == 1 ? null : keys.Select(key => key.Key).ToHashSet());
+        }
+    }
+
     private void FitOrganisation(Organisation owner, IEnumerable<TopicStreams> topics, ClusterFile cluster)
     {
+#if PLANTED
+        if (Planted.Is("guest-pushes-out-other-topics"))
+        {
+            FitTopics(topics.SelectMany(topic => store.StoredIn(topic.Topic)), owner.RetainBytes!.Value);
+            return;
+        }
+#endif
         ILookup<Pool, StreamLog> pools = topics.SelectMany(topic => PoolsOf(topic.Topic, owner, cluster))
             .ToLookup(stream => stream.Pool, stream => stream.Log);
         IGrouping<int, Pool>[] ranks = [.. pools.GroupBy(pool => pool.Key.Rank, pool => pool.Key).OrderBy(rank => rank.Key)];
@@ -136,14 +166,10 @@ internal sealed class StorageShares(BatchStore store)
     {
         ILookup<Topic, StreamLog> topics = streams.ToLookup(log => log.Header.Topic);
         long level = ShareLevels.LevelOf(topics.Select(BytesOf), bytes);
-        foreach (IGrouping<Topic, StreamLog> topic in topics)
+        foreach (IGrouping<Topic, StreamLog> topic in topics.Where(topic => BytesOf(topic) > level))
         {
-            // A topic has one limit at a time. The largest excess is cut first, and the others in later rounds.
-            long excess = BytesOf(topic) - level;
-            if (excess > (_limits.GetValueOrDefault(topic.Key)?.Excess ?? 0))
-            {
-                _limits[topic.Key] = new Limit(level, [.. topic.Select(log => log.Header.Publisher)], excess);
-            }
+            _limits.TryAdd(topic.Key, []);
+            _limits[topic.Key].Add(new ByteLimit(level, topic.Select(log => log.Header.Publisher).ToHashSet(), IsStrict: true));
         }
     }
 
@@ -151,6 +177,4 @@ internal sealed class StorageShares(BatchStore store)
     /// <param name="Rank">Rank 0 is cut last.</param>
     /// <param name="Entry">The entry that applies to the owner's own streams, or null for guests and mail.</param>
     private readonly record struct Pool(int Rank, string? Entry);
-
-    private sealed record Limit(long Bytes, HashSet<PublicKey> Only, long Excess);
 }

@@ -79,7 +79,11 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
 
         topic.Order();
         OrderedDictionary<StreamId, Cutting> streams = [];
-        CutBodies(topic, policy, now, replicatedEnd, streams);
+        foreach (ByteLimit limit in policy.Limits ?? [new ByteLimit(policy.Bytes)])
+        {
+            CutBodies(topic, limit, policy.Age, now, replicatedEnd, streams);
+        }
+
         foreach (Cutting stream in streams.Values)
         {
             topic.History!.Add(stream.Log, stream.HistoryAt);
@@ -128,19 +132,20 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             }
         }
 
-        return topic.BodyBytes > policy.Bytes;
+        return policy.Limits is not null || topic.BodyBytes > policy.Bytes;
     }
 
     private void CutBodies(
-        TopicStreams topic, RetentionPolicy policy, long now, Func<StreamId, Sequence> replicatedEnd,
+        TopicStreams topic, ByteLimit limit, TimeSpan? age, long now, Func<StreamId, Sequence> replicatedEnd,
         OrderedDictionary<StreamId, Cutting> streams)
     {
-        bool IsCounted(StreamLog log) => policy.Only?.Contains(log.Header.Publisher) != false;
-        long bytes = policy.Only is null
+        bool IsCounted(StreamLog log) => limit.Only?.Contains(log.Header.Publisher) != false;
+        long bytes = limit.Only is null
             ? topic.BodyBytes
             : store.StoredIn(topic.Topic).Where(IsCounted).Sum(log => log.BodyBytes);
+        bytes -= streams.Values.Where(cut => IsCounted(cut.Log)).Sum(cut => cut.Log.BodyBytes - cut.BodyBytes);
         List<Cutting> waiting = [];
-        while (topic.Bodies!.Oldest is var (log, at) && (bytes > policy.Bytes || IsOver(policy.Age, at, now)))
+        while (topic.Bodies!.Oldest is var (log, at) && (bytes > limit.Bytes || IsOver(age, at, now)))
         {
             // It may stand where it was before a floor was accepted (S3).
             Cutting stream = CuttingOf(log, streams);
@@ -148,11 +153,11 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             {
                 topic.Bodies.MoveOldest(stream.OldestAt);
             }
-            else if (policy is { Bytes: > 0, IsStrict: false } && stream.OldestBytes == bytes && !IsOver(policy.Age, at, now))
+            else if (limit is { Bytes: > 0, IsStrict: false } && stream.OldestBytes == bytes && !IsOver(age, at, now))
             {
                 break; // what came last stays, however much it is: else nobody would ever read it
             }
-            else if ((!IsCounted(log) && !IsOver(policy.Age, at, now)) || MustWaitForPeers(stream, replicatedEnd))
+            else if ((!IsCounted(log) && !IsOver(age, at, now)) || MustWaitForPeers(stream, replicatedEnd))
             {
                 // Its bytes leave the sum, so that no newer body of another stream is deleted in their place.
                 bytes -= IsCounted(log) ? stream.BodyBytes : 0;

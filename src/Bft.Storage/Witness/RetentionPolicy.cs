@@ -12,11 +12,8 @@ public sealed record RetentionPolicy
     /// <summary>Most body bytes of the topic's certified batches, over all its streams; the oldest go first. <value>Default: no limit.</value></summary>
     public long? Bytes { get; init; }
 
-    /// <summary>D8: whether even the newest batch goes if it exceeds <see cref="Bytes"/>.</summary>
-    internal bool IsStrict { get; init; }
-
-    /// <summary>D8: if it is set, <see cref="Bytes"/> counts and deletes only the streams of these publishers.</summary>
-    internal IReadOnlySet<PublicKey>? Only { get; init; }
+    /// <summary>D8: if it is set, these limits apply in place of <see cref="Bytes"/>. There is at least one.</summary>
+    internal IEnumerable<ByteLimit>? Limits { get; init; }
 
     /// <summary>How long a certified body is kept. <value>Default: for ever.</value></summary>
     public TimeSpan? Age { get; init; }
@@ -24,3 +21,9 @@ public sealed record RetentionPolicy
     /// <summary>How long statements and certificates are kept after their bodies went; at least <see cref="Age"/>. They go in parts, up to a sixteenth of it later. <value>Default: for ever.</value></summary>
     public TimeSpan? HistoryAge { get; init; }
 }
+
+/// <summary>A limit on the bodies in one topic.</summary>
+/// <param name="Bytes">The most bytes, or null for any number.</param>
+/// <param name="Only">The publishers whose streams are counted and cut, or null for all.</param>
+/// <param name="IsStrict">Whether even the newest batch goes if it exceeds the limit.</param>
+internal sealed record ByteLimit(long? Bytes, IReadOnlySet<PublicKey>? Only = null, bool IsStrict = false);

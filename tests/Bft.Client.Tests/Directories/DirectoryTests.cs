@@ -185,6 +185,18 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D8_a_guest_that_fills_a_topic_pushes_out_only_its_own_messages()
+    {
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/in", ["*"], ["*"]) { RetainBytes = 50_000 }));
+        await PublishAsync(Acme, "acme/in", "own");
+
+        await PublishAsync(Globex, "acme/in", [.. Enumerable.Repeat(new string('x', 15_000), 8)]);
+
+        await UntilAsync(async () => (await ReadAsync(Acme, "acme/in")).Length <= 4);
+        Assert.Contains("own", await ReadAsync(Acme, "acme/in"));
+    }
+
+    [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
         await RestartAsync(
