@@ -9,7 +9,7 @@ namespace Bft.Protocol.Witnessing;
 internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall recall, Offenders offenders) : IWholeWitness
 {
     private readonly StreamTable<KnownStream> _streams = new();
-    private readonly Dictionary<PublicKey, int> _countOf = []; // bound: publishers that a policy admits
+    private readonly StreamCounts _counts = new(limits);
 
     // C3: streams that only an inventory made known. They close the witness to nobody.
     private readonly HashSet<StreamId> _uncounted = []; // bound: the shares of E6
@@ -65,7 +65,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     {
         if (_uncounted.Add(stream.Id) && stream.Header is { } header)
         {
-            _countOf[header.Publisher]--;
+            _counts.Add(header, -1);
         }
     }
 
@@ -79,7 +79,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     }
 
     /// <summary>C3: tells whether a stream does not count yet, and its publisher may begin no other.</summary>
-    public bool IsUncountedBeyondBound(StreamHeader header) => _uncounted.Contains(header.Id) && IsAtBound(header.Publisher);
+    public bool IsUncountedBeyondBound(StreamHeader header) => _uncounted.Contains(header.Id) && IsAtBound(header);
 
     /// <summary>The streams from this id on, in order.</summary>
     public IEnumerable<KnownStream> From(StreamId first) => _streams.FromPartOf(first).Where(stream => stream.Id >= first);
@@ -106,12 +106,12 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         IsTooFarAhead(statement.Header) ? RefusalReason.TooFarAhead
         : statement.Sequence.Value >= (ulong)Committee.Limits.WindowSlots ? RefusalReason.OutOfWindow
         : offenders.StreamsOf(statement.Header.Publisher) >= limits.ProvenStreamsMax ? RefusalReason.ProvenFaulty
-        : IsAtBound(statement.Header.Publisher) ? RefusalReason.OverLimit
+        : IsAtBound(statement.Header) ? RefusalReason.OverLimit
         : null;
 
     public LimitUse[] UsedLimits()
     {
-        (PublicKey key, int most) = _countOf.DefaultIfEmpty().MaxBy(count => count.Value);
+        (PublicKey key, int most) = _counts.Most;
         int left = Enumerable.Range(0, CommitteeSize.Max).Count(index => Committee.HasUsed(new WitnessIndex(index))) - Committee.Size.Count;
         return
         [
@@ -121,11 +121,6 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         ];
     }
 
-    /// <summary>Streams that each publisher may have now.</summary>
-    private int MostNow => Count - _uncounted.Count is var count && count < limits.StreamsMax ? limits.StreamsPerPublisherMax
-        : count < 2 * limits.StreamsMax ? limits.StreamsGuaranteed
-        : 0;
-
     /// <summary>W11: nothing needs the stream any more.</summary>
     public void Forget(StreamId id)
     {
@@ -134,9 +129,9 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
             stream.Witness.Abandon();
             Links.Update(stream);
             _streams.Remove(id);
-            if (!_uncounted.Remove(id) && stream.Witness.Header is { } header && --_countOf[header.Publisher] == 0)
+            if (!_uncounted.Remove(id) && stream.Witness.Header is { } header)
             {
-                _countOf.Remove(header.Publisher);
+                _counts.Add(header, -1);
             }
 
             stream.IsForgotten = true;
@@ -154,8 +149,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
 
     void IWholeWitness.OnKept(StreamWitness stream) => Waiting.TryAdd(stream);
 
-    void IWholeWitness.OnNamed(StreamHeader header) =>
-        _countOf[header.Publisher] = _countOf.GetValueOrDefault(header.Publisher) + (_uncounted.Contains(header.Id) ? 0 : 1);
+    void IWholeWitness.OnNamed(StreamHeader header) => _counts.Add(header, _uncounted.Contains(header.Id) ? 0 : 1);
 
     // E6: a correct witness stores what is set aside here, and waiting for it would close the topic to the publisher's later streams.
     bool IWholeWitness.IsStored(StreamHeader header, Ancestor link) => Find(AwaitedLinks.TargetOf(header, link))?.Witness is { } target
@@ -172,14 +166,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
 #endif
         Purged.Covers(header.Topic, link.Incarnation);
 
-    /// <summary>
-    /// D8: an organisation can make any number of keys, so on a full witness its keys together get only its part.
-    /// </summary>
-    private bool IsAtBound(PublicKey publisher) =>
-        _countOf.GetValueOrDefault(publisher) >= MostNow
-        || (Count - _uncounted.Count >= limits.StreamsMax && Directory?.OrganisationOf(publisher) is { } own
-            && _countOf.Where(key => Directory.HasNamed(own, key.Key))
-                .Sum(key => key.Value) >= limits.StreamsMax / (Directory.Organisations + 1));
+    private bool IsAtBound(StreamHeader header) => !_counts.HasRoomFor(header, Count - _uncounted.Count, Directory);
 
     private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;
 }

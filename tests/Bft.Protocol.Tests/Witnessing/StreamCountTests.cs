@@ -162,6 +162,31 @@ public sealed class StreamCountTests : IDisposable
     }
 
     [Fact]
+    public void D8_on_a_full_witness_a_key_may_use_the_whole_part_of_its_organisation()
+    {
+        StreamCounts counts = new(new NodeLimits { StreamsMax = 30, StreamsGuaranteed = 1 });
+        StreamHeader stream = _cluster.Stream(0, "orders").Header;
+
+        counts.Add(stream, 9);
+        Assert.True(counts.HasRoomFor(stream, all: 30, new AllOfAcme()));
+        counts.Add(stream, 1);
+        Assert.False(counts.HasRoomFor(stream, all: 31, new AllOfAcme()));
+    }
+
+    [Theory]
+    [InlineData("reply/x@globex", "reply/y@globex", false)]
+    [InlineData("reply/x@globex", "reply/y@initech", true)]
+    [InlineData("reply/x@globex", "orders", true)]
+    [InlineData("reply/x@acme", "reply/y@acme", true)]
+    public void D8_the_answers_to_another_organisation_take_a_quarter_of_the_streams(string used, string next, bool hasRoom)
+    {
+        StreamCounts counts = new(new NodeLimits { StreamsPerPublisherMax = 8 });
+        counts.Add(_cluster.Stream(0, used).Header, 2);
+
+        Assert.Equal(hasRoom, counts.HasRoomFor(_cluster.Stream(0, next).Header, all: 2, new AllOfAcme()));
+    }
+
+    [Fact]
     public void C3_any_number_of_keys_begin_twice_as_many_streams_at_most()
     {
         Begin(publisher: 0, count: 3);
@@ -185,5 +210,20 @@ public sealed class StreamCountTests : IDisposable
 
         _witness.Flush();
         return streams;
+    }
+
+    private sealed class AllOfAcme : IDirectoryView
+    {
+        public IEnumerable<Slot> Tips => [];
+
+        public int Organisations => 2;
+
+        public bool HasApplied(Slot slot) => true;
+
+        public bool Refuses(StreamHeader header) => false;
+
+        public string OrganisationOf(Crypto.PublicKey key) => "acme";
+
+        public bool HasNamed(string organisation, Crypto.PublicKey key) => organisation == "acme";
     }
 }
