@@ -16,28 +16,30 @@ namespace Bft.Client;
 /// </remarks>
 public sealed class ExportReader
 {
-    /// <summary>The statements that may wait for their bodies, over all streams.</summary>
-    private const int WaitingMax = 256 * 1024;
-
     private readonly Stream _input;
     private readonly BatchVerifier _batches;
     private readonly ExportAudit _audit = new();
-    private readonly Dictionary<StreamId, CertifiedRange> _ranges = []; // bound: WaitingMax
+    private readonly ISignatureScheme _scheme;
     private Committee _committee;
     private AckVerifier _acks;
     private byte[] _buffer = new byte[64 * 1024];
     private DeliveredBatch? _current;
-    private long _waiting;
     private long _recordAt;
     private bool _isOver;
 
     /// <summary>Creates a reader that trusts only the witnesses' public keys. The caller closes the stream.</summary>
     public ExportReader(Stream input, Committee committee)
+        : this(input, committee, Ed25519.Instance)
+    {
+    }
+
+    internal ExportReader(Stream input, Committee committee, ISignatureScheme scheme)
     {
         ArgumentNullException.ThrowIfNull(committee);
         (_input, _committee) = (input, committee);
-        _acks = new AckVerifier(committee, Ed25519.Instance, NodeLimits.Default.RememberedRootsMax);
-        _batches = new BatchVerifier(committee.Cluster, committee.Limits, Ed25519.Instance);
+        _scheme = scheme;
+        _acks = new AckVerifier(committee, _scheme, NodeLimits.Default.RememberedRootsMax);
+        _batches = new BatchVerifier(committee.Cluster, committee.Limits, _scheme);
     }
 
     /// <summary>The export's topic, once the header has been read.</summary>
@@ -64,6 +66,8 @@ public sealed class ExportReader
 
     /// <summary>The newest committee that the export has shown so far.</summary>
     internal Committee Committee => _committee;
+
+    internal WaitingProofs Proofs { get; init; } = new();
 
     /// <summary>Returns the next verified batch, which is valid until the next call, or null at the end.</summary>
     public DeliveredBatch? ReadNext()
@@ -145,10 +149,10 @@ public sealed class ExportReader
 
     private void OnChain(ReadOnlySpan<byte> chain)
     {
-        _committee = _committee.TryFollow(chain, Ed25519.Instance, out Committee? newest, out RejectReason reason)
+        _committee = _committee.TryFollow(chain, _scheme, out Committee? newest, out RejectReason reason)
             ? newest
             : throw new InvalidDataException($"The chain of committees at byte {_recordAt} is invalid: {RejectSentence.Of(reason)}.");
-        _acks = new AckVerifier(_committee, Ed25519.Instance, NodeLimits.Default.RememberedRootsMax);
+        _acks = new AckVerifier(_committee, _scheme, NodeLimits.Default.RememberedRootsMax);
     }
 
     private void OnRange(ReadOnlyMemory<byte> content)
@@ -173,12 +177,7 @@ public sealed class ExportReader
             return;
         }
 
-        Forget(range.Header.Id);
-        _ranges.Add(range.Header.Id, range);
-        if ((_waiting += range.Statements.Count) > WaitingMax)
-        {
-            throw new InvalidDataException($"At byte {_recordAt}, too many proofs have come without their batches.");
-        }
+        Proofs.Add(range, range.Statements.Count);
     }
 
     private void OnBatch(Slot slot, ulong number, ReadOnlyMemory<byte> body)
@@ -188,18 +187,13 @@ public sealed class ExportReader
             return;
         }
 
-        CertifiedRange? range = _ranges.GetValueOrDefault(slot.Stream);
+        CertifiedRange? range = Proofs.Take(slot);
         if (range?.Find(slot.Sequence) is not { } statement || range.Header.Topic != Topic)
         {
             _audit.Report(
                 ExportProblemKind.Altered, slot, _recordAt,
                 $"The {ExportAudit.NameOf(slot)}, at byte {_recordAt}, comes without a valid proof for the topic.");
             return;
-        }
-
-        if (range.Last == slot.Sequence)
-        {
-            Forget(slot.Stream);
         }
 
         if (!_batches.TryVerifyBody(statement, body, null, out VerifiedBatch? batch, out RejectReason reason))
@@ -213,8 +207,6 @@ public sealed class ExportReader
         _audit.OnVerified(statement.Statement, _recordAt);
         _current = new DeliveredBatch(new ReceivedBatch(batch, range), 0, isRedelivery: false, _committee.Limits);
     }
-
-    private void Forget(StreamId stream) => _waiting -= _ranges.Remove(stream, out CertifiedRange? range) ? range.Statements.Count : 0;
 
     private Slot SlotIn(ReadOnlySpan<byte> fields, out ulong number)
     {

@@ -11,7 +11,7 @@ public sealed class ExportWriter
 {
     private readonly Stream _output;
     private readonly Topic _topic;
-    private readonly Dictionary<StreamId, (Sequence First, Sequence Last, Sequence Proven)> _streams = []; // bound: the topic's streams
+    private readonly Dictionary<StreamId, (Sequence First, Sequence Last)> _streams = []; // bound: the topic's streams
     private readonly ExportLinks _links = new();
     private ulong _batches;
     private uint _epoch;
@@ -26,6 +26,8 @@ public sealed class ExportWriter
         output.Write([.. ExportFormat.Magic, ExportFormat.Version, .. id, (byte)topic.Length, .. Encoding.UTF8.GetBytes(topic.Name)]);
     }
 
+    internal WaitingProofs Proofs { get; init; } = new();
+
     /// <summary>Writes a whole batch. Pass the batches of one subscription without subjects, in the order of delivery.</summary>
     /// <exception cref="ArgumentException">The batch belongs to another topic, or only some of its messages were received.</exception>
     public void Write(DeliveredBatch batch)
@@ -37,22 +39,22 @@ public sealed class ExportWriter
             throw new ArgumentException("An export takes whole batches of its own topic. Subscribe without subjects.", nameof(batch));
         }
 
-        bool isKnown = _streams.TryGetValue(batch.Header.Id, out (Sequence First, Sequence Last, Sequence Proven) stream);
-        if (!isKnown || batch.Sequence > stream.Proven)
+        if (Proofs.Take(whole.Reference.Slot) is null)
         {
             WriteRange(range, batch.Sequence);
-            stream.Proven = range.Last;
+            Proofs.Take(whole.Reference.Slot);
         }
 
+        bool isKnown = _streams.TryGetValue(batch.Header.Id, out (Sequence First, Sequence Last) stream);
         _links.Add(whole.Statement.Statement);
         WriteSlot(ExportFormat.Batch, batch.Header.Id, batch.Sequence.Value, _batches++, whole.Body.Span);
-        _streams[batch.Header.Id] = (isKnown ? stream.First : batch.Sequence, batch.Sequence, stream.Proven);
+        _streams[batch.Header.Id] = (isKnown ? stream.First : batch.Sequence, batch.Sequence);
     }
 
     /// <summary>Writes the table of contents. A file without it counts as truncated.</summary>
     public void Complete()
     {
-        foreach ((StreamId id, (Sequence first, Sequence last, _)) in _streams)
+        foreach ((StreamId id, (Sequence first, Sequence last)) in _streams)
         {
             WriteSlot(ExportFormat.Span, id, first.Value, last.Value, []);
         }
@@ -80,6 +82,7 @@ public sealed class ExportWriter
             range.Certificate.Certificate.Bytes,
             .. range.Statements.Where(statement => statement.Sequence >= from).Select(statement => statement.Statement.Bytes),
         ];
+        Proofs.Add(range, statements: parts.Length - 1);
         WriteHead(ExportFormat.Range, parts.Sum(part => 4 + part.Length));
         Span<byte> length = stackalloc byte[4];
         foreach (ReadOnlyMemory<byte> part in parts)
