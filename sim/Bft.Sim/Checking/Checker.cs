@@ -262,7 +262,12 @@ internal abstract class Checker
     {
     }
 
-    /// <summary>The command of a correct admin has returned.</summary>
+    /// <summary>The command of a correct admin has succeeded or failed.</summary>
+    public virtual void OnCommandEnded(CommandStory command)
+    {
+    }
+
+    /// <summary>A correct admin takes one of its changes for complete.</summary>
     public virtual void OnChangeComplete(int admin, Slot change)
     {
     }

@@ -1,63 +1,137 @@
-using System.Buffers;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Wire;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
-/// <summary>A correct admin. It takes the steps of <c>ClientDirectory.ApplyAsync</c> with the product's own parts.</summary>
+/// <summary>A correct admin, which hosts the client's own <see cref="AdminCommand"/>.</summary>
+/// <remarks>
+/// Some commands are interrupted at a random moment. One may fail when its change has reached a single witness, and that
+/// change is finished after a later command. The lease is not renewed, so slow commands lose it.
+/// </remarks>
 internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, bool isRemoved)
-    : DirectoryParty(cluster, id, name)
+    : DirectoryParty(cluster, id, name), IAdminHost
 {
     private const int AskEveryMs = 300;
+    private const int LeaseTimeoutMs = 2000;
 
     private readonly DirectoryState _state = new(cluster.Cluster, cluster.Committee.Limits, cluster.Scheme);
-    private readonly SortedDictionary<int, DirectoryAnswer> _answers = [];
+    private readonly List<Slot> _unconfirmed = [];
     private Committee _known = cluster.Committee;
-    private Question? _question;
+    private ClusterFile _settings = null!;
+    private CommandStory _story = null!;
+    private Task? _command;
+    private (Epoch Epoch, DirectoryReply[] Grants) _lease;
+    private VerifiedBatch? _abandoned;
     private int _left = cluster.Plan.AdminCommands;
+    private ulong _ticket;
     private long _askAt;
 
     public override Committee Known => _known;
 
-    public bool IsDone => _left == 0 && _question is null;
+    public bool IsDone => _left == 0 && _command is null;
+
+    public ClusterFile Settings => _settings.Committee == _known ? _settings : _settings = _settings.With(_known);
+
+    public IReadOnlyList<Slot> Tips => [.. _state.TipsOf("a")];
+
+    private AdminCalls Calls => field ??= new AdminCalls(this);
 
     private bool IsLeaving => _left == 0 && isRemoved;
 
     public override void Adopt(Committee newest)
     {
         _known = newest;
-        _answers.Clear();
-        _question = _question is null ? null : _question with { Frame = _question.Frame with { } };
+        Calls.OnCommittee();
         Cluster.Network.CloseAllOf(this);
     }
 
-    public override void OnMessage(Connection connection, byte[] bytes)
+    public override void OnMessage(Connection connection, byte[] bytes) => Calls.OnMessage(connection, bytes);
+
+    public async Task AcquireLeaseAsync()
     {
-        if (_question is not { } question || !ReferenceEquals(connection.ClientState, question.Frame)
-            || FrameCodec.Decode<IStatusReply>(new ReadOnlySequence<byte>(bytes)) is not DirectoryFrame frame
-            || DirectoryAnswer.Parse(frame.Message.Span) is not { HasApplied: true } answer
-            || !answer.Allows(Key, question.Records))
+        DirectoryReply[] grants = await Calls.AskAsync(LeaseFrame(LeaseStep.Request), reply => !reply.Frame.MustWait).ConfigureAwait(false);
+        _lease = (_known.Epoch, grants);
+    }
+
+    public async Task<bool> HoldsLeaseAsync()
+    {
+        bool Confirms(DirectoryReply reply) => !reply.Frame.MustWait
+            && Array.Exists(_lease.Grants, grant => grant.Witness == reply.Witness && grant.Frame.Term == reply.Frame.Term);
+        DirectoryReply[] replies = await Calls.AskAsync(LeaseFrame(LeaseStep.Renew), Confirms, SteadyMs + LeaseTimeoutMs).ConfigureAwait(false);
+        return replies.Length >= _known.Size.Responsive && _lease.Epoch == _known.Epoch;
+    }
+
+    public async Task RefreshAsync(bool hasPublished)
+    {
+        ChangeLedger changes = Cluster.Changes;
+        VerifiedBatch[] complete = [.. changes.Batches.Where(batch => changes.Completed.Exists(one => one.Slot == batch.Reference.Slot))];
+        await Calls.UntilAsync(() => complete.All(changes.IsReadable)).ConfigureAwait(false);
+        Read();
+        if (!hasPublished)
         {
-            return;
+            _story.Read = Tips;
+            _story.LastPublished.Clear();
+        }
+    }
+
+    /// <summary>No topic of a mailbox has messages, and the other purges name their topics.</summary>
+    public Task<TopicInfo[]> FindAsync(DirectoryEdit edit, IEnumerable<PurgeRequest> purges) => Task.FromResult<TopicInfo[]>([]);
+
+    public async Task<IReadOnlyDictionary<WitnessIndex, DirectoryAnswer>> AskAsync(DirectoryQuestion question, DirectoryRecord[] records)
+    {
+        foreach (Topic topic in question.Topics)
+        {
+            Cluster.Checks.ForEach(check => check.OnPurgeBegun(Id, topic));
         }
 
-        if (question.IsForConsent && (answer.Consent is not { } signature || !PurgeConsent.IsGiven(
-            _known, PurgeConsent.Statement(_known, Key, "a", question.Records),
-            new WitnessIndex(connection.Server.Identity), signature, Cluster.Scheme)))
+        DirectoryReply[] replies = await Calls.AskAsync(
+            new DirectoryFrame(default, question.Encode()),
+            reply => reply.Answer.HasApplied && reply.Answer.Allows(Key, records)).ConfigureAwait(false);
+        ReportComplete([.. _unconfirmed.Intersect(question.Tips)]);
+        return replies.ToDictionary(reply => reply.Witness, reply => reply.Answer);
+    }
+
+    public async Task<PurgeConsent> ConsentAsync(DirectoryEdit edit, List<DirectoryRecord> purges)
+    {
+        DirectoryReply[] replies = await Calls.AskAsync(
+            new DirectoryFrame(default, new DirectoryQuestion([], []) { Purges = purges }.Encode()),
+            reply => reply.Answer.Consent is { } signature && PurgeConsent.IsGiven(
+                _known, PurgeConsent.Statement(_known, Key, "a", purges), reply.Witness, signature, Cluster.Scheme)).ConfigureAwait(false);
+        return new PurgeConsent(_known.Epoch, [.. replies.Select(reply => (reply.Witness, reply.Answer.Consent!.Value))]);
+    }
+
+    public async Task<List<Slot>> PublishAsync(List<DirectoryChange> changes)
+    {
+        Lot lot = NextLot();
+        bool isClosing = changes[0].Records[0].Entry is TopicClosing;
+        if (isClosing && !_story.ClosesStreams)
         {
-            return;
+            return [];
         }
 
-        _answers[connection.Server.Identity] = answer;
-        if (_answers.Count == _known.Size.Responsive)
+        if (_abandoned is null && _left > 0 && lot.Below(5) == 0)
         {
-            _question = null;
-            question.Then();
+            _abandoned = Sign(changes[0], NewStream(ClusterDirectory.Topic, ref lot));
+            _story.Published.Add(_abandoned.Reference.Slot);
+            Send(lot.Of(_known.Members).Value, FrameOf(_abandoned));
+            throw new OperationCanceledException("The change has reached one witness.");
         }
+
+        List<Slot> slots = changes.ConvertAll(change => Publish(change));
+        _story.Published.AddRange(slots);
+        _story.LastPublished.AddRange(slots);
+        _unconfirmed.AddRange(slots);
+        if (IsLeaving && !isClosing)
+        {
+            throw new OperationCanceledException("The last change races with the removal of its key.");
+        }
+
+        await Calls.UntilAsync(() => AreChangesStored).ConfigureAwait(false);
+        return slots;
     }
 
     protected override void OnTick()
@@ -68,29 +142,44 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         }
 
         base.OnTick();
-        if (_question is null && (IsTurn(2 * Cluster.Plan.AdminCommands, out Lot lot) || Cluster.IsHealed))
+        if (_command is null)
         {
-            Command(ref lot);
-        }
-        else if (_question is not null && SteadyMs >= _askAt)
-        {
-            _askAt = SteadyMs + AskEveryMs;
-            ResendChanges();
-            foreach (WitnessIndex witness in _known.Members.Where(member => !_answers.ContainsKey(member.Value)))
+            if (IsTurn(2 * Cluster.Plan.AdminCommands, out Lot lot) || Cluster.IsHealed)
             {
-                Ask(witness.Value, ChannelKind.Directory, _question.Frame);
+                Begin(ref lot);
             }
+        }
+        else if (_command.IsCompleted)
+        {
+            // An exception that no command should throw is thrown again here, and fails the run.
+            _command.GetAwaiter().GetResult();
+            _command = null;
+        }
+        else if (!Cluster.IsHealed && IsTurn(1, out _))
+        {
+            Calls.Cancel();
+        }
+        else
+        {
+            if (SteadyMs >= _askAt)
+            {
+                _askAt = SteadyMs + AskEveryMs;
+                ResendChanges();
+                Calls.Repeat();
+            }
+
+            Calls.Continue();
         }
     }
 
-    private void Command(ref Lot lot)
+    private void Begin(ref Lot lot)
     {
-        DirectoryEdit edit = new(Refresh(), Key, Cluster.Scheme);
-        DirectoryRecord[] records;
+        Read();
+        DirectoryEdit edit = new(Settings, Key, Cluster.Scheme);
         try
         {
             Edit(edit, ref lot);
-            records = edit.ToRecords(ClockMs);
+            edit.ToRecords();
         }
         catch (DirectoryException)
         {
@@ -98,14 +187,40 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         }
 
         _left--;
-        if (edit.NamedPurges is [var topic])
+        _ticket = (ulong)((ClockMs << 8) + Id);
+        _story = new CommandStory(Id, Cluster.Now, ClosesStreams: edit.AdoptedCounters.Length == 0 && lot.Below(3) > 0);
+        _command = RunAsync(edit);
+    }
+
+    private async Task RunAsync(DirectoryEdit edit)
+    {
+        try
         {
-            Cluster.Checks.ForEach(check => check.OnPurgeBegun(Id, topic));
-            Await(new DirectoryQuestion([], [topic]), [], () => Close(edit, topic));
+            await new AdminCommand(this, edit).RunAsync().ConfigureAwait(false);
+            _story.HasSucceeded = true;
+            Cluster.Probe("command succeeds (D10)", Id);
+            ReportComplete([.. _unconfirmed]);
         }
-        else if (records.Length > 0 || IsLeaving)
+        catch (Exception failure) when (failure is DirectoryException or OperationCanceledException)
         {
-            Apply(edit, records);
+            Cluster.Simulation.Note(TraceKind.Note, Id, $"the command fails: {failure.Message}");
+        }
+
+        _unconfirmed.Clear();
+        Cluster.Checks.ForEach(check => check.OnCommandEnded(_story));
+        foreach (WitnessIndex witness in _known.Members)
+        {
+            Ask(witness.Value, ChannelKind.Directory, LeaseFrame(LeaseStep.Release));
+        }
+
+        if (IsLeaving)
+        {
+            World.RemoveAdmin(this);
+        }
+        else if (_story.HasSucceeded && _abandoned is not null && !Cluster.Changes.IsReadable(_abandoned))
+        {
+            Cluster.Probe("failed command's change sent again (D1)", Id);
+            SendToAll(_abandoned);
         }
     }
 
@@ -149,78 +264,32 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         }
     }
 
-    private void Close(DirectoryEdit edit, Topic topic)
+    private DirectoryFrame LeaseFrame(LeaseStep step) =>
+        new(default, new DirectoryQuestion([], []).Encode()) { Step = step, Ticket = _ticket };
+
+    private void ReportComplete(Slot[] changes)
     {
-        ulong counter = DirectoryAnswer.CounterOf(0, _answers.Values, _known.Size);
-        if (NextLot().Below(2) == 0)
+        foreach (Slot change in changes)
         {
-            // An admin of 0.3.0 closes nothing.
-            Purge(edit, topic, counter);
-            return;
+            _unconfirmed.Remove(change);
+            Cluster.Checks.ForEach(check => check.OnChangeComplete(Id, change));
         }
-
-        DirectoryRecord[] closing = [new(new TopicClosing(topic.Name), counter)];
-        Slot own = Publish(edit.Organisation.Name, closing);
-        Await(new DirectoryQuestion([own], []), closing, () =>
-        {
-            Cluster.Checks.ForEach(check => check.OnChangeComplete(Id, own));
-
-            // Some commands fail here, and leave the streams closed.
-            if (IsLeaving || NextLot().Below(4) > 0)
-            {
-                Purge(edit, topic, counter);
-            }
-        });
-    }
-
-    private void Purge(DirectoryEdit edit, Topic topic, ulong counter)
-    {
-        DirectoryRecord[] purge = [new(new TopicPurge(topic.Name), counter)];
-        Await(new DirectoryQuestion([], []) { Purges = purge }, purge, () => Apply(edit, purge, new PurgeConsent(
-            _known.Epoch, [.. _answers.Select(one => (new WitnessIndex(one.Key), one.Value.Consent!.Value))])));
-    }
-
-    private void Apply(DirectoryEdit edit, DirectoryRecord[] records, PurgeConsent? consent = null)
-    {
-        Slot own = Publish(edit.Organisation.Name, records, consent: consent);
-        if (IsLeaving)
-        {
-            // The last change races with the removal of its key.
-            World.RemoveAdmin(this);
-            return;
-        }
-
-        Await(new DirectoryQuestion([own, .. _state.TipsOf(edit.Organisation.Name)], []), records, () =>
-        {
-            Cluster.Simulation.Note(TraceKind.Note, Id, "the command returns");
-            Cluster.Checks.ForEach(check => check.OnChangeComplete(Id, own));
-        });
-    }
-
-    private void Await(DirectoryQuestion question, DirectoryRecord[] records, Action then)
-    {
-        _answers.Clear();
-        _question = new Question(new DirectoryFrame(default, question.Encode()), records, question.Purges.Count > 0, then);
-        _askAt = 0;
     }
 
     /// <summary>Stands in for a subscription, and reads what enough witnesses store.</summary>
-    private ClusterFile Refresh()
+    private void Read()
     {
         ClusterFile file = Cluster.Files[0].WithOrganisations(World.Agreed);
         _state.Use(file.Ownership);
-        foreach (VerifiedBatch batch in Cluster.Changes.Batches.Where(Cluster.Changes.IsReadable))
+        foreach (VerifiedBatch batch in Cluster.Changes.Batches)
         {
-            if (batch.Sequence >= _state.NextOf(batch.Statement.Statement.Header))
+            if (batch.Sequence >= _state.NextOf(batch.Statement.Statement.Header) && Cluster.Changes.IsReadable(batch))
             {
                 _state.Read(batch.Statement.Statement, batch.Body, _known, out _);
             }
         }
 
-        file = file.With(_state.Evaluate());
-        Cluster.OnRules(this, World.Agreed, [.. _state.Tips], file);
-        return file;
+        _settings = file.With(_state.Evaluate());
+        Cluster.OnRules(this, World.Agreed, [.. _state.Tips], _settings);
     }
-
-    private sealed record Question(DirectoryFrame Frame, DirectoryRecord[] Records, bool IsForConsent, Action Then);
 }

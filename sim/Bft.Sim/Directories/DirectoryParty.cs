@@ -16,6 +16,8 @@ internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string 
 
     protected DirectoryWorld World => Cluster.Directory!;
 
+    protected bool AreChangesStored => _changes is null || Cluster.Changes.IsReadable(_changes.Batches[^1]);
+
     protected Lot NextLot() => Cluster.Simulation.Choices.Next(ChoiceStream.Directory, Id);
 
     /// <summary>Tells whether this tick is one of about so many in the time of the chaos.</summary>
@@ -33,8 +35,10 @@ internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string 
         }
     }
 
-    protected void SendToAll(VerifiedBatch batch) =>
-        SendToAll(new BatchFrame(new SignedBatch(batch.Statement.Statement.Bytes, batch.Statement.Signature, batch.Body)));
+    protected void SendToAll(VerifiedBatch batch) => SendToAll(FrameOf(batch));
+
+    protected static BatchFrame FrameOf(VerifiedBatch batch) =>
+        new(new SignedBatch(batch.Statement.Statement.Bytes, batch.Statement.Signature, batch.Body));
 
     /// <summary>
     /// Returns what an admin can get without asking: the signatures of the Byzantine members, and its own for the
@@ -56,17 +60,25 @@ internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string 
     }
 
     protected Slot Publish(
-        string organisation, IReadOnlyList<DirectoryRecord> records, bool isSigned = true, PurgeConsent? consent = null)
+        string organisation, IReadOnlyList<DirectoryRecord> records, bool isSigned = true, PurgeConsent? consent = null) =>
+        Publish(new DirectoryChange(organisation, ClockMs, records) { Consent = consent }, isSigned);
+
+    protected Slot Publish(DirectoryChange change, bool isSigned = true)
     {
         Lot lot = NextLot();
-        byte[] message = new DirectoryChange(organisation, ClockMs, records) { Consent = consent }
-            .Sign(Cluster.Cluster, isSigned ? Cluster.SignerOf(this) : Cluster.Stranger);
-        VerifiedBatch batch = (_changes ??= NewStream(ClusterDirectory.Topic, ref lot)).Extend(Cluster, this, message);
-        Cluster.Changes.Add(batch, message);
-        string text = string.Join("; ", records.Select(record => $"{record.Entry.Describe()} v{record.Version}"));
-        Cluster.Simulation.Note(TraceKind.Broadcast, Id, text);
+        VerifiedBatch batch = Sign(change, _changes ??= NewStream(ClusterDirectory.Topic, ref lot), isSigned);
         ResendChanges();
         return batch.Reference.Slot;
+    }
+
+    protected VerifiedBatch Sign(DirectoryChange change, Branch stream, bool isSigned = true)
+    {
+        byte[] message = change.Sign(Cluster.Cluster, isSigned ? Cluster.SignerOf(this) : Cluster.Stranger);
+        VerifiedBatch batch = stream.Extend(Cluster, this, message);
+        Cluster.Changes.Add(batch, message);
+        string text = string.Join("; ", change.Records.Take(8).Select(record => $"{record.Entry.Describe()} v{record.Version}"));
+        Cluster.Simulation.Note(TraceKind.Broadcast, Id, text);
+        return batch;
     }
 
     protected void ResendChanges()

@@ -11,6 +11,7 @@ internal partial class WitnessParty
     private DirectoryKeeper _keeper = null!;
     private IReadOnlyList<Organisation> _organisations = [];
     private ClusterDirectory? _directory;
+    private LeaseQueue _lease = null!; // only organisation a asks for one
 
     private DirectoryLiar? DirectoryLiar => IsByzantine && Cluster.Directory is not null && this is not SilentWitness
         ? field ??= new DirectoryLiar(Cluster, this)
@@ -19,6 +20,7 @@ internal partial class WitnessParty
     private void StartDirectory(WitnessJournal journal)
     {
         _keeper = new DirectoryKeeper(journal, _store, Cluster.Scheme, () => File, Use, ((IWitnessOutputs)this).Log);
+        _lease = new LeaseQueue(firstTerm: (ulong)Life << 32);
         _keeper.Start(ClockMs);
     }
 
@@ -47,6 +49,15 @@ internal partial class WitnessParty
         if (DirectoryLiar is { } liar)
         {
             Send(connection, liar.Answer(question));
+        }
+        else if (request.Step != LeaseStep.None)
+        {
+            if (File.Directory.ManagedBy(connection.Client.Key) is not null)
+            {
+                ulong? term = _lease.Take(request.Step, request.Ticket, SteadyMs);
+                DirectoryFrame answer = _keeper.Answer(question, connection.Client.Key, consent: null);
+                Send(connection, answer with { Term = term ?? 0, MustWait = term is null });
+            }
         }
         else if (IsServingReaders)
         {

@@ -19,6 +19,8 @@ internal static class ProbeNames
 
     public static IReadOnlyList<string> OfDirectory { get; } =
     [
+        "command succeeds (D10)",
+        "failed command's change sent again (D1)",
         "admin key removed (D2)",
         "stranger's change stored (D2)",
         "removed client publishes (D6)",

@@ -88,6 +88,11 @@ internal sealed partial class SimulatedCluster : RunFacts
             Checks.Add(new InventoryShares());
         }
 
+        if (Directory is not null)
+        {
+            Checks.Add(new Commands());
+        }
+
         if (plan.LocalBytes > 0)
         {
             Checks.Add(new SegmentPlaces(this));

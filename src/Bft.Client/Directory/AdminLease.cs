@@ -25,9 +25,6 @@ internal sealed class AdminLease(CommitteeTracker committees) : IAsyncDisposable
     private Task? _renewing;
     private volatile bool _isGranted;
 
-    /// <summary>How often the lease was granted and then lost.</summary>
-    public int Losses { get; private set; }
-
     /// <summary>Asks for the lease. The witnesses wait a moment for its release before they say no.</summary>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public async Task<bool> TryAcquireAsync(CancellationToken cancellationToken)
@@ -61,7 +58,6 @@ internal sealed class AdminLease(CommitteeTracker committees) : IAsyncDisposable
             _isGranted = false;
         }
 
-        Losses += _isGranted ? 0 : 1;
         return _isGranted;
     }
 

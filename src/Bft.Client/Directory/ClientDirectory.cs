@@ -1,9 +1,6 @@
-using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Crypto;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
-using Bft.Protocol.Model;
 
 namespace Bft.Client;
 
@@ -17,22 +14,17 @@ public sealed record DirectoryResult(
 /// <summary>Reads and changes the cluster's directory. <c>BftClient.Cluster</c> shows what the client knows of it.</summary>
 public sealed class ClientDirectory
 {
-    private const int LeaseLossesMax = 8;
-
-    /// <summary>A witness that lags would refuse a new client, so a change waits this long for the last ones too.</summary>
-    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
-
-    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan ConfirmationMax = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan ReadingPause = TimeSpan.FromSeconds(3);
-
     private readonly BftClient _client;
     private volatile bool _isQueued;
 
     internal ClientDirectory(BftClient client) => _client = client;
 
     /// <summary>Whether the witnesses' last answer was that another change of the organisation comes first.</summary>
-    public bool IsQueued => _isQueued;
+    public bool IsQueued
+    {
+        get => _isQueued;
+        internal set => _isQueued = value;
+    }
 
     private DirectoryFollower Follower => _client.Committees.Directory!;
 
@@ -142,7 +134,7 @@ public sealed class ClientDirectory
         return await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task<TopicInfo[]> FindAsync(
+    internal async Task<TopicInfo[]> FindAsync(
         DirectoryEdit edit, IEnumerable<PurgeRequest> purges, CancellationToken cancellationToken)
     {
         List<TopicInfo> topics = [];
@@ -185,149 +177,11 @@ public sealed class ClientDirectory
     public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
-        List<TopicInfo> purged = [];
-        IReadOnlyList<DirectoryEntry>? published = null;
         AdminLease lease = new(_client.Committees);
         await using (lease.ConfigureAwait(false))
         {
-            while (lease.Losses < LeaseLossesMax)
-            {
-                await AcquireAsync(lease, cancellationToken).ConfigureAwait(false);
-                ClusterFile present = await RetryAsync(_ => RefreshAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
-                DirectoryEdit merged = edit.Rebase(present, published);
-
-                // D10: a time within the lease is below that of the next holder, however late these records arrive.
-                long nowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-                if (!await lease.IsHeldAsync(cancellationToken).ConfigureAwait(false))
-                {
-                    continue;
-                }
-
-                WitnessIndex[] pending = await TakeStepsAsync(merged, nowMs, purged, cancellationToken).ConfigureAwait(false);
-                published = [.. merged.Changes];
-                if (await lease.IsHeldAsync(cancellationToken).ConfigureAwait(false))
-                {
-                    RequireWon(merged);
-                    edit.Applied = merged;
-                    return new DirectoryResult(published, [.. purged.DistinctBy(one => one.Topic)], pending);
-                }
-            }
+            return await new AdminCommand(new AdminHost(_client, lease, cancellationToken), edit).RunAsync().ConfigureAwait(false);
         }
-
-        throw new DirectoryException(
-            "The witnesses could not confirm that no other change was made at the same time, so this one may not be in force. "
-            + "Check `bft status`, and try again.");
-    }
-
-    private async Task AcquireAsync(AdminLease lease, CancellationToken cancellationToken)
-    {
-        long lastRead = Stopwatch.GetTimestamp();
-        while (!await RetryAsync(_ => lease.TryAcquireAsync(cancellationToken), cancellationToken).ConfigureAwait(false))
-        {
-            _isQueued = true;
-            if (Stopwatch.GetElapsedTime(lastRead) > ReadingPause)
-            {
-                // The others' changes show that the queue moves, and need not be read within the lease.
-                await RetryAsync(_ => RefreshAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
-                lastRead = Stopwatch.GetTimestamp();
-            }
-        }
-
-        _isQueued = false;
-    }
-
-    private void RequireWon(DirectoryEdit edit, IEnumerable<DirectoryEntry>? published = null)
-    {
-        if (edit.WhyLost(_client.Cluster.Directory, published) is { } lost)
-        {
-            throw new DirectoryException(lost);
-        }
-    }
-
-    /// <summary>Publishes an edit, adds what it deletes to a list, and returns the witnesses that have not confirmed it.</summary>
-    private async Task<WitnessIndex[]> TakeStepsAsync(
-        DirectoryEdit edit, long nowMs, List<TopicInfo> purged, CancellationToken cancellationToken)
-    {
-        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = edit.ToSteps(nowMs);
-        WitnessIndex[]? pending = null;
-        await PurgeAsync(isFirst: true).ConfigureAwait(false);
-        await StepAsync(revoking).ConfigureAwait(false);
-        await StepAsync(setting).ConfigureAwait(false);
-        RequireWon(edit, revoking.Select(record => record.Entry));
-
-        // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
-        await PurgeAsync(isFirst: false).ConfigureAwait(false);
-        await StepAsync(removing).ConfigureAwait(false);
-        foreach (IGrouping<EntryKind, DirectoryRecord> kind in edit.AdoptedCounters.GroupBy(one => one.Entry.Id.Kind))
-        {
-            await StepAsync([.. kind]).ConfigureAwait(false);
-        }
-
-        return pending ?? await PublishAsync(edit, [], cancellationToken).ConfigureAwait(false);
-
-        async Task StepAsync(DirectoryRecord[] records)
-        {
-            try
-            {
-                pending = records.Length == 0
-                    ? pending
-                    : await PublishAsync(edit, records, cancellationToken).ConfigureAwait(false);
-            }
-            catch (PublishRefusedException refused) when (refused.Reason == RefusalReason.OverLimit)
-            {
-                throw new DirectoryException(
-                    $"The records of {edit.Organisation.Name} have used up their share of the witnesses' memory, or this "
-                    + "admin key has published all that one key may. `bft status` says which. See 'Limits' in docs/directory.md."
-                    + (pending is null || revoking.Length == 0 ? "" : " What this change removes has lost its rights already."));
-            }
-        }
-
-        // X1: a purge may take effect long after its command has failed, so its streams must not grow any more.
-        async Task CloseAndPurgeAsync(DirectoryRecord[] purges)
-        {
-            await StepAsync([.. purges.Select(purge => purge with { Entry = new TopicClosing(purge.Entry.Name) })])
-                .ConfigureAwait(false);
-            await StepAsync(purges).ConfigureAwait(false);
-        }
-
-        async Task PurgeAsync(bool isFirst)
-        {
-            PurgeRequest[] due = [.. edit.Purges.Where(one => one.IsFirst == isFirst)];
-            TopicInfo[] found = await FindAsync(edit, due, cancellationToken).ConfigureAwait(false);
-            purged.AddRange(found);
-            IEnumerable<Topic> topics = found.Select(one => one.Topic).Union(isFirst ? [] : edit.NamedPurges)
-                .Union(due.Where(one => one.IncludesEmpty).Select(one => new Topic(one.Pattern)));
-            long begun = Stopwatch.GetTimestamp();
-            DirectoryRecord[] first = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
-            await CloseAndPurgeAsync(first).ConfigureAwait(false);
-
-            // X1: a counter that has outrun the clock shows a fast publisher's stream, which a lagging witness had missed.
-            DirectoryRecord[] second = await PurgesOfAsync(edit, topics, cancellationToken).ConfigureAwait(false);
-            ulong passedMs = (ulong)(Stopwatch.GetElapsedTime(begun) + Grace).TotalMilliseconds;
-
-            // Nobody may publish to a topic that is being removed, so whatever it still has was missed.
-            TopicInfo[] left = isFirst || found.Length == 0 ? [] : await FindAsync(
-                edit, edit.Purges.Where(one => one.IsRemoval), cancellationToken).ConfigureAwait(false);
-            HashSet<string> missed = new(left.Select(one => one.Topic.Name), StringComparer.Ordinal);
-            await CloseAndPurgeAsync([.. second.Where((purge, place) =>
-                purge.Version > first[place].Version + passedMs || missed.Contains(purge.Entry.Name))]).ConfigureAwait(false);
-        }
-    }
-
-    private async Task<DirectoryRecord[]> PurgesOfAsync(
-        DirectoryEdit edit, IEnumerable<Topic> all, CancellationToken cancellationToken)
-    {
-        List<DirectoryRecord> purges = [];
-        foreach (Topic[] topics in all.Chunk(DirectoryQuestion.TopicsMax))
-        {
-            List<WitnessAnswer<DirectoryReport>> reports =
-                await AskAsync(edit, new([], topics), [], cancellationToken).ConfigureAwait(false);
-            purges.AddRange(topics.Select((topic, place) => new DirectoryRecord(
-                new TopicPurge(topic.Name), DirectoryAnswer.CounterOf(
-                    place, reports.Select(one => one.Value!.Answer), _client.Cluster.Committee.Size))));
-        }
-
-        return [.. purges];
     }
 
     private async Task<ClusterDirectory> ReadAsync(
@@ -337,80 +191,5 @@ public sealed class ClientDirectory
         _ = ownership.Organisations.Count == 0
             || await Follower.ReadAsync(copy, onEvents, cancellationToken).ConfigureAwait(false);
         return copy.State.Evaluate();
-    }
-
-    /// <summary>
-    /// D6: waits for all that the admin has read of its own organisation, because a change that seemed needless may
-    /// rest on an unfinished one.
-    /// </summary>
-    private async Task<WitnessIndex[]> PublishAsync(
-        DirectoryEdit edit, DirectoryRecord[] records, CancellationToken cancellationToken)
-    {
-        List<Slot> own = [];
-        if (records.Length > 0)
-        {
-            // A journal would publish an abandoned change at the next command, whenever that is.
-            Publisher publisher = await _client
-                .OpenPublisherAsync(ClusterDirectory.Topic, new PublisherOptions { KeepJournal = false },
-                    cancellationToken).ConfigureAwait(false);
-            await using (((IAsyncDisposable)publisher).ConfigureAwait(false))
-            {
-                foreach (List<DirectoryRecord> part in edit.Pack(records))
-                {
-                    DirectoryChange change = new(edit.Organisation.Name, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), part)
-                    {
-                        Consent = part[0].Entry is TopicPurge
-                            ? await ConsentAsync(edit, part, cancellationToken).ConfigureAwait(false)
-                            : null,
-                    };
-                    Message message = new(change.Sign(edit.Cluster.Committee.Cluster, _client.Committees.Current.Session.Signer));
-                    MessagePosition at =
-                        (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
-                    own.Add(new Slot(at.Stream, at.Sequence));
-                }
-            }
-        }
-
-        IEnumerable<WitnessIndex> pending = [];
-        foreach (Slot[] tips in own.Concat(Follower.Tips).Chunk(DirectoryQuestion.TipsMax))
-        {
-            List<WitnessAnswer<DirectoryReport>> confirmed =
-                await AskAsync(edit, new(tips, []), records, cancellationToken).ConfigureAwait(false);
-            pending = pending.Union(_client.Cluster.Committee.Members.Except(confirmed.Select(one => one.Witness)));
-        }
-
-        await (own.Count == 0 ? Task.CompletedTask : Follower.RefreshAsync(cancellationToken, hasPublished: true))
-            .ConfigureAwait(false);
-        return [.. pending];
-    }
-
-    /// <summary>X1: collects the signatures of a quorum for the purges of one change.</summary>
-    private Task<PurgeConsent> ConsentAsync(
-        DirectoryEdit edit, List<DirectoryRecord> purges, CancellationToken cancellationToken) => RetryAsync(
-            _ => DirectoryCalls.CollectConsentAsync(_client.Committees, edit, purges, cancellationToken), cancellationToken);
-
-    private Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
-        DirectoryEdit edit, DirectoryQuestion question, DirectoryRecord[] records, CancellationToken cancellationToken) =>
-        RetryAsync(
-            isLate => DirectoryCalls.AskAsync(_client.Committees, question, Grace, cancellationToken, answer =>
-                !answer.Allows(edit.Admin, records) ? "The organisations in its cluster.yaml do not allow this change."
-                : !answer.HasApplied && isLate() ? "It has not applied the change yet." : null),
-            cancellationToken);
-
-    private static async Task<T> RetryAsync<T>(Func<Func<bool>, Task<T>> ask, CancellationToken cancellationToken)
-    {
-        long begun = Stopwatch.GetTimestamp();
-        bool IsLate() => Stopwatch.GetElapsedTime(begun) > ConfirmationMax;
-        while (true)
-        {
-            try
-            {
-                return await ask(IsLate).ConfigureAwait(false);
-            }
-            catch (TooFewAnswersException failure) when (!failure.IsRefusal && !IsLate())
-            {
-                await Task.Delay(RetryPause, cancellationToken).ConfigureAwait(false);
-            }
-        }
     }
 }

@@ -22,6 +22,12 @@ internal sealed class LeaseQueue(ulong firstTerm)
     /// <summary>Takes a command's step. Returns the term if the command then holds the lease, and otherwise null.</summary>
     public ulong? Take(LeaseStep step, ulong ticket, long nowMs)
     {
+#if PLANTED
+        if (Crypto.Planted.Is("lease-granted-to-all"))
+        {
+            return _term;
+        }
+#endif
         lock (_lock)
         {
             foreach (ulong expired in _tickets.Keys.Where(known => _tickets[known].ExpiresAt <= nowMs).ToArray())

@@ -40,7 +40,7 @@ internal sealed class OwnRules
     /// <summary>D2, D3: tells whether an admin of this organisation signed a record, and stayed within its names.</summary>
     public static bool Counts(SeenRecord record, Organisation one) =>
         record.Organisation == one.Name && one.Admins.Contains(record.Signer)
-        && (record.Kind % SeenRecord.Removed is SeenRecord.Client or SeenRecord.Retired
+        && (record.Kind % SeenRecord.Removed is SeenRecord.Client or SeenRecord.Retired || record.Name.Contains('@', StringComparison.Ordinal)
             ? record.Name.EndsWith("@" + one.Name, StringComparison.Ordinal)
             : one.Topics.Any(owned => Matches(owned, record.Name)));
 

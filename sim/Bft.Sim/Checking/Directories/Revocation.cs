@@ -40,6 +40,11 @@ internal sealed class Revocation : Checker
         }
     }
 
+    /// <summary>X1: a purge may come at any time once it is signed, so nothing more may be certified in its streams.</summary>
+    public override void OnCommandEnded(CommandStory command) => _closings.AddRange(Facts.Changes.Records
+        .Where(record => command.ClosesStreams && record.Kind == SeenRecord.Purge && command.Published.Contains(record.Slot))
+        .Select(record => (record, command.Admin)));
+
     public override void OnTenantSigned(int tenant, VerifiedBatch batch)
     {
         int[] admins = [.. _retired.Where(one => one.Key == batch.Statement.Statement.Header.Publisher).Select(one => one.Admin)];
@@ -97,7 +102,7 @@ internal sealed class Revocation : Checker
         if (_late.GetValueOrDefault(batch.Reference)?.All(_formerAdmins.Contains) == false && members.Quorum
             <= members.Members.Count(member => !Facts.IsCorrect(member) || _acked.Contains((member, batch.Reference))))
         {
-            Fail($"{batch.Reference} can be certified, although it was signed after a removal or closing (D6, X1).", witness);
+            Fail($"{batch.Reference} can be certified, although it was signed after a removal, closing or purge (D6, X1).", witness);
         }
         else if (Facts.Changes.Refuses(witness, batch.Statement.Header) || Facts.Changes.IsClosedAt(witness, batch.Statement.Header))
         {

@@ -14,7 +14,7 @@ internal sealed class StaysPurged : Checker
     private readonly List<(int Witness, PurgeMark Purge, ulong Mark)> _unflushed = [];
     private readonly Dictionary<(int Party, Topic Topic), ulong> _durable = [];
     private readonly List<(Topic Topic, ulong Counter, uint Epoch)> _complete = [];
-    private readonly Dictionary<int, (uint Epoch, ulong Counter)> _due = []; // by admin
+    private readonly Dictionary<(int Admin, string Topic), (uint Epoch, ulong Counter)> _due = [];
 
     public override string Name => "stays-purged";
 
@@ -25,18 +25,27 @@ internal sealed class StaysPurged : Checker
     private PurgeLedger Purges => Facts.Purges;
 
     /// <summary>X1: whatever the liars propose, a purge covers the streams that all correct members store.</summary>
-    public override void OnPurgeBegun(int admin, Topic topic) => _due[admin] = (
+    public override void OnPurgeBegun(int admin, Topic topic) => _due[(admin, topic.Name)] = (
         Facts.EpochOf(admin),
         Facts.MembersFor(admin).Members.Where(Facts.IsCorrect).Min(member => Facts.ContentsOf(member)?.Store.Streams
             .Where(log => log.Header.Topic == topic && log.Tip is not null)
             .Max(log => (ulong?)log.Header.Incarnation.Counter) ?? 0));
+
+    /// <summary>A later command may adopt an old purge, for which it asks nobody.</summary>
+    public override void OnCommandEnded(CommandStory command)
+    {
+        foreach ((int, string) key in _due.Keys.Where(key => key.Admin == command.Admin).ToArray())
+        {
+            _due.Remove(key);
+        }
+    }
 
     public override void OnChangeComplete(int admin, Slot change)
     {
         foreach (SeenRecord purge in Facts.Changes.Records.Where(one => one.Slot == change && one.Kind == SeenRecord.Purge))
         {
             _complete.Add((new Topic(purge.Name), purge.Version, Facts.EpochOf(admin)));
-            (uint epoch, ulong due) = _due.GetValueOrDefault(admin);
+            (uint epoch, ulong due) = _due.GetValueOrDefault((admin, purge.Name));
             if (epoch == Facts.EpochOf(admin) && purge.Version < due)
             {
                 Fail($"{NameOf(admin)} purged '{purge.Name}' up to {purge.Version}, and not up to {due} (X1).", admin);

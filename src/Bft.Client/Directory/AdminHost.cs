@@ -1,0 +1,102 @@
+using System.Diagnostics;
+using Bft.Configuration;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>Makes the calls of one <see cref="AdminCommand"/> through a client, and repeats each for up to a minute.</summary>
+internal sealed class AdminHost(BftClient client, AdminLease lease, CancellationToken cancellationToken) : IAdminHost
+{
+    /// <summary>A witness that lags would refuse a new client, so a change waits this long for the last ones too.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
+
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ConfirmationMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ReadingPause = TimeSpan.FromSeconds(3);
+
+    public ClusterFile Settings => client.Cluster;
+
+    public IReadOnlyList<Slot> Tips => Follower.Tips;
+
+    public long ClockMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    public long SteadyMs => Environment.TickCount64;
+
+    private DirectoryFollower Follower => client.Committees.Directory!;
+
+    public async Task AcquireLeaseAsync()
+    {
+        long lastRead = Stopwatch.GetTimestamp();
+        while (!await RetryAsync(_ => lease.TryAcquireAsync(cancellationToken)).ConfigureAwait(false))
+        {
+            client.Directory.IsQueued = true;
+            if (Stopwatch.GetElapsedTime(lastRead) > ReadingPause)
+            {
+                // The others' changes show that the queue moves, and need not be read within the lease.
+                await RefreshAsync(hasPublished: false).ConfigureAwait(false);
+                lastRead = Stopwatch.GetTimestamp();
+            }
+        }
+
+        client.Directory.IsQueued = false;
+    }
+
+    public Task<bool> HoldsLeaseAsync() => lease.IsHeldAsync(cancellationToken);
+
+    public Task RefreshAsync(bool hasPublished) => hasPublished
+        ? Follower.RefreshAsync(cancellationToken, hasPublished)
+        : RetryAsync(_ => client.Directory.RefreshAsync(cancellationToken));
+
+    public Task<TopicInfo[]> FindAsync(DirectoryEdit edit, IEnumerable<PurgeRequest> purges) =>
+        client.Directory.FindAsync(edit, purges, cancellationToken);
+
+    public async Task<IReadOnlyDictionary<WitnessIndex, DirectoryAnswer>> AskAsync(DirectoryQuestion question, DirectoryRecord[] records)
+    {
+        List<WitnessAnswer<DirectoryReport>> reports = await RetryAsync(
+            isLate => DirectoryCalls.AskAsync(client.Committees, question, Grace, cancellationToken, answer =>
+                !answer.Allows(client.Identity, records) ? "The organisations in its cluster.yaml do not allow this change."
+                : !answer.HasApplied && isLate() ? "It has not applied the change yet." : null)).ConfigureAwait(false);
+        return reports.ToDictionary(report => report.Witness, report => report.Value!.Answer);
+    }
+
+    public Task<PurgeConsent> ConsentAsync(DirectoryEdit edit, List<DirectoryRecord> purges) =>
+        RetryAsync(_ => DirectoryCalls.CollectConsentAsync(client.Committees, edit, purges, cancellationToken));
+
+    public async Task<List<Slot>> PublishAsync(List<DirectoryChange> changes)
+    {
+        // A journal would publish an abandoned change at the next command, whenever that is.
+        PublisherOptions options = new() { KeepJournal = false };
+        Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
+        await using (((IAsyncDisposable)publisher).ConfigureAwait(false))
+        {
+            List<Slot> slots = [];
+            foreach (DirectoryChange change in changes)
+            {
+                Message message = new(change.Sign(Settings.Committee.Cluster, client.Committees.Current.Session.Signer));
+                MessagePosition at = (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
+                slots.Add(new Slot(at.Stream, at.Sequence));
+            }
+
+            return slots;
+        }
+    }
+
+    private async Task<T> RetryAsync<T>(Func<Func<bool>, Task<T>> ask)
+    {
+        long begun = Stopwatch.GetTimestamp();
+        bool IsLate() => Stopwatch.GetElapsedTime(begun) > ConfirmationMax;
+        while (true)
+        {
+            try
+            {
+                return await ask(IsLate).ConfigureAwait(false);
+            }
+            catch (TooFewAnswersException failure) when (!failure.IsRefusal && !IsLate())
+            {
+                await Task.Delay(RetryPause, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+}
