@@ -51,7 +51,8 @@ internal sealed class GroupOperator(GroupRun run)
     {
         GroupLog log = Read();
         TopicProgress progress = log.ProgressOf(topic.Subject);
-        progress.Reset(topic.Generation = GroupPlan.EpochMs + run.NowMs + (topic.Generation == GroupPlan.EpochMs + run.NowMs ? 1 : 0));
+        log.Reset(topic.Subject, Math.Max(GroupPlan.EpochMs + run.NowMs, topic.Generation + 1), topic.HasJobsAt(run.NowMs));
+        topic.Generation = progress.Generation;
         long beforeMs = !run.HasFaults || run.Random.Next(2) == 0 ? run.NowMs : 0;
         foreach (GroupJob job in topic.Streams.SelectMany(jobs => jobs).Where(job => job.PublishedAtMs < beforeMs))
         {
@@ -59,7 +60,6 @@ internal sealed class GroupOperator(GroupRun run)
             progress.Finish(job.Range);
         }
 
-        log.Vouch(topic.Subject);
         _lost.RemoveAll(lost => lost == topic);
         Write(topic, log.Snapshot(new MemberState { TimeMs = GroupPlan.EpochMs + run.NowMs }));
     }

@@ -46,11 +46,8 @@ public sealed class GroupReset
 
         // The ranges in other streams are those of dead letters, which must stay handled.
         JobRange[] finished = [.. progress.Finished.Where(range => !streams.Contains(range.Stream)), .. _before];
-
-        // The time outranks an earlier reset whose record retention has deleted.
-        progress.Reset(Math.Max(progress.Generation + 1, _bus.Now.ToUnixTimeMilliseconds()));
+        history.Log.Reset(subject, _bus.Now.ToUnixTimeMilliseconds(), hasJobs: streams.Count > 0);
         Array.ForEach(finished, progress.Finish);
-        history.Log.Vouch(subject);
         await history.WriteSnapshotAsync(Topic, cancellationToken).ConfigureAwait(false);
     }
 

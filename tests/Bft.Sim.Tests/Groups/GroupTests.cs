@@ -25,6 +25,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(12426).Run().Checkers.Violation);
 
     [Fact]
+    public void Progress_counts_after_a_lost_reset_of_a_topic_without_jobs() =>
+        Assert.Null(new GroupRun(21210989).Run().Checkers.Violation);
+
+    [Fact]
     public void A_group_falls_silent_after_a_deleted_job_was_due() =>
         Assert.Null(new GroupRun(200700781).Run().Checkers.Violation);
 

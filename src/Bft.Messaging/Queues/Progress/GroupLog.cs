@@ -47,6 +47,18 @@ internal sealed class GroupLog
     /// <summary>Declares that the progress in a topic is whole as it is now. The next snapshot tells the others.</summary>
     public void Vouch(string subject) => Raise(EntryOf(subject).Covered, _floors);
 
+    /// <summary>Forgets the progress in a topic, and declares it whole. The next snapshot tells the others.</summary>
+    /// <remarks>
+    /// The time outranks an earlier reset whose record retention has deleted. A topic without jobs keeps its generation,
+    /// because a member may begin there without having read this reset, and its progress must still count.
+    /// </remarks>
+    public void Reset(string subject, long nowMs, bool hasJobs)
+    {
+        TopicProgress progress = ProgressOf(subject);
+        progress.Reset(hasJobs ? Math.Max(progress.Generation + 1, nowMs) : progress.Generation);
+        Vouch(subject);
+    }
+
     /// <summary>Retention has deleted the batches of a stream below <paramref name="floor"/> before they were read.</summary>
     public void OnGap(StreamKey stream, ulong floor) => _floors[stream] = Math.Max(floor, _floors.GetValueOrDefault(stream));
 
