@@ -1,4 +1,5 @@
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
 
@@ -13,9 +14,18 @@ internal sealed class RetentionBounds(RunFacts facts)
     private readonly HashSet<BatchRef> _batches = [];
     private readonly Dictionary<Slot, long> _firstRecorded = [];
     private readonly Dictionary<Topic, long> _bytes = [];
+    private readonly Dictionary<BatchRef, BatchStatement> _victims = []; // what a has published in its own topics
 
-    public void OnRecord(WitnessRecord record)
+    public void OnRecord(int witness, WitnessRecord record)
     {
+        // A witness that has not read a guest's name yet takes its batch for the owner's.
+        if (facts.Plan.HasHostileOrganisation && record is BatchRecord { Batch.Statement.Statement: var statement }
+            && IsOfVictim(statement.Header.Topic)
+            && facts.Changes.Rules.GetValueOrDefault(witness)?.OrganisationOf(statement.Header.Publisher) != "b")
+        {
+            _victims[statement.Reference] = statement;
+        }
+
         if (record is BatchRecord { Batch: var batch } && _batches.Add(batch.Reference))
         {
             Topic topic = batch.Statement.Statement.Header.Topic;
@@ -27,12 +37,33 @@ internal sealed class RetentionBounds(RunFacts facts)
     public string? FindFault(StreamLog log)
     {
         RunPlan plan = facts.Plan;
-        bool isOverSize = plan.RetainBytes > 0 && _bytes.GetValueOrDefault(log.Header.Topic) > plan.RetainBytes;
+        bool isOverSize = plan.HasHostileOrganisation
+            ? IsOverShare(log.Header)
+            : plan.RetainBytes > 0 && _bytes.GetValueOrDefault(log.Header.Topic) > plan.RetainBytes;
         return !log.Floor.IsFirst && !isOverSize && !IsOlder(log, log.Floor.Preceding, plan.RetainMilliseconds)
                 ? $"has deleted the bodies below slot {log.Floor} of {log.Header.Id}, which its policy keeps (S2)"
             : !log.FirstKept.IsFirst && !IsOlder(log, log.FirstKept.Preceding, plan.RetainHistoryMilliseconds)
                 ? $"has deleted the statements below slot {log.FirstKept} of {log.Header.Id}, which its policy keeps (S2)"
             : null;
+    }
+
+    private static bool IsOfVictim(Topic topic) => topic.Name is ['a', '/', ..] || topic.Name.StartsWith("topic-", StringComparison.Ordinal);
+
+    /// <summary>D8: guests take at most half of a topic's limit from its owner, and a fifth of the disk from topics without one.</summary>
+    private bool IsOverShare(StreamHeader stream)
+    {
+        if (facts.Changes.Records.Exists(record => record.Key == stream.Publisher && record.Name.EndsWith("@b", StringComparison.Ordinal)))
+        {
+            return IsOfVictim(stream.Topic);
+        }
+
+        long all = _victims.Values.Sum(batch => (long)batch.Body.Length);
+        long here = _victims.Values.Where(batch => batch.Header.Topic == stream.Topic).Sum(batch => (long)batch.Body.Length);
+
+        // A topic with a retention shares its rank with the guests of the topics without one.
+        return stream.Topic.Name is ['a', '/', ..]
+            ? here > DirectoryWorld.TopicBytes / 2 || all > DirectoryWorld.DiskBytes * 2 / 5
+            : IsOfVictim(stream.Topic) && all > DirectoryWorld.DiskBytes * 4 / 5;
     }
 
     private bool IsOlder(StreamLog log, Sequence slot, int milliseconds)

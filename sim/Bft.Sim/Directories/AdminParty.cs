@@ -235,7 +235,8 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         {
             edit.AddClient(World.Clients[0]);
             edit.AddClient(World.Clients[2]);
-            edit.SetTopic(new DirectoryTopic("a/*", ["*@a"], [lot.Of(["*", "m0"])]));
+            DirectoryTopic all = new("a/*", ["*@a"], [lot.Of(["*", "m0"])]);
+            edit.SetTopic(Cluster.Plan.HasHostileOrganisation ? all with { Publishers = ["*"], RetainBytes = DirectoryWorld.TopicBytes } : all);
         }
         else if (lot.Below(4) == 0)
         {

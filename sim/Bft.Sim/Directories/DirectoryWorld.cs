@@ -6,15 +6,21 @@ namespace Bft.Sim;
 
 /// <summary>
 /// The organisations of a run, and their parties. Organisation a has two correct admins and owns the run's topics.
-/// Organisation b has a faulty admin. Each operator edits its cluster.yaml at a time of its own.
+/// Organisation b has a faulty admin, and in some runs a greedy one with three guests. Each operator edits its
+/// cluster.yaml at a time of its own.
 /// </summary>
 internal sealed class DirectoryWorld
 {
-    /// <summary>The stranger, three admins and four tenants. Only the stranger is listed under clients.</summary>
-    public const int Parties = 8;
+    // The shares in a run with a hostile organisation.
+    public const int MemoryBytes = 128 * 1024;
+    public const int WorkPerTick = 4;
+    public const int DiskBytes = 8000;
+    public const int TopicBytes = 2000;
 
     private const int Admins = 3;
     private const int Tenants = 4;
+    private const int Guests = 3;
+    private const int UsualParties = 1 + Admins + Tenants;
     private const long Millisecond = 1_000_000;
 
     /// <summary>Two keys have the first name, so that one can replace the other. The last keys have no party.</summary>
@@ -28,19 +34,31 @@ internal sealed class DirectoryWorld
     private long? _removedAt;
 
     /// <param name="cluster">The run.</param>
-    /// <param name="parties">The keys of the <see cref="Parties"/>.</param>
+    /// <param name="parties">The keys of the parties, in the order of <see cref="NewParties"/>.</param>
     /// <param name="newKey">Makes the key of a client that has no party.</param>
     public DirectoryWorld(SimulatedCluster cluster, ISigner[] parties, Func<int, ISigner> newKey)
     {
         _cluster = cluster;
-        _keys = [.. parties[^Tenants..], .. Enumerable.Range(0, Names.Length - Tenants).Select(newKey)];
-        Clients = [.. Names.Select((name, place) => Sign(place, name))];
+        _keys =
+        [
+            .. parties[(1 + Admins)..UsualParties],
+            .. Enumerable.Range(0, Names.Length - Tenants).Select(newKey),
+            .. parties.Skip(UsualParties + 1),
+        ];
+        Clients = [.. _keys.Select((_, place) => Sign(place, Names.ElementAtOrDefault(place) ?? "guest@b"))];
         Organisation first = new("a", [parties[1].PublicKey, parties[2].PublicKey], ["a/*", "topic-*"])
         {
             ClientsMax = 3,
             TopicsMax = 2,
         };
-        Organisations = [first, new("b", [parties[3].PublicKey], ["b/*"]) { ClientsMax = 2, TopicsMax = 1 }];
+        Organisation second = new("b", [parties[3].PublicKey], ["b/*"]) { ClientsMax = 2, TopicsMax = 1 };
+        if (cluster.Plan.HasHostileOrganisation)
+        {
+            first = first with { RetainBytes = DiskBytes };
+            second = second with { Admins = [.. second.Admins, parties[UsualParties].PublicKey], ClientsMax = 8, TopicsMax = 4 };
+        }
+
+        Organisations = [first, second];
         _withoutSecond = [first with { Admins = [first.Admins[0]] }, Organisations[1]];
 
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, 0);
@@ -61,6 +79,10 @@ internal sealed class DirectoryWorld
     /// <summary>Whether the operators remove the key of the second admin during the run.</summary>
     public bool RemovesAdmin { get; }
 
+    /// <summary>Counts the stranger, the admins, the tenants and the guests. Only the stranger is listed under clients.</summary>
+    public static int PartiesOf(RunPlan plan) =>
+        plan.AdminCommands == 0 ? 0 : UsualParties + (plan.HasHostileOrganisation ? 1 + Guests : 0);
+
     public DirectoryClient Sign(int client, string name) => DirectoryClient.Sign(name, _keys[client], _cluster.Cluster);
 
     public IEnumerable<Party> NewParties(int first) =>
@@ -70,6 +92,7 @@ internal sealed class DirectoryWorld
         new AdminParty(_cluster, first + 2, "D1", RemovesAdmin),
         new FaultyAdmin(_cluster, first + 3, "D2"),
         .. Enumerable.Range(0, Tenants).Select(i => new Tenant(_cluster, first + 1 + Admins + i, $"M{i}", false)),
+        .. _cluster.Plan.HasHostileOrganisation ? NewHostileParties(first + UsualParties) : [],
     ];
 
     /// <summary>Returns what a witness's cluster.yaml says now. The list is the same object until that changes.</summary>
@@ -86,5 +109,11 @@ internal sealed class DirectoryWorld
         _removedAt = _cluster.Now;
         _cluster.Probe("admin key removed (D2)", admin.Id);
         _cluster.Checks.ForEach(check => check.OnAdminRemoved(admin.Id));
+    }
+
+    private Party[] NewHostileParties(int first)
+    {
+        Guest[] guests = [.. Enumerable.Range(0, Guests).Select(i => new Guest(_cluster, first + 1 + i, $"G{i}"))];
+        return [new GreedyAdmin(_cluster, first, "D3", guests), .. guests];
     }
 }

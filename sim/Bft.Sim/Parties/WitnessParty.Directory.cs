@@ -11,6 +11,7 @@ internal partial class WitnessParty
     private DirectoryKeeper _keeper = null!;
     private IReadOnlyList<Organisation> _organisations = [];
     private ClusterDirectory? _directory;
+    private StorageShares? _shares;
     private LeaseQueue _lease = null!; // only organisation a asks for one
 
     private DirectoryLiar? DirectoryLiar => IsByzantine && Cluster.Directory is not null && this is not SilentWitness
@@ -19,7 +20,14 @@ internal partial class WitnessParty
 
     private void StartDirectory(WitnessJournal journal)
     {
-        _keeper = new DirectoryKeeper(journal, _store, Cluster.Scheme, () => File, Use, ((IWitnessOutputs)this).Log);
+        bool hasTinyShares = Cluster.Plan.HasHostileOrganisation;
+        _shares = hasTinyShares ? new StorageShares(_store) : null;
+        _keeper = new DirectoryKeeper(journal, _store, Cluster.Scheme, () => File, Use, ((IWitnessOutputs)this).Log)
+        {
+            Shares = _shares,
+            Memory = new DirectoryMemory(hasTinyShares ? DirectoryWorld.MemoryBytes : long.MaxValue),
+            WorkPerTick = hasTinyShares ? DirectoryWorld.WorkPerTick : DirectoryKeeper.UsualWorkPerTick,
+        };
         _lease = new LeaseQueue(firstTerm: (ulong)Life << 32);
         _keeper.Start(ClockMs);
     }

@@ -101,7 +101,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
         return WitnessJournal.Open(
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
-            topic => topic == Configuration.ClusterDirectory.Topic ? RetentionPolicy.KeepAll : retention);
+            topic => _shares?.PolicyOf(File, topic) ?? (topic == Configuration.ClusterDirectory.Topic ? RetentionPolicy.KeepAll : retention));
     }
 
     protected override void OnStart()

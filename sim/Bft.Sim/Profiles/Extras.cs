@@ -16,7 +16,7 @@ internal static class Extras
     }
 
     /// <summary>The auditor's checker knows nothing of purges, so a run has one or the other.</summary>
-    public static RunPlan Directory(PlanLot lot, RunPlan plan) => plan with
+    public static RunPlan Directory(PlanLot lot, RunPlan plan) => HostileOrganisation(lot, plan) with
     {
         AdminCommands = lot.Of(Knob.AdminCommands, 2, 3, 4, 6),
         HasPurges = plan.AuditEveryMilliseconds == 0 && lot.Sometimes(Knob.PurgesAreOn, 5, 6),
@@ -104,6 +104,12 @@ internal static class Extras
             StallPpm = mayStall && lot.Sometimes(Knob.StallIsOn, 1, 3) ? lot.Of(Knob.Stall, 300_000, 1_000_000) : 0,
         };
     }
+
+    /// <summary>Its guests are the run's flood, and the directory sets the retention.</summary>
+    private static RunPlan HostileOrganisation(PlanLot lot, RunPlan plan) => plan with
+    {
+        HasHostileOrganisation = !plan.HasRetention && plan.FloodPpm == 0 && lot.Sometimes(Knob.HostileOrganisationIsOn, 1, 2),
+    };
 
     /// <summary>In some seeds one witness keeps the history that the others soon delete, and in half of those no liar helps a late reader.</summary>
     private static RunPlan SoleHolder(PlanLot lot, RunPlan plan)

@@ -133,6 +133,7 @@ internal enum Knob
     DirectorySetting,
     AdminCommands,
     PurgesAreOn,
+    HostileOrganisationIsOn,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

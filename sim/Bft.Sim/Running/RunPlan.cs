@@ -269,6 +269,9 @@ public sealed record RunPlan
     /// <summary>The admins also purge topics.</summary>
     public bool HasPurges { get; init; }
 
+    /// <summary>One organisation fills every share that it can reach, and the shares are tiny (D7, D8).</summary>
+    public bool HasHostileOrganisation { get; init; }
+
     /// <summary>A publisher's certificate waits for its next batch, and travels in that batch's frame (P5).</summary>
     public bool CarriesCertificates { get; init; }
 
@@ -283,7 +286,7 @@ public sealed record RunPlan
     /// <summary>n − f.</summary>
     public int Responsive => Witnesses - FaultyMax;
 
-    public bool HasRetention => RetainBytes > 0 || RetainMilliseconds > 0;
+    public bool HasRetention => RetainBytes > 0 || RetainMilliseconds > 0 || HasHostileOrganisation;
 
     public bool HasClockJumps => ClockJumpPpm > 0 || DaysPassPpm > 0;
 
@@ -301,7 +304,7 @@ public sealed record RunPlan
     public int InventoryPendingMax => HasSmallLimits ? 8 : 65_536;
 
     /// <summary>The limits that only a flood can reach are small too.</summary>
-    public bool HasSmallShares => HasSmallLimits && FloodPpm > 0;
+    public bool HasSmallShares => HasSmallLimits && (FloodPpm > 0 || HasHostileOrganisation);
 
     public int UncertifiedBytesMax => HasSmallShares ? 512 * 1024 : 512 * 1024 * 1024;
 

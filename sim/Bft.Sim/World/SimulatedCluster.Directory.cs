@@ -29,6 +29,7 @@ internal sealed partial class SimulatedCluster
                from topic in DirectoryWorld.Topics.Append(Topics[0])
                select new Right(key, topic, file.ClientOf(key)?.Name, file.MayPublish(topic, key), file.MayRead(topic, key)),
         ];
-        Checks.ForEach(check => check.OnRules(party.Id, new AppliedRules(organisations, tips, rights)));
+        AppliedRules applied = new(organisations, tips, rights, file.Directory.NamesEverGiven());
+        Checks.ForEach(check => check.OnRules(party.Id, applied));
     }
 }

@@ -43,7 +43,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
         int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 2 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0)
             + (plan.AuditEveryMilliseconds > 0 ? 1 : 0);
-        int[] ofDirectory = [.. Enumerable.Range(usual + extras, plan.AdminCommands > 0 ? DirectoryWorld.Parties : 0)];
+        int[] ofDirectory = [.. Enumerable.Range(usual + extras, DirectoryWorld.PartiesOf(plan))];
         for (int i = 0; i < usual + extras + ofDirectory.Length + Math.Min(1, plan.Replicas); i++)
         {
             ISigner signer = NewSigner(i);
@@ -91,6 +91,11 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (Directory is not null)
         {
             Checks.Add(new Commands());
+        }
+
+        if (plan.HasHostileOrganisation)
+        {
+            Checks.Add(new DirectoryShares());
         }
 
         if (plan.LocalBytes > 0)

@@ -129,6 +129,12 @@ internal sealed class AdminRecords(string organisation)
 
     private void RememberKey(DirectoryRecord loser, DirectoryRecord winner)
     {
+#if PLANTED
+        if (Planted.Is("replaced-key-loses-its-name"))
+        {
+            return;
+        }
+#endif
         if (RetirementOf(loser) is { } id && id != RetirementOf(winner) && !_records.ContainsKey(id)
             && _replaced.TryAdd(id, loser))
         {

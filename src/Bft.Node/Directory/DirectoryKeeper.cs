@@ -24,7 +24,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>
     /// Reading and evaluating take about a fifth of the core at most. The unit is the time of one verification.
     /// </summary>
-    private const int WorkPerTick = 64;
+    public const int UsualWorkPerTick = 64;
 
     private const int RecordsPerWork = 128;
 
@@ -69,6 +69,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public DirectoryMemory Memory { get; init; } = new(long.MaxValue);
 
+    public int WorkPerTick { get; init; } = UsualWorkPerTick;
+
     public IEnumerable<Slot> Tips => _state.Tips;
 
     public int Organisations => _state.Ownership.Organisations.Count;
@@ -94,7 +96,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public string? OrganisationOf(PublicKey key) =>
         _cluster().Directory.ClaimOf(key)?.Name is { } name ? DirectoryNames.OrganisationOf(name) : null;
 
-    public bool HasNamed(string organisation, PublicKey key) => _cluster().Directory.HasNamed(organisation, key);
+    public bool HasNamed(string organisation, PublicKey key) =>
+#if PLANTED
+        Planted.Is("replaced-key-counts-for-nobody") ? OrganisationOf(key) == organisation :
+#endif
+        _cluster().Directory.HasNamed(organisation, key);
 
     /// <summary>D7: returns why an admin's batch is not acked, or null if it may be. Any thread may call it.</summary>
     public string? WhyRefused(VerifiedBatch batch)
@@ -253,6 +259,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
         foreach ((string organisation, DirectoryBacklog backlog) in _backlogs)
         {
             backlog.Credit = Math.Min(backlog.Credit + workOfEach, workOfEach);
+#if PLANTED
+            if (Planted.Is("directory-holds-up-removal") && _backlogs.Values.Any(other => other.Credit < 0))
+            {
+                continue;
+            }
+#endif
             if (backlog is { IsEmpty: false, Credit: > 0 })
             {
                 // An evaluation costs the same however much is new, so a large organisation reads more for each.

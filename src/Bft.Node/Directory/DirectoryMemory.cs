@@ -34,6 +34,9 @@ internal sealed class DirectoryMemory(long bytesMax)
         DirectoryEntry[] news = [.. records.Select(record => record.Entry).Where(entry => IsNew(entry, present))];
         bool adds = news.Any(entry => entry is DirectoryClient or DirectoryTopic or DirectoryGroup);
         long limit = LimitOf(owner, directory.Ownership, adds);
+#if PLANTED
+        limit = Crypto.Planted.Is("directory-fills-memory") ? long.MaxValue : limit;
+#endif
         lock (_lock)
         {
             Account account = AccountOf(owner.Name);

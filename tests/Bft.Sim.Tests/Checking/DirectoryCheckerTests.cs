@@ -70,6 +70,9 @@ public sealed class DirectoryCheckerTests
         _history.Changes.OnRecorded(0, Change);
     }
 
-    private void Apply(int witness, params Right[] rights) =>
-        _history.All(checker => checker.OnRules(witness, new AppliedRules(_history.Organisations, [Change], rights)));
+    private void Apply(int witness, params Right[] rights)
+    {
+        HashSet<(Bft.Crypto.PublicKey, string)> named = new OwnRules(_history.Organisations, [Change], _history.Changes.Records).Names;
+        _history.All(checker => checker.OnRules(witness, new AppliedRules(_history.Organisations, [Change], rights, named)));
+    }
 }

@@ -51,8 +51,8 @@ internal sealed class Commands : Checker
         _ended.Add((command, Facts.Now));
     }
 
-    private static bool BuildsOn(CommandStory later, CommandStory earlier) => earlier.LastPublished.TrueForAll(
-        slot => later.Read.Any(tip => tip.Stream == slot.Stream && tip.Sequence >= slot.Sequence));
+    private static bool BuildsOn(CommandStory later, CommandStory earlier) =>
+        earlier.LastPublished.TrueForAll(slot => OwnRules.Covers(later.Read, slot));
 
     private IEnumerable<SeenRecord> EntriesOf(CommandStory command) => Facts.Changes.Records.Where(
         record => command.Published.Contains(record.Slot) && record.Kind is not (SeenRecord.Purge or SeenRecord.Closing));

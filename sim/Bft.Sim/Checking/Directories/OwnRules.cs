@@ -8,7 +8,8 @@ namespace Bft.Sim;
 internal readonly record struct Right(PublicKey Key, Topic Topic, string? Name, bool MayPublish, bool MayRead);
 
 /// <summary>What a party has made of the batches up to some tips, under the organisations of its cluster.yaml.</summary>
-internal sealed record AppliedRules(IReadOnlyList<Organisation> Organisations, Slot[] Tips, Right[] Rights);
+internal sealed record AppliedRules(
+    IReadOnlyList<Organisation> Organisations, Slot[] Tips, Right[] Rights, IEnumerable<(PublicKey Key, string Name)> Names);
 
 /// <summary>D1 to D4 in the checkers' own words.</summary>
 internal sealed class OwnRules
@@ -21,7 +22,9 @@ internal sealed class OwnRules
         (Organisations, _tips) = (organisations, tips);
         foreach (Organisation one in organisations)
         {
-            ILookup<int, SeenRecord> winners = records.Where(record => HasRead(record.Slot) && Counts(record, one))
+            SeenRecord[] counting = [.. records.Where(record => HasRead(record.Slot) && Counts(record, one))];
+            Names.UnionWith(counting.Where(record => record.Key != default).Select(record => (record.Key, record.Name)));
+            ILookup<int, SeenRecord> winners = counting
                 .OrderByDescending(record => record.Version).ThenByDescending(record => record.Kind > SeenRecord.Removed)
                 .ThenByDescending(record => record.Bytes, StringComparer.Ordinal)
                 .DistinctBy(record =>
@@ -37,6 +40,9 @@ internal sealed class OwnRules
 
     public IReadOnlyList<Organisation> Organisations { get; }
 
+    /// <summary>D4: each name that a key has ever been given.</summary>
+    public HashSet<(PublicKey Key, string Name)> Names { get; } = [];
+
     /// <summary>D2, D3: tells whether an admin of this organisation signed a record, and stayed within its names.</summary>
     public static bool Counts(SeenRecord record, Organisation one) =>
         record.Organisation == one.Name && one.Admins.Contains(record.Signer)
@@ -44,9 +50,14 @@ internal sealed class OwnRules
             ? record.Name.EndsWith("@" + one.Name, StringComparison.Ordinal)
             : one.Topics.Any(owned => Matches(owned, record.Name)));
 
+    public static bool Covers(IEnumerable<Slot> tips, Slot slot) => tips.Any(tip => tip.Stream == slot.Stream && tip.Sequence >= slot.Sequence);
+
     public bool IsAdmin(PublicKey key) => Organisations.Any(one => one.Admins.Contains(key));
 
-    public bool HasRead(Slot slot) => Array.Exists(_tips, tip => tip.Stream == slot.Stream && tip.Sequence >= slot.Sequence);
+    public bool HasRead(Slot slot) => Covers(_tips, slot);
+
+    /// <summary>D8: returns the organisation that has ever given a key a name, or null.</summary>
+    public string? OrganisationOf(PublicKey key) => Names.FirstOrDefault(one => one.Key == key).Name?.Split('@')[1];
 
     public ulong? ClosedUpTo(Topic topic) =>
         _entries.Find(entry => entry.Kind == SeenRecord.Closing && entry.Name == topic.Name)?.Version;

@@ -40,6 +40,11 @@ internal sealed class SameRules : Checker
             Fail($"{NameOf(party)} has applied the change in {tip}, which is not certified (D6).", party);
         }
 
+        if (!rules.Names.SetEquals(applied.Names))
+        {
+            Fail($"{NameOf(party)} would not name the author of a proof by all names that its key was given (D4).", party);
+        }
+
         foreach (Right right in applied.Rights)
         {
             Right due = rules.RightOf(right.Key, right.Topic);

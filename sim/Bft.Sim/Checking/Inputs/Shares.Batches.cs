@@ -38,6 +38,15 @@ internal sealed partial class Shares
         int all = role.Streams.Count();
         int share = ShareAmong(all);
         bool isFull = own.Count(SurelyCounts) >= ShareAmong(role.Streams.Count(SurelyCounts));
+        if (Facts.Changes.Rules.GetValueOrDefault(_input.Party.Id) is { } rules
+            && rules.OrganisationOf(batch.Statement.Statement.Header.Publisher) is { } organisation && all >= Plan.StreamsMax)
+        {
+            // D8: all keys that the organisation has ever named share its part.
+            own = [.. role.Streams.Where(stream => stream.Header is { } header && rules.OrganisationOf(header.Publisher) == organisation)];
+            share = all < 2 * Plan.StreamsMax ? Plan.StreamsMax / (rules.Organisations.Count + 1) : 0;
+            isFull = role.Streams.Count(SurelyCounts) >= Plan.StreamsMax && own.Count(SurelyCounts) >= share;
+        }
+
         int proven = own.Count(stream => stream.IsPublisherProven);
         bool isRefused = false;
         WhenDecided(effects => isRefused |= effects.Refusals.Exists(refused => refused.Refusal.Reason == RefusalReason.OverLimit));
