@@ -1,5 +1,6 @@
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;
@@ -14,6 +15,7 @@ internal sealed class Totality : Checker
 
     private readonly Dictionary<Slot, (Topic Topic, int First)> _slots = [];
     private readonly HashSet<(int Receiver, Slot Slot)> _done = [];
+    private readonly List<BatchStatement> _ofTenants = [];
     private readonly SkippedSlots _skipped = new();
     private readonly List<(int Receiver, Skipped Skipped, long At)> _skips = [];
     private readonly Told _floors = new();
@@ -70,10 +72,18 @@ internal sealed class Totality : Checker
         _skips.Add((receiver, skipped, Facts.Now));
     }
 
-    public override bool IsSettled => !_slots.Any(entry => FirstLacking(entry.Key, entry.Value.Topic) >= 0);
+    public override void OnTenantSigned(int tenant, VerifiedBatch batch) => _ofTenants.Add(batch.Statement.Statement);
+
+    public override bool IsSettled => !_slots.Any(entry => FirstLacking(entry.Key, entry.Value.Topic) >= 0) && !_ofTenants.Exists(IsStuck);
 
     public override void OnEnd()
     {
+        if (_ofTenants.Find(IsStuck) is { Reference.Slot: var stuck, Header.Topic: var itsTopic })
+        {
+            int reader = FirstLacking(stuck, itsTopic);
+            Fail($"The whole core stores slot {stuck}, and {NameOf(reader)} never delivered it (R4, X6).", reader);
+        }
+
         foreach ((Slot slot, (Topic topic, int first)) in _slots.OrderBy(entry => entry.Key.Stream).ThenBy(entry => entry.Key.Sequence))
         {
             if (FirstLacking(slot, topic) is var receiver and >= 0)
@@ -83,6 +93,11 @@ internal sealed class Totality : Checker
             }
         }
     }
+
+    /// <summary>Tenants link to purged streams, and all receivers may be stuck behind one alike.</summary>
+    private bool IsStuck(BatchStatement batch) => FirstLacking(batch.Reference.Slot, batch.Header.Topic) >= 0
+        && Enumerable.Range(0, Facts.Plan.AllWitnesses).Where(Facts.IsInCore)
+            .All(witness => Facts.StoredTip(witness, batch.Header.Id)?.Sequence >= batch.Sequence);
 
     /// <summary>f + 1 of the committee that a receiver knows.</summary>
     private int OneCorrect(int receiver) => Facts.MembersFor(receiver).FaultyMax + 1;

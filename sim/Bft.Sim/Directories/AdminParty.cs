@@ -86,6 +86,7 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         foreach (Topic topic in question.Topics)
         {
             Cluster.Checks.ForEach(check => check.OnPurgeBegun(Id, topic));
+            World.PauseReaders(topic, NextLot());
         }
 
         DirectoryReply[] replies = await Calls.AskAsync(

@@ -104,6 +104,18 @@ internal sealed class DirectoryWorld
     /// <summary>What the operators have agreed on by now.</summary>
     public IReadOnlyList<Organisation> Agreed => _removedAt is null ? Organisations : _withoutSecond;
 
+    /// <summary>Lets some receivers sleep through a purge, so that they meet the streams after it while they learn of it.</summary>
+    public void PauseReaders(Topic topic, Lot lot)
+    {
+        foreach (ReceiverParty reader in _cluster.All.OfType<ReceiverParty>().Where(reader => reader.Topic == topic))
+        {
+            if (lot.Below(2) == 0)
+            {
+                reader.PausedUntil = Math.Max(reader.PausedUntil, _cluster.Now + (3000 * Millisecond));
+            }
+        }
+    }
+
     public void RemoveAdmin(Party admin)
     {
         _removedAt = _cluster.Now;

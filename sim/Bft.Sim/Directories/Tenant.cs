@@ -59,15 +59,17 @@ internal sealed class Tenant(SimulatedCluster cluster, int id, string name, bool
         if (stream is null || (_streams.Count < StreamsMax && lot.Below(isPurged ? 2 : 4) == 0))
         {
             Topic topic = isStranger ? Cluster.Topics[0] : DirectoryWorld.Topics[lot.Of([0, 0, 0, 1, 2])];
-            Branch next = NewStream(isPurged ? stream!.Header.Topic : topic, ref lot);
-            if (isPurged && stream!.Header.Incarnation < next.Header.Incarnation)
+            bool isLinked = isPurged || (stream is not null && lot.Below(2) == 0);
+            Branch next = NewStream(isLinked ? stream!.Header.Topic : topic, ref lot);
+            if (isLinked && stream!.Header.Incarnation < next.Header.Incarnation)
             {
-                next = next with { Start = Ancestor.Link(stream.Header.Incarnation, Sequence.Zero, stream.Batches[0].Digest) };
+                // W1: the digest may be that of another batch, because only the position counts below the tip.
+                next = next with { Start = Ancestor.Link(stream.Header.Incarnation, Sequence.Zero, lot.Of(stream.Batches).Digest) };
             }
 
             _streams.Add(next);
             SendToAll(Sign(next, ref lot));
-            return isPurged ? "links to a purged stream" : "begins a stream";
+            return isLinked ? "links to an earlier stream" : "begins a stream";
         }
 
         if (isPurged && isStranger && lot.Below(2) == 0)

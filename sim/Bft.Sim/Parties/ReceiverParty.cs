@@ -265,6 +265,9 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             TraceKind.Note, Id, $"purged up to {purge.Counter}: {string.Join(' ', purge.Streams.Select(FrameText.Short))}");
         Cluster.ChecksOf(this).ForEach(check => check.OnPurgeLearned(Id, purge.Counter, purge.Streams));
         _purges.Enqueue((_takeAt, purge));
+
+        // The next tip would release such a stream too, but a quiet topic brings none.
+        Cluster.ChecksOf(this).ForEach(check => check.OnAmount(Id, "streams that wait for nothing", _driver.Role?.DeliverableStreams ?? 0, 0));
     }
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence)

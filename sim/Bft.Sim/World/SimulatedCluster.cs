@@ -91,6 +91,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (Directory is not null)
         {
             Checks.Add(new Commands());
+            Checks.Add(new ExportTrials(this));
         }
 
         if (plan.HasHostileOrganisation)

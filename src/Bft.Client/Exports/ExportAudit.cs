@@ -183,6 +183,12 @@ internal sealed class ExportAudit
         {
             // W1: correct witnesses ack such a link. The publisher signed both batches, so the fault is its own.
             _falseLinks.Add(link);
+#if PLANTED
+            if (Planted.Is("false-link-spoils-exports"))
+            {
+                Report(ExportProblemKind.Altered, link.Slot, offset, "A link names another batch than the export has.");
+            }
+#endif
         }
     }
 

@@ -51,7 +51,7 @@ internal sealed class ReceivedStreams(Committee committee, Cursor start, Receive
 
     /// <summary>What the first batch of a range links to; null when it is not the first of a linked incarnation.</summary>
     public Slot? LinkTargetOf(CertifiedRange range) =>
-        range.Statements[0].Statement.Ancestor is { Kind: AncestorKind.Link } link && !(link.Incarnation.Counter <= PurgedUpTo)
+        range.Statements[0].Statement.Ancestor is { Kind: AncestorKind.Link } link && !IsPurged(link)
             ? new Slot(new StreamHeader(committee.Cluster, range.Header.Publisher, start.Topic, link.Incarnation).Id, link.Sequence)
             : null;
 
@@ -77,4 +77,10 @@ internal sealed class ReceivedStreams(Committee committee, Cursor start, Receive
 
         return cursor;
     }
+
+    private bool IsPurged(Ancestor link) =>
+#if PLANTED
+        !Crypto.Planted.Is("reader-awaits-purged-link") &&
+#endif
+        link.Incarnation.Counter <= PurgedUpTo;
 }

@@ -12,6 +12,10 @@ public sealed partial class ReceiverRole
     /// </summary>
     internal IEnumerable<StreamId> StreamsToCheck(bool all) => all ? _streams.Ids : _watched.Select(stream => stream.Id);
 
+    /// <summary>For the simulator's checkers: the streams whose next batch waits for nothing any more.</summary>
+    internal int DeliverableStreams => _isStopped ? 0
+        : _streams.All.Count(stream => stream.Head is { Batch: not null } head && stream.IsLinkDelivered && stream.IsHeldByEnough(head));
+
     internal bool IsListedBy(WitnessIndex witness, StreamId stream) => _watchedTips.TipOf(witness, stream) is not null;
 
     /// <summary>Tells whether a statement or a link has shown that a stream is above the purge.</summary>
@@ -41,6 +45,9 @@ public sealed partial class ReceiverRole
             _bufferedBatches -= batches;
         }
 
+#if PLANTED
+        gone = Crypto.Planted.Is("reader-stuck-after-purge") ? [] : gone;
+#endif
         foreach (ReceivedStream follower in gone.SelectMany(stream => stream.TakeReleasedFollowers()))
         {
             if (!_isStopped && _streams.Find(follower.Id) == follower)
