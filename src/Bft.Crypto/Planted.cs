@@ -45,6 +45,7 @@ public static class Planted
         new("forgotten-acked", "a witness that knows that it lost its memory acks all the same"),
         new("proven-acked", "there are fresh acks for a publisher that is proven faulty"),
         new("retired-acked", "a retired incarnation may join again"),
+        new("refused-publish-comes-back", "a later run publishes the messages that the witnesses have refused"),
         new("release-granted-twice", "a witness grants a release to every claim"),
         new("release-grant-not-recorded", "a witness forgets its grants in a restart"),
         new("release-withdrawn-by-anybody", "one run's withdrawal frees the grant of another"),

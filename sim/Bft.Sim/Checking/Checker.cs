@@ -217,6 +217,11 @@ internal abstract class Checker
     {
     }
 
+    /// <summary>A publisher that was refused has closed its journal.</summary>
+    public virtual void OnRefusalSaved(int publisher)
+    {
+    }
+
     /// <summary>A witness that follows the protocol reads its clock. Unit: milliseconds since 1970.</summary>
     public virtual void OnClock(int witness, long milliseconds)
     {

@@ -24,6 +24,8 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
     private WaitingHandOvers? _handOvers;
     private bool _isFlushing;
     private bool _hasOldJournal;
+    private bool _wasRefused;
+    private int _runsAfterRefusal;
     private long _nextAt;
     private int _made;
 
@@ -74,6 +76,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
     {
         PublisherJournal? journal = OpenJournal();
         IsEnded = false;
+        _wasRefused = false;
         _handOvers = Cluster.Plan.CarriesCertificates ? new WaitingHandOvers(Cluster.Network, this) : null;
         _driver = new PublisherDriver(
             _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
@@ -101,6 +104,16 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
 
     protected override void OnTick()
     {
+        if (_wasRefused && !_isFlushing && _runsAfterRefusal < 2)
+        {
+            // The application ends cleanly, and somebody starts it again.
+            _runsAfterRefusal++;
+            _driver.CloseJournal();
+            Cluster.Checks.ForEach(check => check.OnRefusalSaved(Id));
+            Cluster.Faults.OnStopped(this, "refused");
+            return;
+        }
+
         ReportInput();
         _driver.OnTick(ClockMs);
         ReportHandled();
@@ -255,6 +268,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
     void IPublisherOutputs.Ended(PublishException reason)
     {
         IsEnded = true;
+        _wasRefused = reason is PublishRefusedException && Id == Cluster.Access.ReadOnly;
         if (reason is JournalLostException)
         {
             Cluster.Simulation.Probe("lost journal or copied key shown (P6)", Id);
@@ -293,7 +307,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             _made++;
             Cluster.Simulation.Choices.Record(lot.Id, $"broadcast {Name}");
             Cluster.Simulation.Note(TraceKind.Broadcast, Id, $"{Name} #{_made}");
-            _driver.Submit(_body, null);
+            _driver.Submit(_body, ticket: this);
             SealSoon();
         }
     }

@@ -99,6 +99,11 @@ internal sealed partial class SimulatedCluster : RunFacts
             Checks.Add(new DirectoryShares());
         }
 
+        if (plan.TrespassPpm > 0)
+        {
+            Checks.Add(new StaysRefused());
+        }
+
         if (plan.LocalBytes > 0)
         {
             Checks.Add(new SegmentPlaces(this));

@@ -119,6 +119,12 @@ internal sealed class PublisherJournal : IDisposable
     /// <summary>P6: no later run sends this batch, or those after it in its stream.</summary>
     public void RefuseFrom(Slot first)
     {
+#if PLANTED
+        if (Crypto.Planted.Is("refused-publish-comes-back"))
+        {
+            return;
+        }
+#endif
         Found.Refused.Add(first);
         AppendRefusal(first);
     }
