@@ -15,13 +15,13 @@ namespace Bft.Sim;
 internal class PublisherParty(SimulatedCluster cluster, int id, string name, Topic topic, int share) : Party(cluster, id, name), IPublisherOutputs
 {
     private readonly Connection?[] _calls = new Connection?[cluster.Plan.AllWitnesses];
+    private readonly QueuedCall?[] _queues = new QueuedCall?[cluster.Plan.AllWitnesses];
     private readonly long[] _redialAt = new long[cluster.Plan.AllWitnesses];
     private readonly List<BatchRef> _appended = [];
     private readonly BodyBuilder _body =
         new(cluster.Committee.Limits, cluster.Plan.IsCompressed ? BodyEncoding.Lz4 : BodyEncoding.Identity);
     private PublisherDriver _driver = null!;
     private Committee _known = cluster.Committee;
-    private WaitingHandOvers? _handOvers;
     private bool _isFlushing;
     private bool _hasOldJournal;
     private bool _wasRefused;
@@ -77,7 +77,6 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         PublisherJournal? journal = OpenJournal();
         IsEnded = false;
         _wasRefused = false;
-        _handOvers = Cluster.Plan.CarriesCertificates ? new WaitingHandOvers(Cluster.Network, this) : null;
         _driver = new PublisherDriver(
             _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
@@ -122,6 +121,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             if (_known.TryMember(witness, out _) && _calls[witness] is null && Cluster.Simulation.Now >= _redialAt[witness])
             {
                 _calls[witness] = Cluster.Network.Open(this, witness, ChannelKind.Publish, new WitnessIndex(witness));
+                _queues[witness] = Cluster.Plan.CarriesCertificates ? new QueuedCall(Cluster, _calls[witness]!) : null;
             }
         }
 
@@ -132,9 +132,9 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         }
 
         SealSoon();
-        if (!_isFlushing)
+        foreach (QueuedCall? queue in _isFlushing ? [] : _queues)
         {
-            _handOvers?.Flush();
+            queue?.Flush();
         }
     }
 
@@ -203,24 +203,9 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         SealSoon();
     }
 
-    void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame)
-    {
-        if (_calls[to.Value] is not { IsOpen: true } call)
-        {
-            return;
-        }
+    void IPublisherOutputs.Send(WitnessIndex to, IPublishRequest frame) => Send(to, frame, slot: default);
 
-        if (_handOvers is null)
-        {
-            Cluster.Network.Send(call, this, frame);
-        }
-        else
-        {
-            _handOvers.Send(call, frame);
-        }
-    }
-
-    void IPublisherOutputs.Send(WitnessIndex to, BatchFrame batch, Slot slot) => ((IPublisherOutputs)this).Send(to, batch);
+    void IPublisherOutputs.Send(WitnessIndex to, BatchFrame batch, Slot slot) => Send(to, batch, slot);
 
     void IPublisherOutputs.Covered(CoveredBatch covered, ArraySegment<VerifiedStatement> upToCertificate, object? ticket)
     {
@@ -276,6 +261,23 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
 
         Cluster.Simulation.Note(TraceKind.Note, Id, Cluster.Simulation.Trace is null ? "" : $"ended: {reason.Message}");
         Cluster.OnPublisherEnded(this, reason);
+    }
+
+    private void Send(WitnessIndex to, IPublishRequest frame, Slot slot)
+    {
+        if (_calls[to.Value] is not { IsOpen: true } call)
+        {
+            return;
+        }
+
+        if (_queues[to.Value] is { } queue)
+        {
+            queue.Send(frame, slot);
+        }
+        else
+        {
+            Cluster.Network.Send(call, this, frame);
+        }
     }
 
     private void Broadcast()

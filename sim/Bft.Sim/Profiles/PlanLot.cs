@@ -134,6 +134,7 @@ internal enum Knob
     AdminCommands,
     PurgesAreOn,
     HostileOrganisationIsOn,
+    CarriesCertificates,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

@@ -62,6 +62,7 @@ internal static class Profiles
         }
 
         RunPlan plan = name == Default ? DrawFaults(name, seed) : DrawSmall(lot, seed);
+        plan = plan with { CarriesCertificates = lot.Sometimes(Knob.CarriesCertificates, 1, 4) };
         plan = lot.Sometimes(Knob.ReplicasAreOn, 1, 8) ? Extras.Replicas(lot, plan) : plan;
         return name == Directory || lot.Sometimes(Knob.DirectoryIsOn, 1, 4) ? Extras.Directory(lot, plan) : plan;
     }

@@ -118,19 +118,33 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     {
         while (true)
         {
-            lock (_gate)
+            if (TryTake() is { } next)
             {
-                CertifiedFrame? handOver = _mayCarry ? TakeHandOverBeforeBatch() : null;
-                _writing = _entries.First?.Value.Slot;
-                if (_entries.First is { } first)
-                {
-                    Remove(first);
-                    IPublishRequest frame = first.Value.Frame;
-                    return (handOver is null ? frame : (BatchFrame)frame with { HandOver = handOver }, first.Value.Body);
-                }
+                return next;
             }
 
             await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Returns what <see cref="TakeAsync"/> would, or null if the queue is empty.</summary>
+    public (IPublishRequest Frame, SharedBody? Body)? TryTake()
+    {
+        lock (_gate)
+        {
+            CertifiedFrame? handOver = _mayCarry ? TakeHandOverBeforeBatch() : null;
+#if PLANTED
+            handOver = Crypto.Planted.Is("carried-certificate-dropped") ? null : handOver;
+#endif
+            _writing = _entries.First?.Value.Slot;
+            if (_entries.First is not { } first)
+            {
+                return null;
+            }
+
+            Remove(first);
+            IPublishRequest frame = first.Value.Frame;
+            return (handOver is null ? frame : (BatchFrame)frame with { HandOver = handOver }, first.Value.Body);
         }
     }
 

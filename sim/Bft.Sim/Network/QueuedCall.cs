@@ -1,0 +1,61 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+using Bft.Wire.Frames;
+
+namespace Bft.Sim;
+
+/// <summary>P5: a publisher's call behind the client's own <see cref="SendQueue"/>, where a batch carries a certificate.</summary>
+/// <remarks>A certificate waits longer here than in the real client: until the next frame or tick.</remarks>
+internal sealed class QueuedCall
+{
+    private readonly SendQueue _queue = new(long.MaxValue, PublishMemory.Shared.Join());
+    private readonly SimulatedCluster _cluster;
+    private readonly Connection _call;
+    private int _unsent;
+
+    public QueuedCall(SimulatedCluster cluster, Connection call)
+    {
+        _cluster = cluster;
+        _call = call;
+        _queue.Open(mayCarry: true);
+    }
+
+    /// <param name="frame">The frame.</param>
+    /// <param name="slot">Its slot, if it is a batch.</param>
+    public void Send(IPublishRequest frame, Slot slot)
+    {
+        _cluster.Network.Sent(_call.Client, _call.Server, frame, _cluster.Network.BytesOf(frame).Length);
+        _unsent++;
+        switch (frame)
+        {
+            case CertifiedFrame { Statements.Count: 0 } bare when QuorumCertificate.TryParse(bare.Certificate.Span, out QuorumCertificate? parsed):
+                _queue.AddHandOver(bare, parsed.Batch.Stream);
+                return;
+            case BatchFrame batch:
+                _queue.Add(batch, slot, isCovered: _ => false);
+                break;
+            default:
+                _queue.Add(frame);
+                break;
+        }
+
+        Flush();
+    }
+
+    /// <summary>A resend would hide a frame that the queue has lost, so the frames are counted.</summary>
+    public void Flush()
+    {
+        while (_queue.TryTake() is var (frame, body))
+        {
+            _cluster.Network.SendReported(_call, _call.Client, frame);
+            _unsent -= frame is BatchFrame { HandOver: not null } ? 2 : 1;
+            body?.Dispose();
+        }
+
+        if (_unsent != 0)
+        {
+            throw new InvalidOperationException($"The send queue has lost {_unsent} frames (P5).");
+        }
+    }
+}
