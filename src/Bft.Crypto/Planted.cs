@@ -99,6 +99,7 @@ public static class Planted
         new("retention-deletes-only-copy", "retention deletes bodies before a quorum stores them"),
         new("inventory-bars-streams", "a member bars the incarnations that an inventory calls retired"),
         new("retired-bars-live-streams", "a change bars all incarnations up to the highest retired one"),
+        new("inventory-mixes-runs", "an inventory counts although its sender has restarted between two pages"),
         new("long-inventory-refused", "an inventory with too many entries is never read to its end"),
         new("padding-unbounded", "a member keeps whatever an inventory names, without a limit"),
         new("lost-body-stops-take-over", "one batch whose body nobody can give keeps a member from taking over"),

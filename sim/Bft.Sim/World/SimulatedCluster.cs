@@ -86,6 +86,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         if (plan.Changes > 0)
         {
             Checks.Add(new InventoryShares());
+            Checks.Add(new InventoryRuns());
         }
 
         if (Directory is not null)

@@ -28,6 +28,9 @@ internal sealed class InventoryPass(InventoryCursor cursor)
     public bool TryAdd(InventoryPage page, Predicate<BatchRef> isStored)
     {
         TakenOver = _run is null ? page.TakenOver : TakenOver;
+#if PLANTED
+        _run = Crypto.Planted.Is("inventory-mixes-runs") ? page.Run : _run;
+#endif
         if ((_run ??= page.Run) != page.Run)
         {
             return false;
