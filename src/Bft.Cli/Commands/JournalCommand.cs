@@ -1,7 +1,7 @@
 using System.CommandLine;
-using System.Text;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
+using Bft.Cli.Subscribing;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -46,7 +46,7 @@ internal static class JournalCommand
                 fields.WriteString("topic", topic.Name);
                 fields.WriteString("subject", message.Subject);
                 fields.WriteNumber("bytes", message.Payload.Length);
-                fields.WriteString("preview", PreviewOf(message));
+                fields.WriteString("preview", PayloadText.Preview(message.Payload.Span, PreviewBytes, PayloadText.AsLine));
                 fields.WriteBoolean("discarded", discards);
             });
         }
@@ -54,7 +54,7 @@ internal static class JournalCommand
         TextTable table = new(">Size", "Subject", "Beginning");
         foreach (Message message in messages.Take(ShownMax))
         {
-            table.Add(Amounts.Size(message.Payload.Length), message.Subject, PreviewOf(message));
+            table.Add(Amounts.Size(message.Payload.Length), message.Subject, PayloadText.Preview(message.Payload.Span, PreviewBytes, PayloadText.AsLine));
         }
 
         table.Show(session, $"This identity has no unfinished messages of '{topic}' here.");
@@ -65,7 +65,4 @@ internal static class JournalCommand
                 : $"The next publish in '{topic}' first sends {Counted.Messages(messages.Count)}. --discard prevents that.");
         }
     }
-
-    private static string PreviewOf(Message message) =>
-        Encoding.UTF8.GetString(message.Payload.Span[..Math.Min(message.Payload.Length, PreviewBytes)]);
 }

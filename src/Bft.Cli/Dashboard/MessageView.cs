@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -43,14 +42,5 @@ internal static class MessageView
     }
 
     /// <summary>Control characters and marks that reverse the text's direction are shown as codes.</summary>
-    private static string TextOf(ReadOnlySpan<byte> bytes)
-    {
-        int length = Math.Min(bytes.Length, PreviewBytes);
-        while (length < bytes.Length && length > PreviewBytes - 3 && Rune.DecodeFromUtf8(bytes[length..], out _, out _) != System.Buffers.OperationStatus.Done)
-        {
-            length--;
-        }
-
-        return PayloadText.WithLineEnds(bytes[..length]) + (length < bytes.Length ? "…" : "");
-    }
+    private static string TextOf(ReadOnlySpan<byte> bytes) => PayloadText.Preview(bytes, PreviewBytes, PayloadText.WithLineEnds);
 }

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using System.Text.Unicode;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Messaging;
@@ -17,18 +16,7 @@ internal static class DeadLetterView
 
     public static string ReasonOf(DeadLetter letter) => (letter.IsFromMember ? "" : "(not from a member) ") + letter.Reason;
 
-    /// <summary>Returns the start of the job's payload on one line. It ends between two characters.</summary>
-    public static string PreviewOf(DeadLetter letter)
-    {
-        ReadOnlySpan<byte> bytes = letter.Preview.Span;
-        int length = Math.Min(bytes.Length, PreviewBytes);
-        while (length < bytes.Length && length > PreviewBytes - 3 && !Utf8.IsValid(bytes[..length]))
-        {
-            length--;
-        }
-
-        return PayloadText.AsLine(bytes[..length]) + (length < bytes.Length ? "…" : "");
-    }
+    public static string PreviewOf(DeadLetter letter) => PayloadText.Preview(letter.Preview.Span, PreviewBytes, PayloadText.AsLine);
 
     public static string WhyNoPayload(DeadLetterDetails details) =>
         details.Job?.Error?.Description

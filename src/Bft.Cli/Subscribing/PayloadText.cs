@@ -18,6 +18,18 @@ internal static class PayloadText
             : "0x" + Convert.ToHexStringLower(payload);
     }
 
+    /// <summary>Shows at most so many bytes of a payload. The text ends between two characters, and says if there is more.</summary>
+    public static string Preview(ReadOnlySpan<byte> payload, int bytesMax, Func<ReadOnlySpan<byte>, string> show)
+    {
+        int length = Math.Min(payload.Length, bytesMax);
+        while (length < payload.Length && length > bytesMax - 3 && (payload[length] & 0xC0) == 0x80)
+        {
+            length--;
+        }
+
+        return show(payload[..length]) + (length < payload.Length ? "…" : "");
+    }
+
     /// <summary>The payload with its line ends. Other control characters and invalid bytes are shown as codes.</summary>
     public static string WithLineEnds(ReadOnlySpan<byte> payload)
     {
