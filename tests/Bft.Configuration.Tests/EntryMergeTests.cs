@@ -20,7 +20,11 @@ public sealed class EntryMergeTests
 
     [Fact]
     public void D10_a_list_that_is_given_whole_is_not_merged() =>
-        Assert.Throws<DirectoryException>(() => EntryMerge.Of(Topic("a"), Topic("ab")!, Topic("ac"), replacesLists: true));
+        Assert.Throws<DirectoryException>(() => EntryMerge.Of(Topic("a"), Topic("ab")!, Topic("ac"), EntryLists.Readers));
+
+    [Fact]
+    public void A_change_that_replaces_one_list_is_still_merged_in_the_other() =>
+        Assert.Equal(["a", "b", "c"], EntryMerge.Of(Topic("a"), Topic("ab")!, Topic("ac"), EntryLists.Writers).Readers.Order());
 
     [Fact]
     public void D10_a_setting_conflicts_only_with_another_value_for_it()

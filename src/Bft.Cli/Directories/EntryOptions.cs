@@ -4,7 +4,7 @@ using Bft.Configuration;
 namespace Bft.Cli.Directories;
 
 /// <summary>The options that set, extend and shorten one list of clients.</summary>
-internal sealed class ListOptions(string name, string who)
+internal sealed class ListOptions(EntryLists list, string name, string who)
 {
     private readonly Option<string[]> _add = Names($"--add-{name}", $"Add these to the clients that {who}.");
     private readonly Option<string[]> _remove = Names($"--remove-{name}", $"Take these from the clients that {who}.");
@@ -37,7 +37,7 @@ internal sealed class ListOptions(string name, string who)
                 ExitCode.Invalid);
         }
 
-        edit.ReplacesLists |= session.Has(Set);
+        edit.ReplacedLists |= session.Has(Set) ? list : EntryLists.None;
         return after;
     }
 

@@ -10,8 +10,9 @@ namespace Bft.Cli.Directories;
 /// <summary>The commands of `bft group` that change the directory.</summary>
 internal static class GroupEntryCommands
 {
-    private static readonly ListOptions Members = new("members", "may work in the group");
-    private static readonly ListOptions Readers = new("read", "may read its progress, besides the organisation's own");
+    private static readonly ListOptions Members = new(EntryLists.Writers, "members", "may work in the group");
+    private static readonly ListOptions Readers =
+        new(EntryLists.Readers, "read", "may read its progress, besides the organisation's own");
 
     private static Argument<string> Name => GroupConnection.Group;
 

@@ -11,8 +11,8 @@ namespace Bft.Cli.Directories;
 internal static class TopicCommand
 {
     private static readonly Argument<string> Name = new("TOPIC") { Description = "A topic's name, or a prefix followed by *." };
-    private static readonly ListOptions Publishers = new("publish", "may publish");
-    private static readonly ListOptions Readers = new("read", "may read");
+    private static readonly ListOptions Publishers = new(EntryLists.Writers, "publish", "may publish");
+    private static readonly ListOptions Readers = new(EntryLists.Readers, "read", "may read");
     private static readonly LimitOption<long> Bytes =
         new("--retain-bytes", "SIZE", "How much of each topic is kept", "10GB", Quantity.Bytes);
     private static readonly LimitOption<TimeSpan> Age =

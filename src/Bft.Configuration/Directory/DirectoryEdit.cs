@@ -50,8 +50,8 @@ public sealed partial class DirectoryEdit
     /// <summary>D10: the edit as it was merged and published, or null before that.</summary>
     internal DirectoryEdit? Applied { get; set; }
 
-    /// <summary>D10: whether the lists were given whole, so that another change of them is a conflict.</summary>
-    internal bool ReplacesLists { get; set; }
+    /// <summary>D10: the lists that were given whole, so that another change of them is a conflict.</summary>
+    internal EntryLists ReplacedLists { get; set; }
 
     internal IReadOnlyList<PurgeRequest> Purges => _purges;
 
@@ -115,7 +115,7 @@ public sealed partial class DirectoryEdit
         DirectoryTopic? before = FindTopic(topic.Name);
         DirectoryTopic after = (DirectoryTopic)Resolved(topic);
         Put(after);
-        _replay.Add(later => later.SetTopic(EntryMerge.Of(before, after, later.FindTopic(after.Name), ReplacesLists)));
+        _replay.Add(later => later.SetTopic(EntryMerge.Of(before, after, later.FindTopic(after.Name), ReplacedLists)));
         NoteOverruled(topic.Name);
     }
 
@@ -148,7 +148,7 @@ public sealed partial class DirectoryEdit
         DirectoryGroup after = (DirectoryGroup)Resolved(group with { Name = GroupName(group.Name) });
         Put(after);
         FollowGroup(before ?? new DirectoryGroup(group.Name, []), after);
-        _replay.Add(later => later.SetGroup(EntryMerge.Of(before, after, later.FindGroup(after.Name), ReplacesLists)));
+        _replay.Add(later => later.SetGroup(EntryMerge.Of(before, after, later.FindGroup(after.Name), ReplacedLists)));
         Array.ForEach(BuiltInTopics.OfGroup(GroupName(group.Name)), NoteOverruled);
     }
 
@@ -169,7 +169,7 @@ public sealed partial class DirectoryEdit
         ArgumentNullException.ThrowIfNull(file);
         Refuse((file.Organisation ?? Organisation.Name) == Organisation.Name ? null
             : $"The file describes {file.Organisation}, but this key is an admin of {Organisation.Name}.");
-        ReplacesLists = true;
+        ReplacedLists = EntryLists.Writers | EntryLists.Readers;
         HashSet<EntryId> listed =
             [.. file.Entries.Select(
                 entry => entry is DirectoryGroup ? entry.Id with { Name = GroupName(entry.Name) } : entry.Id)];

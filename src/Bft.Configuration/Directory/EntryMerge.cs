@@ -1,16 +1,25 @@
 namespace Bft.Configuration;
 
+/// <summary>The two lists of an entry. A group's members are its writers.</summary>
+[Flags]
+internal enum EntryLists
+{
+    None = 0,
+    Writers = 1,
+    Readers = 2,
+}
+
 /// <summary>D10: merges two changes of one entry, name by name and setting by setting.</summary>
-internal sealed class EntryMerge(bool replacesLists)
+internal sealed class EntryMerge(EntryLists replaced)
 {
     private bool _hasConflict;
 
     /// <param name="before">The entry from which both changes began.</param>
     /// <param name="ours">What this change has made of it.</param>
     /// <param name="theirs">What the other has made of it.</param>
-    /// <param name="replacesLists">Whether this change has given its lists whole.</param>
+    /// <param name="replaced">The lists that this change has given whole.</param>
     /// <exception cref="DirectoryException">The changes conflict.</exception>
-    public static T Of<T>(T? before, T ours, T? theirs, bool replacesLists = false)
+    public static T Of<T>(T? before, T ours, T? theirs, EntryLists replaced = EntryLists.None)
         where T : DirectoryEntry
     {
         bool isUntouched = before is null ? theirs is null : DirectoryCodec.AreEqual(before, theirs);
@@ -19,7 +28,7 @@ internal sealed class EntryMerge(bool replacesLists)
             return ours;
         }
 
-        EntryMerge merge = new(replacesLists);
+        EntryMerge merge = new(replaced);
         return merge.Entry(before, ours, theirs) is T merged && !merge._hasConflict ? merged : throw ConflictIn(ours);
     }
 
@@ -30,16 +39,16 @@ internal sealed class EntryMerge(bool replacesLists)
     {
         (DirectoryTopic old, DirectoryTopic own, DirectoryTopic other) => own with
         {
-            Publishers = Names(old.Publishers, own.Publishers, other.Publishers),
-            Readers = Names(old.Readers, own.Readers, other.Readers),
+            Publishers = Names(EntryLists.Writers, old.Publishers, own.Publishers, other.Publishers),
+            Readers = Names(EntryLists.Readers, old.Readers, own.Readers, other.Readers),
             RetainBytes = Value(old.RetainBytes, own.RetainBytes, other.RetainBytes),
             RetainAge = Value(old.RetainAge, own.RetainAge, other.RetainAge),
             RetainHistoryAge = Value(old.RetainHistoryAge, own.RetainHistoryAge, other.RetainHistoryAge),
         },
         (DirectoryGroup old, DirectoryGroup own, DirectoryGroup other) => own with
         {
-            Members = Names(old.Members, own.Members, other.Members),
-            Readers = Names(old.Readers, own.Readers, other.Readers),
+            Members = Names(EntryLists.Writers, old.Members, own.Members, other.Members),
+            Readers = Names(EntryLists.Readers, old.Readers, own.Readers, other.Readers),
         },
         (DirectoryClient old, DirectoryClient own, DirectoryClient other) => own with
         {
@@ -63,7 +72,7 @@ internal sealed class EntryMerge(bool replacesLists)
         return ours;
     }
 
-    private string[] Names(IReadOnlyList<string> before, IReadOnlyList<string> ours, IReadOnlyList<string> theirs)
+    private string[] Names(EntryLists list, IReadOnlyList<string> before, IReadOnlyList<string> ours, IReadOnlyList<string> theirs)
     {
         string[] removed = Without(before, ours);
         string[] added = Without(Without(ours, before), theirs);
@@ -72,7 +81,7 @@ internal sealed class EntryMerge(bool replacesLists)
         _hasConflict |= added.Length > 0 && Without(removed, theirs).Length > 0 && Without(theirs, before).Length > 0;
         string[] merged = [.. Without(theirs, removed), .. added];
         HashSet<string> asked = new(ours, StringComparer.Ordinal);
-        _hasConflict |= replacesLists && !asked.SetEquals(before) && !asked.SetEquals(merged);
+        _hasConflict |= replaced.HasFlag(list) && !asked.SetEquals(before) && !asked.SetEquals(merged);
         return merged;
     }
 
