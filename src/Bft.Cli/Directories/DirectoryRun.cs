@@ -106,10 +106,10 @@ internal static class DirectoryRun
     {
         while (true)
         {
-            long batches = client.BatchesTransferred;
+            OrganisationEntries? before = OwnEntriesOf(client);
             bool wasQueued = false;
             bool hasEnded = await new BusyLine(timeout, client.Cluster.Committee).WaitAsync(work, Observe, TimeProvider.System);
-            if (hasEnded || !wasQueued || client.BatchesTransferred == batches)
+            if (hasEnded || !wasQueued || OwnEntriesOf(client) == before)
             {
                 return hasEnded;
             }
@@ -121,6 +121,9 @@ internal static class DirectoryRun
             }
         }
     }
+
+    private static OrganisationEntries? OwnEntriesOf(BftClient client) =>
+        client.Cluster.Directory.EntriesOf(client.Cluster.Directory.OrganisationOf(client.Identity));
 
     private static async Task ConfirmAsync(Session session, IReadOnlyList<TopicInfo> doomed, string word)
     {

@@ -45,9 +45,7 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
 
     public Task<bool> HoldsLeaseAsync() => lease.IsHeldAsync(cancellationToken);
 
-    public Task RefreshAsync(bool hasPublished) => hasPublished
-        ? Follower.RefreshAsync(cancellationToken, hasPublished)
-        : RetryAsync(_ => client.Directory.RefreshAsync(cancellationToken));
+    public Task RefreshAsync(bool hasPublished) => RetryAsync(_ => Follower.RefreshOwnAsync(cancellationToken, hasPublished));
 
     public Task<TopicInfo[]> FindAsync(DirectoryEdit edit, IEnumerable<PurgeRequest> purges) =>
         client.Directory.FindAsync(edit, purges, cancellationToken);

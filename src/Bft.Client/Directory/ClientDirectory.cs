@@ -119,8 +119,11 @@ public sealed class ClientDirectory
     /// <summary>Begins a change of the present directory.</summary>
     /// <exception cref="DirectoryException">The client's key is no admin.</exception>
     /// <inheritdoc cref="RefreshAsync" path="/exception"/>
-    public async Task<DirectoryEdit> EditAsync(CancellationToken cancellationToken = default) =>
-        new(await RefreshAsync(cancellationToken).ConfigureAwait(false), _client.Identity, Ed25519.Instance);
+    public async Task<DirectoryEdit> EditAsync(CancellationToken cancellationToken = default)
+    {
+        bool hasReadAll = await Follower.RefreshOwnAsync(cancellationToken).ConfigureAwait(false);
+        return new DirectoryEdit(_client.Cluster, _client.Identity, Ed25519.Instance) { UnknownNames = hasReadAll ? null : [] };
+    }
 
     /// <summary>
     /// Checks an edit against the organisation's limits, and returns the topics whose messages it would delete.
@@ -131,6 +134,7 @@ public sealed class ClientDirectory
     {
         ArgumentNullException.ThrowIfNull(edit);
         _ = edit.ToRecords();
+        await CheckNamesAsync(edit, cancellationToken).ConfigureAwait(false);
         return await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
     }
 
@@ -177,10 +181,24 @@ public sealed class ClientDirectory
     public async Task<DirectoryResult> ApplyAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
+        await CheckNamesAsync(edit, cancellationToken).ConfigureAwait(false);
         AdminLease lease = new(_client.Committees);
         await using (lease.ConfigureAwait(false))
         {
             return await new AdminCommand(new AdminHost(_client, lease, cancellationToken), edit).RunAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Only an edit that names a client whom the admin has not heard of waits for the other organisations' changes.</summary>
+    private async Task CheckNamesAsync(DirectoryEdit edit, CancellationToken cancellationToken)
+    {
+        if (edit.UnknownNames is [_, ..] names)
+        {
+            ClusterFile whole = await RefreshAsync(cancellationToken).ConfigureAwait(false);
+            if (names.Find(name => whole.ClientWithName(name) is null) is { } unknown)
+            {
+                throw DirectoryEdit.NoSuchName(unknown);
+            }
         }
     }
 

@@ -3,6 +3,7 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 
 namespace Bft.Client;
@@ -11,7 +12,7 @@ namespace Bft.Client;
 /// D9: keeps a client's copy of the directory current. It has no call of its own open: the witnesses announce each
 /// change on the client's other calls. Thread-safe.
 /// </summary>
-#pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
+#pragma warning disable CA1001 // A semaphore or token source holds nothing unless its wait handle is used.
 internal sealed class DirectoryFollower
 #pragma warning restore CA1001
 {
@@ -25,6 +26,9 @@ internal sealed class DirectoryFollower
 
     private static readonly TimeSpan ReadingPause = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>A long reading would take the processor from the rest of the command that has passed it over.</summary>
+    private static readonly TimeSpan BehindPause = TimeSpan.FromSeconds(3);
+
     private readonly BftClient _client;
     private readonly string? _path;
     private readonly CancellationToken _disposed;
@@ -36,6 +40,8 @@ internal sealed class DirectoryFollower
     private Task _following = Task.CompletedTask;
     private TaskCompletionSource? _next; // completes when what is announced by now has been read
     private volatile Task _caughtUp = Task.CompletedTask;
+    private CancellationTokenSource _giveWay = new(); // interrupts the readings of the whole directory
+    private volatile bool _isBehind;
     private bool _isFollowing;
     private long _begun;
     private long _completed;
@@ -58,6 +64,9 @@ internal sealed class DirectoryFollower
 
     /// <summary>The last batch that has been read in each stream of the organisation that this client manages.</summary>
     public IReadOnlyList<Slot> Tips { get; private set; } = [];
+
+    /// <summary>An admin's command spends at most this long at a time on the changes of other organisations.</summary>
+    public TimeSpan OthersWaitMax { get; set; } = TimeSpan.FromMilliseconds(500);
 
     public Signal Changed { get; } = new();
 
@@ -108,16 +117,52 @@ internal sealed class DirectoryFollower
     public async Task RefreshAsync(CancellationToken cancellationToken, bool hasPublished = false)
     {
         long before = Interlocked.Read(ref _begun);
+        while (true)
+        {
+            using CancellationTokenSource any =
+                CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed, Volatile.Read(ref _giveWay).Token);
+            try
+            {
+                await RefreshInTurnAsync(before, hasPublished, any.Token).ConfigureAwait(false);
+                return;
+            }
+            catch (OperationCanceledException)
+                when (any.IsCancellationRequested && !cancellationToken.IsCancellationRequested && !_disposed.IsCancellationRequested)
+            {
+                // A command has taken the turn, and the reading goes on after it.
+            }
+        }
+    }
+
+    /// <summary>
+    /// D6: does what <see cref="RefreshAsync"/> does, unless that takes long. It then reads only the admin's own organisation
+    /// and returns false, so that another's many changes cannot hold up a removal.
+    /// </summary>
+    public async Task<bool> RefreshOwnAsync(CancellationToken cancellationToken, bool hasPublished = false)
+    {
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed);
-        await _turn.WaitAsync(either.Token).ConfigureAwait(false);
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(either.Token);
+        limit.CancelAfter(_client.Cluster.Directory.Organisations.Count > 1 ? OthersWaitMax : Timeout.InfiniteTimeSpan);
         try
         {
-            if (hasPublished || _completed <= before)
+            if (!_isBehind && OthersWaitMax > TimeSpan.Zero)
             {
-                long number = Interlocked.Increment(ref _begun);
-                await UpdateAsync(hasPublished, either.Token).ConfigureAwait(false);
-                _completed = number;
+                await RefreshAsync(limit.Token, hasPublished).ConfigureAwait(false);
+                return true;
             }
+        }
+        catch (OperationCanceledException) when (!either.IsCancellationRequested)
+        {
+            _isBehind = true;
+        }
+
+        Task turn = _turn.WaitAsync(either.Token);
+        await Interlocked.Exchange(ref _giveWay, new CancellationTokenSource()).CancelAsync().ConfigureAwait(false);
+        await turn.ConfigureAwait(false);
+        try
+        {
+            await UpdateAsync(hasPublished, onlyOwn: true, either.Token).ConfigureAwait(false);
+            return false;
         }
         finally
         {
@@ -129,9 +174,11 @@ internal sealed class DirectoryFollower
     /// Reads the topic from a copy's position to its end. Returns false if the witnesses have less than the copy.
     /// </summary>
     public async Task<bool> ReadAsync(
-        DirectoryCopy copy, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken)
+        DirectoryCopy copy, Action<List<DirectoryEvent>>? onEvents, CancellationToken cancellationToken, bool onlyOwn = false)
     {
-        SubscriptionOptions options = new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
+        SubscriptionOptions options = onlyOwn
+            ? await PassingOthersAsync(copy, cancellationToken).ConfigureAwait(false)
+            : new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
         Subscription subscription =
             await _client.SubscribeAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
@@ -143,6 +190,7 @@ internal sealed class DirectoryFollower
 
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
             {
+                cancellationToken.ThrowIfCancellationRequested();
                 VerifiedBatch read = batch.Covered.Batch;
                 List<DirectoryEvent> events =
                     copy.State.Read(read.Statement.Statement, read.Body, _client.Cluster.Committee, out _);
@@ -155,7 +203,44 @@ internal sealed class DirectoryFollower
         return true;
     }
 
-    private async Task UpdateAsync(bool hasPublished, CancellationToken cancellationToken)
+    /// <summary>Begins at the end of each stream that f + 1 witnesses list for another organisation's key.</summary>
+    private async Task<SubscriptionOptions> PassingOthersAsync(DirectoryCopy copy, CancellationToken cancellationToken)
+    {
+        Cursor start = copy.Cursor.Copy();
+        Cursor end = await _client.GetHeadAsync(ClusterDirectory.Topic, cancellationToken).ConfigureAwait(false);
+        Ownership ownership = copy.State.Ownership;
+        foreach (StreamInfo stream in await _client.GetStreamsAsync(ClusterDirectory.Topic, null, cancellationToken).ConfigureAwait(false))
+        {
+            if (ownership.ManagedBy(stream.Publisher) != ownership.ManagedBy(_client.Identity))
+            {
+                start.Set(stream.Stream, end.PositionOf(stream.Stream));
+            }
+        }
+
+        return new SubscriptionOptions { StartAt = start, Until = end, KnownEnd = end };
+    }
+
+    /// <summary>Reads unless a reading that began after the one with this number has been completed.</summary>
+    private async Task RefreshInTurnAsync(long before, bool hasPublished, CancellationToken cancellationToken)
+    {
+        await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            if (hasPublished || _completed <= before)
+            {
+                long number = Interlocked.Increment(ref _begun);
+                await UpdateAsync(hasPublished, onlyOwn: false, cancellationToken).ConfigureAwait(false);
+                _completed = number;
+                _isBehind = false;
+            }
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    private async Task UpdateAsync(bool hasPublished, bool onlyOwn, CancellationToken cancellationToken)
     {
         List<WitnessAnswer<DirectoryReport>> reports = hasPublished ? []
             : await DirectoryCalls.AskAsync(
@@ -171,7 +256,7 @@ internal sealed class DirectoryFollower
         }
 
         _copy = ownership.IsSame(_copy.State.Ownership) ? _copy : new DirectoryCopy(committee, ownership);
-        while (ownership.Organisations.Count > 0 && !await ReadAsync(_copy, null, cancellationToken).ConfigureAwait(false))
+        while (ownership.Organisations.Count > 0 && !await ReadAsync(_copy, null, cancellationToken, onlyOwn).ConfigureAwait(false))
         {
             // The cluster's data was reset.
             _copy = new DirectoryCopy(committee, ownership);
@@ -201,6 +286,7 @@ internal sealed class DirectoryFollower
     {
         while (TakeDue(out (Announcer Witness, Digest Shown)[] due, out TaskCompletionSource? waiting))
         {
+            await Task.Delay(_isBehind ? BehindPause : TimeSpan.Zero, _disposed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Digest before = _client.Cluster.Directory.Digest;
             Task reading = due.Length == 0 ? Task.CompletedTask : RefreshAsync(_disposed);
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -25,7 +25,7 @@ internal interface IAdminHost
     /// <inheritdoc cref="AdminLease.IsHeldAsync"/>
     Task<bool> HoldsLeaseAsync();
 
-    /// <summary>Reads all changes that are complete.</summary>
+    /// <summary>Reads all complete changes of the admin's organisation.</summary>
     Task RefreshAsync(bool hasPublished);
 
     /// <summary>Returns the stored topics that these purges would delete.</summary>

@@ -89,6 +89,8 @@ public sealed partial class DirectoryEdit
     internal string ListName(string name) =>
         name == EntryReader.AllClients || Cluster.Clients.Any(client => client.Name == name) ? name : Full(name);
 
+    internal static DirectoryException NoSuchName(string name) => new($"There is no client '{name}'. `bft client list` shows the names.");
+
     private int RecordBytesMax => Math.Min(DirectoryChange.RecordBytesMax, Cluster.Limits.MessageBytesMax - ChangeOverhead);
 
     private static void Refuse(string? problem)
@@ -297,13 +299,25 @@ public sealed partial class DirectoryEdit
     }
 
     /// <summary>A mistyped name must not wait for whoever takes it later.</summary>
-    private string Known(string name) =>
-        name == EntryReader.AllClients
-        || (name.StartsWith("*@", StringComparison.Ordinal) ? Cluster.Directory.Ownership.Named(name[2..]) is not null
-            : Find(new(EntryKind.Client, name)) is { } own ? own is DirectoryClient
-            : Cluster.ClientWithName(name) is not null)
-            ? name
-            : throw new DirectoryException($"There is no client '{name}'. `bft client list` shows the names.");
+    private string Known(string name)
+    {
+        bool isKnown = name == EntryReader.AllClients
+            || (name.StartsWith("*@", StringComparison.Ordinal) ? Cluster.Directory.Ownership.Named(name[2..]) is not null
+                : Find(new(EntryKind.Client, name)) is { } own ? own is DirectoryClient
+                : Cluster.ClientWithName(name) is not null);
+        if (isKnown)
+        {
+            return name;
+        }
+
+        if (UnknownNames is null || DirectoryNames.OrganisationOf(name) == Organisation.Name)
+        {
+            throw NoSuchName(name);
+        }
+
+        UnknownNames.Add(name);
+        return name;
+    }
 
     private void NoteOverruled(string pattern) => _notes.AddRange(Cluster.Topics
         .Where(listed => listed.Pattern != "*" && TopicPatterns.Overlap(listed.Pattern, pattern)).Take(1)

@@ -53,6 +53,9 @@ public sealed partial class DirectoryEdit
     /// <summary>D10: the lists that were given whole, so that another change of them is a conflict.</summary>
     internal EntryLists ReplacedLists { get; set; }
 
+    /// <summary>D6: the names that must be checked once the other organisations' changes are read, or null if those are.</summary>
+    internal List<string>? UnknownNames { get; init; }
+
     internal IReadOnlyList<PurgeRequest> Purges => _purges;
 
     /// <summary>These are purged even if no listing shows them, because their first batch may be on its way.</summary>

@@ -197,6 +197,24 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D6_a_command_reads_the_changes_of_others_only_for_a_name_that_it_does_not_know()
+    {
+        using Crypto.Ed25519Signer key = new(new byte[32]);
+        DirectoryClient gus = DirectoryClient.Sign("gus@globex", key, Globex.Cluster.Committee.Cluster);
+        await Globex.Directory.ChangeAsync(edit => edit.AddClient(gus), Token);
+        Acme.Committees.Directory!.OthersWaitMax = TimeSpan.Zero;
+
+        await ChangeAsync(edit =>
+        {
+            Assert.Null(Acme.Cluster.NameOf(key.PublicKey));
+            edit.SetTopic(new DirectoryTopic("acme/in", ["gus@globex"], []));
+        });
+
+        Assert.True(Acme.Cluster.MayPublish(new Topic("acme/in"), key.PublicKey));
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.SetTopic(new("acme/in", ["gos@globex"], []))));
+    }
+
+    [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
         await RestartAsync(
