@@ -28,6 +28,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int RecordsPerWork = 128;
 
+    /// <summary>D7: each reading of the directory costs time for every stream, and commands continue each other's streams.</summary>
+    private const int AdminStreamsMax = 1024;
+
     private readonly DirectoryState _state;
     private readonly PurgeOrders _orders;
     private readonly BatchStore _store;
@@ -117,6 +120,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
                 ? "the purge names a topic that its organisation does not own"
             : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
                 ? "this admin key has published all that one key may add to the directory"
+            : BeginsStreamTooMany(statement) ? "this admin key has begun all streams that one key may have in the directory"
             : !TryReserve(statement, change) ? "the organisation's records have used up their share of this witness's memory"
             : null;
     }
@@ -210,6 +214,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
         return due;
     }
+
+    private bool BeginsStreamTooMany(BatchStatement statement) => statement.Sequence.IsFirst && !_store.IsStored(statement.Reference.Slot)
+        && _store.StoredIn(ClusterDirectory.Topic).Count(log => log.Header.Publisher == statement.Header.Publisher) >= AdminStreamsMax;
 
     private bool TryReserve(BatchStatement statement, DirectoryChange? change)
     {
