@@ -78,6 +78,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public int Organisations => _state.Ownership.Organisations.Count;
 
+    public Func<Topic, string?>? OwnerOf { get; private set; }
+
     /// <summary>The records of admins and the streams of other keys that count for nothing. Any thread may read it.</summary>
     public long Ignored => Volatile.Read(ref _ignored);
 
@@ -231,6 +233,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private void Use(Ownership ownership)
     {
         _state.Use(ownership);
+        OwnerOf = Organisations > 1 ? topic => ownership.OwnerOf(topic.Name)?.Name : null;
         _streams.Clear();
         _backlogs.Clear();
         Memory.EndReservations();

@@ -12,6 +12,9 @@ internal interface IDirectoryView
     /// <summary>The number of organisations.</summary>
     int Organisations { get; }
 
+    /// <summary>Names a topic's owner. It is null without several organisations, and is replaced when they change.</summary>
+    Func<Topic, string?>? OwnerOf => null;
+
     /// <summary>E13: tells whether a batch is stored, and whether its records, if they count here, are in force.</summary>
     bool HasApplied(Slot slot);
 

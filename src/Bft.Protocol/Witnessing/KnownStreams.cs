@@ -9,10 +9,10 @@ namespace Bft.Protocol.Witnessing;
 internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall recall, Offenders offenders) : IWholeWitness
 {
     private readonly StreamTable<KnownStream> _streams = new();
-    private readonly StreamCounts _counts = new(limits);
 
     // C3: streams that only an inventory made known. They close the witness to nobody.
     private readonly HashSet<StreamId> _uncounted = []; // bound: the shares of E6
+    private StreamCounts _counts = new(limits, ownerOf: null);
 
     public int Count => _streams.Count;
 
@@ -166,7 +166,19 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
 #endif
         Purged.Covers(header.Topic, link.Incarnation);
 
-    private bool IsAtBound(StreamHeader header) => !_counts.HasRoomFor(header, Count - _uncounted.Count, Directory);
+    private bool IsAtBound(StreamHeader header)
+    {
+        if (Directory?.OwnerOf != _counts.OwnerOf)
+        {
+            _counts = new StreamCounts(limits, Directory?.OwnerOf);
+            foreach (StreamHeader known in All.Select(stream => stream.Witness.Header).OfType<StreamHeader>())
+            {
+                ((IWholeWitness)this).OnNamed(known);
+            }
+        }
+
+        return !_counts.HasRoomFor(header, Count - _uncounted.Count, Directory);
+    }
 
     private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;
 }

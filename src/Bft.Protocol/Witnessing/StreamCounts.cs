@@ -4,13 +4,16 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>C3, D8: counts each key's streams, and decides who may begin another.</summary>
-internal sealed class StreamCounts(NodeLimits limits)
+/// <param name="limits">The witness's limits.</param>
+/// <param name="ownerOf">Names the organisation that owns a topic. If that changes, the streams must be counted anew.</param>
+internal sealed class StreamCounts(NodeLimits limits, Func<Topic, string?>? ownerOf)
 {
-    private const string ReplyPrefix = "reply/";
-    private const int ReplyPartsMin = 4;
+    private const int GuestPartsMin = 4;
 
     private readonly Dictionary<PublicKey, int> _ofKeys = []; // bound: publishers that a policy admits
-    private readonly Dictionary<(PublicKey Key, string Asker), int> _ofReplies = []; // bound: the streams
+    private readonly Dictionary<(PublicKey Key, string Owner), int> _byOwner = []; // bound: the streams
+
+    public Func<Topic, string?>? OwnerOf => ownerOf;
 
     /// <summary>The key with the most streams, and their number.</summary>
     public KeyValuePair<PublicKey, int> Most => _ofKeys.DefaultIfEmpty().MaxBy(count => count.Value);
@@ -18,9 +21,9 @@ internal sealed class StreamCounts(NodeLimits limits)
     public void Add(StreamHeader stream, int change)
     {
         Add(_ofKeys, stream.Publisher, change);
-        if (AskerOf(stream) is { } asker)
+        if (ownerOf?.Invoke(stream.Topic) is { } owner)
         {
-            Add(_ofReplies, (stream.Publisher, asker), change);
+            Add(_byOwner, (stream.Publisher, owner), change);
         }
     }
 
@@ -28,7 +31,7 @@ internal sealed class StreamCounts(NodeLimits limits)
     public bool HasRoomFor(StreamHeader stream, int all, IDirectoryView? directory)
     {
         int own = _ofKeys.GetValueOrDefault(stream.Publisher);
-        if (all >= 2 * limits.StreamsMax || own >= limits.StreamsPerPublisherMax || HasAnsweredEnough(stream, directory))
+        if (all >= 2 * limits.StreamsMax || own >= limits.StreamsPerPublisherMax || IsFullAsGuest(stream, directory))
         {
             return false;
         }
@@ -45,14 +48,6 @@ internal sealed class StreamCounts(NodeLimits limits)
             : own < limits.StreamsGuaranteed;
     }
 
-    /// <summary>Returns the organisation in the name of a reply topic, or null for any other topic.</summary>
-    private static string? AskerOf(StreamHeader stream)
-    {
-        string topic = stream.Topic.Name;
-        int at = topic.StartsWith(ReplyPrefix, StringComparison.Ordinal) ? topic.LastIndexOf('@') : -1;
-        return at < 0 ? null : topic[(at + 1)..];
-    }
-
     private static void Add<TKey>(Dictionary<TKey, int> counts, TKey key, int change)
         where TKey : notnull
     {
@@ -63,9 +58,9 @@ internal sealed class StreamCounts(NodeLimits limits)
         }
     }
 
-    /// <summary>Each client that asks costs its responder a stream, so another organisation could spend all of them.</summary>
-    private bool HasAnsweredEnough(StreamHeader stream, IDirectoryView? directory) =>
-        directory is { Organisations: > 1 } && AskerOf(stream) is { } asker && asker != directory.OrganisationOf(stream.Publisher)
-        && _ofReplies.GetValueOrDefault((stream.Publisher, asker))
-            >= limits.StreamsPerPublisherMax / Math.Max(ReplyPartsMin, directory.Organisations);
+    /// <summary>An owner can make its guests begin streams, by closing a topic or by asking for answers from many clients.</summary>
+    private bool IsFullAsGuest(StreamHeader stream, IDirectoryView? directory) =>
+        ownerOf?.Invoke(stream.Topic) is { } owner && directory?.OrganisationOf(stream.Publisher) is { } own && own != owner
+        && _byOwner.GetValueOrDefault((stream.Publisher, owner))
+            >= limits.StreamsPerPublisherMax / Math.Max(GuestPartsMin, directory.Organisations);
 }

@@ -164,7 +164,7 @@ public sealed class StreamCountTests : IDisposable
     [Fact]
     public void D8_on_a_full_witness_a_key_may_use_the_whole_part_of_its_organisation()
     {
-        StreamCounts counts = new(new NodeLimits { StreamsMax = 30, StreamsGuaranteed = 1 });
+        StreamCounts counts = new(new NodeLimits { StreamsMax = 30, StreamsGuaranteed = 1 }, ownerOf: null);
         StreamHeader stream = _cluster.Stream(0, "orders").Header;
 
         counts.Add(stream, 9);
@@ -178,9 +178,9 @@ public sealed class StreamCountTests : IDisposable
     [InlineData("reply/x@globex", "reply/y@initech", true)]
     [InlineData("reply/x@globex", "orders", true)]
     [InlineData("reply/x@acme", "reply/y@acme", true)]
-    public void D8_the_answers_to_another_organisation_take_a_quarter_of_the_streams(string used, string next, bool hasRoom)
+    public void D8_the_topics_of_another_organisation_take_a_quarter_of_the_streams_of_a_key(string used, string next, bool hasRoom)
     {
-        StreamCounts counts = new(new NodeLimits { StreamsPerPublisherMax = 8 });
+        StreamCounts counts = new(new NodeLimits { StreamsPerPublisherMax = 8 }, topic => topic.Name.Split('@').ElementAtOrDefault(1));
         counts.Add(_cluster.Stream(0, used).Header, 2);
 
         Assert.Equal(hasRoom, counts.HasRoomFor(_cluster.Stream(0, next).Header, all: 2, new AllOfAcme()));
