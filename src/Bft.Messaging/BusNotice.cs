@@ -33,7 +33,7 @@ public enum BusNoticeKind
     /// <summary>The retention of a group's topic is too small for the group's progress.</summary>
     ProgressAtRisk,
 
-    /// <summary>A request was skipped, or mail was not confirmed, because its sender has no private reply topic.</summary>
+    /// <summary>A request was skipped, or mail was not confirmed, because no answer can reach its sender.</summary>
     Unanswerable,
 
     /// <summary>A table has left out a message that has an error or no key, or for which it has no room.</summary>

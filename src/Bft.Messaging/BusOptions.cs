@@ -21,7 +21,7 @@ public sealed record BusOptions
     /// <summary>The options of the publishers that the bus opens, one for each topic.</summary>
     public PublisherOptions Publishing { get; init; } = PublisherOptions.Default;
 
-    /// <summary>Is told of a message that wants an answer, but whose sender has no private reply topic in cluster.yaml.</summary>
+    /// <summary>Is told of a message that wants an answer, but whose sender has no private reply topic that takes it.</summary>
     /// <remarks>It is called on the reading task, and must not throw.</remarks>
     public Action<ReceivedMessage, PolicyException>? OnUnanswerable { get; init; }
 

@@ -99,8 +99,8 @@ public sealed partial class MessageBus
         }
     }
 
-    /// <summary>A sender that is removed while its message is handled must not stop the responder.</summary>
-    private async Task UnlessSenderIsGoneAsync(ReceivedMessage message, Task answering, CancellationToken cancellationToken)
+    /// <summary>Neither a sender that is removed nor another organisation's reply topic may stop the responder.</summary>
+    private async Task UnlessUnanswerableAsync(ReceivedMessage message, Task answering, CancellationToken cancellationToken)
     {
         try
         {
@@ -108,11 +108,37 @@ public sealed partial class MessageBus
         }
         catch (BftException error) when (Client.HasDirectory() && error is PolicyException or PublishRefusedException)
         {
+            if (Client.ForeignSenderOf(message.Sender) is not null
+                && !await IsOwnFaultAsync(error, cancellationToken).ConfigureAwait(false))
+            {
+                ReportUnanswerable(message, error as PolicyException ?? new PolicyException(error.Message));
+                return;
+            }
+
             await LearnAsync(cancellationToken).ConfigureAwait(false);
             if (Client.Cluster.ClientOf(message.Sender) is not null || CanAnswer(message))
             {
                 throw;
             }
+        }
+    }
+
+    /// <summary>A key that can answer nobody must leave its mail for the key that replaces it.</summary>
+    private async Task<bool> IsOwnFaultAsync(BftException error, CancellationToken cancellationToken)
+    {
+        switch ((error as PublishRefusedException)?.Reason)
+        {
+            case RefusalReason.OverLimit or RefusalReason.TooFarAhead:
+                return false;
+            case null or RefusalReason.NotAllowed or RefusalReason.UnknownTopic:
+                // A removed key cannot read its own removal, and learns of it only by a refusal.
+                Task reading = Client.Directory.RefreshAsync(cancellationToken);
+                await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                cancellationToken.ThrowIfCancellationRequested();
+                return reading.Exception?.InnerException is TooFewAnswersException { IsRefusal: true }
+                    || Client.Cluster.ClientOf(Client.Identity) is null;
+            default:
+                return true;
         }
     }
 }

@@ -288,7 +288,7 @@ public sealed partial class MessageBus : IAsyncDisposable
     }
 
     internal Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken) =>
-        UnlessSenderIsGoneAsync(request, SendAnswerAsync(request, answer, isFailure, cancellationToken), cancellationToken);
+        UnlessUnanswerableAsync(request, SendAnswerAsync(request, answer, isFailure, cancellationToken), cancellationToken);
 
     /// <summary>A requester without a key is told so, because the answer to an encrypted request must not be readable.</summary>
     private async Task SendAnswerAsync(
@@ -312,24 +312,31 @@ public sealed partial class MessageBus : IAsyncDisposable
         }
 
         Envelope envelope = new() { Type = MessageType.Response, InReplyTo = request.Envelope.Id, Time = Now, IsFailure = isFailure };
-        await Publishers.SendAsync(replies, sealer.Wrap(envelope, answer), cancellationToken).ConfigureAwait(false);
+        await SendBackAsync(request, sealer.Wrap(envelope, answer), cancellationToken).ConfigureAwait(false);
     }
 
     internal async Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken)
     {
         await LearnSenderAsync(message.Sender, cancellationToken).ConfigureAwait(false);
-        await UnlessSenderIsGoneAsync(message, SendConfirmationAsync(message, cancellationToken), cancellationToken)
+        await UnlessUnanswerableAsync(message, SendConfirmationAsync(message, cancellationToken), cancellationToken)
             .ConfigureAwait(false);
     }
 
     /// <summary>A sender that cannot be answered must not keep its message from being acknowledged.</summary>
-    private Task SendConfirmationAsync(ReceivedMessage message, CancellationToken cancellationToken) => CanAnswer(message)
-        ? Publishers.SendAsync(
-            RepliesTo(message),
-            new Envelope { Type = MessageType.Control, InReplyTo = message.Envelope.Id, Time = Now }
-                .Wrap(Acceptance.Of(message.Topic.Name, message.Position, message.PublishedHash)),
-            cancellationToken)
-        : Task.CompletedTask;
+    private async Task SendConfirmationAsync(ReceivedMessage message, CancellationToken cancellationToken)
+    {
+        if (!message.IsUnanswerable && CanAnswer(message))
+        {
+            Message acceptance = new Envelope { Type = MessageType.Control, InReplyTo = message.Envelope.Id, Time = Now }
+                .Wrap(Acceptance.Of(message.Topic.Name, message.Position, message.PublishedHash));
+            await SendBackAsync(message, acceptance, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private Task SendBackAsync(ReceivedMessage request, Message answer, CancellationToken cancellationToken) =>
+        Client.ForeignSenderOf(request.Sender) is null
+            ? Publishers.SendAsync(RepliesTo(request), answer, cancellationToken)
+            : Publishers.SendUnlessClosedAsync(RepliesTo(request), answer, cancellationToken);
 
     private static ReadOptions WithCursor(ReadOptions? options, string name) =>
         (options ?? new ReadOptions()) with { CursorName = options?.CursorName ?? name };
@@ -396,11 +403,18 @@ public sealed partial class MessageBus : IAsyncDisposable
         }
         catch (PolicyException problem)
         {
-            Options.OnUnanswerable?.Invoke(request, problem);
-            this.Report(BusNoticeKind.Unanswerable, request.Topic, request.Position, PlainText.Escape(
-                $"The sender of the message {request.Position} cannot be answered. {problem.Message.Replace("\n ", "", StringComparison.Ordinal)}"));
+            ReportUnanswerable(request, problem);
             return false;
         }
+    }
+
+    private void ReportUnanswerable(ReceivedMessage request, PolicyException problem)
+    {
+        request.IsUnanswerable = true;
+        Options.OnUnanswerable?.Invoke(request, problem);
+        string reason = problem.Message.Replace("\n ", "", StringComparison.Ordinal);
+        this.Report(BusNoticeKind.Unanswerable, request.Topic, request.Position,
+            PlainText.Escape($"The sender of the message {request.Position} cannot be answered. {reason}"));
     }
 
     private (ClientEntry Owner, Topic Inbox) MailboxOf(string recipient)

@@ -14,6 +14,8 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     /// <summary>Opening costs several flushes and round trips, so a busy publisher keeps its place for this long.</summary>
     private const int TurnMs = 500;
     private static readonly TimeSpan RoomInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan OpeningInterval = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan ClosingInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly BftClient _client = client ?? throw new ArgumentNullException(nameof(client));
     private readonly int _publishersMax = publishersMax > 0 ? publishersMax : throw new ArgumentOutOfRangeException(nameof(publishersMax));
@@ -62,12 +64,12 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     }
 
     /// <summary>Waits for the certificate too, but keeps nothing for a receipt.</summary>
-    internal Task SendAsync(Topic topic, Message message, CancellationToken cancellationToken) => UseAsync(
-        topic,
-        message,
-        static async (publisher, one, token) => await (await publisher.SendAsync(one, token).ConfigureAwait(false)).Certified
-            .WaitAsync(token).ConfigureAwait(false),
-        cancellationToken).AsTask();
+    internal Task SendAsync(Topic topic, Message message, CancellationToken cancellationToken) =>
+        UseAsync(topic, message, CertifyAsync, cancellationToken).AsTask();
+
+    /// <summary>Works as <see cref="SendAsync"/> does, but does not wait for a topic that its owner keeps closed.</summary>
+    internal Task SendUnlessClosedAsync(Topic topic, Message message, CancellationToken cancellationToken) =>
+        UseAsync(topic, message, CertifyUnlessClosedAsync, cancellationToken).AsTask();
 
     public async ValueTask DisposeAsync()
     {
@@ -86,6 +88,42 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
 
         await Task.WhenAll(open.Select(entry => entry.Closed.Task)).ConfigureAwait(false);
     }
+
+    private static async ValueTask<CertifiedBatch> CertifyAsync(
+        Publisher publisher, Message message, CancellationToken cancellationToken)
+    {
+        PublishTicket ticket = await publisher.SendAsync(message, cancellationToken).ConfigureAwait(false);
+        return await ticket.Certified.WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    private static async ValueTask<CertifiedBatch> CertifyUnlessClosedAsync(
+        Publisher publisher, Message message, CancellationToken cancellationToken)
+    {
+        // The stream shows a closing. A message that is sent before that is known would stay in the journal.
+        while (publisher is { Stream: null, Completion.IsCompleted: false })
+        {
+            await Task.Delay(OpeningInterval, cancellationToken).ConfigureAwait(false);
+        }
+
+        Task<CertifiedBatch>? sending = null;
+        while (!IsTopicClosed(publisher))
+        {
+            sending ??= CertifyAsync(publisher, message, cancellationToken).AsTask();
+            await ((Task)sending).WaitAsync(ClosingInterval, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (sending.IsCompleted)
+            {
+                return await sending.ConfigureAwait(false);
+            }
+        }
+
+        throw new PublishRefusedException(
+            RefusalReason.TooFarAhead, publisher.Topic, "its owner has closed it for all streams that can begin now.");
+    }
+
+    /// <summary>X5: a stream begins above its topic's closing, which may be further ahead than witnesses accept.</summary>
+    private static bool IsTopicClosed(Publisher publisher) =>
+        publisher.Stream?.Incarnation.Counter > (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + Incarnation.AheadMax;
 
     private async ValueTask<T> UseAsync<T>(
         Topic topic, Message message, Func<Publisher, Message, CancellationToken, ValueTask<T>> use, CancellationToken cancellationToken)
@@ -203,7 +241,10 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
                 entry.OpenedAt = Environment.TickCount64;
                 entry.Opened.SetResult(publisher);
                 await UntilUnusedAsync(entry, publisher).ConfigureAwait(false);
-                await Task.WhenAny(publisher.FlushAsync(), _disposed.Task).ConfigureAwait(false);
+                if (!IsTopicClosed(publisher))
+                {
+                    await Task.WhenAny(publisher.FlushAsync(), _disposed.Task).ConfigureAwait(false);
+                }
             }
         }
 #pragma warning disable CA1031 // The callers get the exception.

@@ -57,6 +57,9 @@ public class ReceivedMessage
     /// <summary>With a <see cref="ReadOptions.DuplicateWindow"/>, whether the sender used this id before for another payload.</summary>
     public bool IsIdReused { get; internal set; }
 
+    /// <summary>Whether its answer or confirmation was given up. <see cref="BusOptions.OnNotice"/> is told why.</summary>
+    public bool IsUnanswerable { get; internal set; }
+
     /// <summary>Whether the message was encrypted from end to end.</summary>
     public bool IsEncrypted => Envelope.IsSealed;
 
@@ -117,8 +120,8 @@ public class ReceivedMessage
     /// <summary>Marks this message as done. Call it before the loop ends; messages can be acknowledged in any order.</summary>
     /// <remarks>
     /// The cursor, if there is one, moves up to the first message of the stream that is not done. If the sender waits for
-    /// the acknowledgement, it is first sent a confirmation, unless the message has an error or cluster.yaml gives the
-    /// sender no private reply topic.
+    /// the acknowledgement, it is first sent a confirmation, unless the message has an error or
+    /// <see cref="IsUnanswerable"/>.
     /// </remarks>
     /// <exception cref="ObjectDisposedException">The loop has ended, so the message will come again.</exception>
     /// <exception cref="Bft.Storage.DiskException">The cursor could not be written.</exception>
@@ -133,7 +136,10 @@ public class ReceivedMessage
     }
 
     /// <summary>Answers this request, and acknowledges it once the answer is certified. A crash before that repeats it.</summary>
-    /// <remarks>The answer goes to the reply topic of the request's signer. It is encrypted if the request was.</remarks>
+    /// <remarks>
+    /// The answer goes to the reply topic of the request's signer. It is encrypted if the request was. If that topic is
+    /// another organisation's and does not take it, the request <see cref="IsUnanswerable"/>, and is acknowledged too.
+    /// </remarks>
     /// <exception cref="InvalidOperationException">This is not a request.</exception>
     /// <exception cref="PolicyException">The sender has no private reply topic. The request is not acknowledged.</exception>
     public Task ReplyAsync(Message answer, CancellationToken cancellationToken = default) => ReplyAsync(answer, isFailure: false, cancellationToken);

@@ -60,6 +60,11 @@ internal static class ReplyCommand
             await (result.Failure is { } failure
                 ? request.ReplyWithFailureAsync(failure, session.Interrupted)
                 : request.ReplyAsync(new Message(result.Output), session.Interrupted));
+            if (request.IsUnanswerable)
+            {
+                return; // The bus has printed the reason.
+            }
+
             session.Say($"Answered {MessagePrinter.SenderOf(request)}.{(result.Failure is null ? "" : " " + result.Failure)}");
             session.Event("answered", fields =>
             {
