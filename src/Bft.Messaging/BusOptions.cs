@@ -34,6 +34,7 @@ public sealed record BusOptions
     public string? KeyDirectory { get; init; }
 
     /// <summary>The most disk space that one reader gives to one sender's large messages while it assembles them.</summary>
+    /// <remarks>All clients of another organisation are one sender.</remarks>
     /// <value>The default is 4 GiB.</value>
     public long SpoolBytesPerSenderMax { get; init; } = 4L << 30;
 

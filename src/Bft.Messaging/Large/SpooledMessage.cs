@@ -19,6 +19,9 @@ internal sealed class SpooledMessage(string folder, DateTimeOffset changedAt, lo
     /// <summary>The incarnation counter of its first part, or 0 if an earlier release has stored that.</summary>
     public ulong Counter { get; init; }
 
+    /// <summary>Is called on the thread that deletes it.</summary>
+    public Action? OnDeleted { get; set; }
+
     public bool IsDeleted => _isDeleted;
 
     public bool Has(int part) => File.Exists(PathOf(part));
@@ -31,6 +34,7 @@ internal sealed class SpooledMessage(string folder, DateTimeOffset changedAt, lo
     public void Delete()
     {
         _isDeleted = true;
+        OnDeleted?.Invoke();
         Spool.TryDelete(folder);
     }
 

@@ -129,7 +129,7 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
         }
 
         async Task ReserveAsync(PublicKey sender, long bytes) =>
-            release = await _budget.TakeAsync(sender, bytes, cancellationToken).ConfigureAwait(false);
+            release = await _budget.TakeAsync(bus.Client.SenderOf(sender), bytes, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Waits until the member drops the content. A delivery that has overrun may still read it, so it stays for the next.</summary>

@@ -1,16 +1,14 @@
-using Bft.Crypto;
-
 namespace Bft.Messaging;
 
 /// <summary>Makes a sender's large jobs wait for each other, so that together they stay within its share of the disk.</summary>
 internal sealed class SpoolBudget(long bytesPerSenderMax)
 {
-    private readonly Dictionary<PublicKey, long> _taken = []; // bound: the topic's publishers
+    private readonly Dictionary<string, long> _taken = new(StringComparer.Ordinal); // bound: the topic's senders
     private readonly Lock _gate = new();
     private readonly Signal _released = new();
 
     /// <summary>Waits for room, and returns what gives it back. A job that is too large by itself is left to the spool.</summary>
-    public async Task<Action> TakeAsync(PublicKey sender, long bytes, CancellationToken cancellationToken)
+    public async Task<Action> TakeAsync(string sender, long bytes, CancellationToken cancellationToken)
     {
         long held = Math.Min(bytes, bytesPerSenderMax);
         await _released.WaitUntilAsync(_gate, TryTake, cancellationToken).ConfigureAwait(false);
