@@ -41,6 +41,12 @@ public sealed record BusOptions
     /// <summary>The clock for the time and expiry of messages.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>What one table keeps of another organisation. A single publisher's values and candidates fit.</summary>
+    internal long TableBytesPerOrganisationMax { get; init; } = 2 * MessageBus.TableBytesPerPublisherMax;
+
+    /// <summary>The same for the topic <c>keys</c>. The history of the encryption keys may take as much again.</summary>
+    internal long KeyBytesPerOrganisationMax { get; init; } = 64 << 20;
+
     internal static BusOptions Checked(BusOptions? options) =>
         options?.Publishing.WhyIllegal() is { } reason ? throw new ArgumentException(reason, nameof(options))
         : options?.LargeValueBytesMax is < 0 or > 1 << 30 ? throw new ArgumentException("LargeValueBytesMax must be from 0 to 1 GiB.", nameof(options))

@@ -27,7 +27,7 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
 #pragma warning disable CA2213 // It holds nothing, and a late caller may still wait on it.
     private readonly SemaphoreSlim _turn = new(1);
 #pragma warning restore CA2213
-    private readonly PublishedKeys _published = new();
+    private readonly PublishedKeys _published = new(new OrganisationShares(bus.Client, bus.Options.KeyBytesPerOrganisationMax));
     private readonly byte[] _replyKey = RandomNumberGenerator.GetBytes(Hpke.KeyBytes);
     private volatile LastValueTable? _directory;
     private volatile bool _usesReplyKey;
@@ -239,6 +239,13 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
 
         if (Array.FindIndex(keys, key => !ContentKey.IsUsable(key)) is >= 0 and int missing)
         {
+            if (_published.LimitExceededBy(recipients[missing].Key) is { } limit)
+            {
+                throw new MissingKeyException(
+                    $"The encryption keys of {PolicyLines.Quoted(recipients[missing].Name)} were dropped, because the topic "
+                    + $"'keys' has exceeded {limit}. A purge of that topic makes room.");
+            }
+
             throw new MissingKeyException(
                 $"{PolicyLines.Quoted(recipients[missing].Name)} has published no usable encryption key. That client must first run "
                 + "`bft encryption-key`, or call PublishEncryptionKeyAsync.");
@@ -277,8 +284,8 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
             // A table that has stopped would miss a rotation.
             return _directory is { IsFollowing: true } ? _directory
                 : _directory = await LastValueTable.OpenAsync(
-                    bus, KeysTopic, bytesPerPublisherMax: 64 * 1024, cancellationToken, observer: Observe, onPurged: OnPurged)
-                    .ConfigureAwait(false);
+                    bus, KeysTopic, bytesPerPublisherMax: 64 * 1024, cancellationToken, observer: Observe, onPurged: OnPurged,
+                    bytesPerOrganisationMax: bus.Options.KeyBytesPerOrganisationMax).ConfigureAwait(false);
         }
         finally
         {

@@ -9,8 +9,10 @@ namespace Bft.Messaging;
 /// <remarks>
 /// A key counts where it was first published, so publishing it again cannot undo a rotation. A new key names those that it
 /// replaces, so a rotation holds whatever stream it is in. No clock takes part, and the order of reading does not matter.
+/// A client that exceeds its organisation's share has no key from then on, because a part of its history could bring a
+/// replaced key back.
 /// </remarks>
-internal sealed class PublishedKeys
+internal sealed class PublishedKeys(OrganisationShares? shares = null)
 {
     private const string ReplacesHeader = "bft-replaces";
     private const int ReplacesMax = 64;
@@ -32,7 +34,18 @@ internal sealed class PublishedKeys
         string list = Encoding.ASCII.GetString(headers.FirstOrDefault(header => header.Name is ReplacesHeader).Value.Span);
         lock (_gate)
         {
-            History history = _clients.TryGetValue(write.Publisher, out History? known) ? known : _clients[write.Publisher] = new History();
+            if (!_clients.TryGetValue(write.Publisher, out History? history))
+            {
+                history = _clients[write.Publisher] = new History { Share = shares?.Of(write.Publisher) };
+            }
+
+            history.Counter = Math.Max(history.Counter, write.Incarnation.Counter);
+            if (history.IsDropped)
+            {
+                return;
+            }
+
+            long bytesBefore = history.Bytes;
             if (!history.Keys.TryGetValue(id, out Known? before) || added.First.CompareTo(before.First) < 0)
             {
                 history.Keys[id] = added;
@@ -40,8 +53,13 @@ internal sealed class PublishedKeys
 
             history.Replaced.UnionWith(list.Split(',', ReplacesMax + 1).Take(ReplacesMax).Select(IdIn).OfType<ulong>().Where(other => other != id));
             history.Trim();
-            history.Counter = Math.Max(history.Counter, write.Incarnation.Counter);
             history.Present = null;
+            history.Share?.Bytes += history.Bytes - bytesBefore;
+            if (history.Share is { FreeBytes: < 0 } share)
+            {
+                share.Bytes -= history.Bytes;
+                _clients[write.Publisher] = new History { Share = share, Counter = history.Counter, IsDropped = true };
+            }
         }
     }
 
@@ -50,7 +68,20 @@ internal sealed class PublishedKeys
     {
         lock (_gate)
         {
-            _clients.Where(client => client.Value.Counter <= counter).ToList().ForEach(client => _clients.Remove(client.Key));
+            foreach ((PublicKey client, History history) in _clients.Where(one => one.Value.Counter <= counter).ToArray())
+            {
+                history.Share?.Bytes -= history.Bytes;
+                _clients.Remove(client);
+            }
+        }
+    }
+
+    /// <summary>Names the limit for which a client's keys were dropped, or returns null.</summary>
+    public string? LimitExceededBy(PublicKey client)
+    {
+        lock (_gate)
+        {
+            return _clients.GetValueOrDefault(client) is { IsDropped: true } history ? history.Share!.Limit : null;
         }
     }
 
@@ -59,7 +90,9 @@ internal sealed class PublishedKeys
     {
         lock (_gate)
         {
-            return _clients.GetValueOrDefault(client) is { } history ? history.Present ??= history.Keys.Values.MaxBy(history.RankOf)!.Key : null;
+            return _clients.GetValueOrDefault(client) is { } history
+                ? history.Present ??= history.Keys.Values.MaxBy(history.RankOf)?.Key ?? []
+                : null;
         }
     }
 
@@ -91,6 +124,13 @@ internal sealed class PublishedKeys
         public Dictionary<ulong, Known> Keys { get; } = []; // bound: twice KeysMax
 
         public HashSet<ulong> Replaced { get; } = []; // bound: four times KeysMax
+
+        public OrganisationShares.Share? Share { get; init; }
+
+        public bool IsDropped { get; init; }
+
+        /// <summary>Its memory. The collections keep their capacity when they are trimmed.</summary>
+        public long Bytes => (120L * Keys.Count) + (28L * Keys.Capacity) + (20L * Replaced.Capacity);
 
         public ulong Counter { get; set; }
 

@@ -25,6 +25,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private readonly HashSet<List<ReceivedMessage>> _watchers = []; // the purged values that each has still to report
     private readonly Dictionary<StreamId, Sequence> _passed = []; // bound: the topic's streams
     private readonly long _bytesPerPublisherMax;
+    private readonly OrganisationShares _shares;
     private readonly TimeProvider _time;
 #pragma warning disable CA2213 // It has no timer, and disposing twice cancels it again.
     private readonly CancellationTokenSource _ending = new();
@@ -34,12 +35,17 @@ public sealed class LastValueTable : IAsyncDisposable
     private ulong? _purgedUpTo;
     private bool _isFull;
 
-    private LastValueTable(long bytesPerPublisherMax, TimeProvider time) => (_bytesPerPublisherMax, _time) = (bytesPerPublisherMax, time);
+    private LastValueTable(long bytesPerPublisherMax, OrganisationShares shares, TimeProvider time)
+    {
+        _bytesPerPublisherMax = bytesPerPublisherMax;
+        _shares = shares;
+        _time = time;
+    }
 
     /// <summary>Whether no key can be missing.</summary>
     /// <remarks>
     /// After retention has deleted messages, it is false until each publisher has published all its keys again. It is also
-    /// false once a publisher's entries exceed 64 MiB, or the topic can no longer be read.
+    /// false once a publisher's entries exceed 64 MiB or another organisation's 128 MiB, or the topic can no longer be read.
     /// </remarks>
     public bool IsComplete
     {
@@ -178,11 +184,13 @@ public sealed class LastValueTable : IAsyncDisposable
         }
     }
 
+    /// <summary>A key that another organisation's share had no room for may have been deleted, so it counts as that.</summary>
     internal bool IsDeleted(PublicKey publisher, ReadOnlySpan<byte> key)
     {
         lock (_gate)
         {
-            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message.Envelope.IsDelete == true;
+            return WriterOf(publisher) is { } writer
+                && (writer.Entries[Convert.ToBase64String(key)]?.Value.Message.Envelope.IsDelete ?? writer.HasExceededShare);
         }
     }
 
@@ -217,10 +225,11 @@ public sealed class LastValueTable : IAsyncDisposable
 
     internal static async Task<LastValueTable> OpenAsync(
         MessageBus bus, Topic topic, long bytesPerPublisherMax, CancellationToken cancellationToken, IReadOnlyList<string>? subjects = null,
-        Action<ReceivedMessage, Write>? observer = null, Action<ulong>? onPurged = null)
+        Action<ReceivedMessage, Write>? observer = null, Action<ulong>? onPurged = null, long? bytesPerOrganisationMax = null)
     {
         await bus.Client.LearnAsync(cancellationToken).ConfigureAwait(false);
-        LastValueTable table = new(bytesPerPublisherMax, bus.Options.Time)
+        OrganisationShares shares = new(bus.Client, bytesPerOrganisationMax ?? bus.Options.TableBytesPerOrganisationMax);
+        LastValueTable table = new(bytesPerPublisherMax, shares, bus.Options.Time)
         {
             Observer = observer,
             Purged = onPurged,
@@ -378,35 +387,58 @@ public sealed class LastValueTable : IAsyncDisposable
         message.IsLarge ? "a table holds no large messages."
         : message.Error is { } error ? $"the table cannot read it. {error.Description}"
         : message.Envelope.Round is null && message.Key.IsEmpty ? "a table holds only messages with a key."
-        : Fold(message, Write.Of(delivery, message.Envelope)) ? null
-        : "the table has no more room for this publisher's values.";
+        : Fold(message, Write.Of(delivery, message.Envelope));
 
-    /// <summary>Returns false if there is no room for the message.</summary>
-    private bool Fold(ReceivedMessage message, Write write)
+    /// <summary>Returns null, or why there is no room for the message.</summary>
+    private string? Fold(ReceivedMessage message, Write write)
     {
         lock (_gate)
         {
-            Writer writer = _writers[message.Sender] = WriterOf(message.Sender)
-                ?? new Writer(new LastWrites<Entry>(_links, _bytesPerPublisherMax) { Changed = OnChanged })
-                {
-                    Name = NameOf(message.Sender),
-                };
+            Writer writer = _writers[message.Sender] = WriterOf(message.Sender) ?? NewWriter(message.Sender);
             writer.Counter = Math.Max(writer.Counter, message.Counter);
             if (message.Envelope.Round is { } mark)
             {
                 writer.HasWholeRound |= writer.IsInRound && mark is TableWriter.RoundEnd;
                 writer.IsInRound = mark is TableWriter.RoundBegin;
-                return true;
+                return null;
             }
 
             Observer?.Invoke(message, write);
             long bytes = EntryOverhead + message.Payload.Length + (4L * message.Key.Length)
                 + message.Headers.Sum(header => 64L + (2 * header.Name.Length) + header.Value.Length);
-            bool hasRoom = writer.Entries.Add(
-                Convert.ToBase64String(message.Key.Span), new(write, new Entry(message), bytes), _time.GetUtcNow().ToUnixTimeMilliseconds());
-            _isFull |= !hasRoom;
-            return hasRoom;
+            LastWrites<Entry> entries = writer.Entries;
+            if (writer.Share is { } share)
+            {
+                entries.BytesMax = Math.Min(_bytesPerPublisherMax, entries.WinnerBytes + Math.Max(0, share.FreeBytes));
+            }
+
+            long nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
+            if (entries.Add(Convert.ToBase64String(message.Key.Span), new(write, new Entry(message), bytes), nowMs))
+            {
+                return null;
+            }
+
+            _isFull = true;
+            if (entries.BytesMax == _bytesPerPublisherMax)
+            {
+                return FormattableString.Invariant(
+                    $"the table has reached the limit of {_bytesPerPublisherMax} bytes for this publisher.");
+            }
+
+            writer.HasExceededShare = true;
+            return $"the table has reached {writer.Share!.Limit}.";
         }
+    }
+
+    private Writer NewWriter(PublicKey key)
+    {
+        OrganisationShares.Share? share = _shares.Of(key);
+        LastWrites<Entry> entries = new(_links, _bytesPerPublisherMax)
+        {
+            Changed = OnChanged,
+            Counted = share is null ? null : (_, bytes) => share.Bytes += bytes,
+        };
+        return new Writer(entries) { Name = NameOf(key), Share = share };
     }
 
     private void OnChanged(Written<Entry>? before, Written<Entry>? now)
@@ -436,6 +468,10 @@ public sealed class LastValueTable : IAsyncDisposable
         public LastWrites<Entry> Entries => entries;
 
         public string? Name { get; init; }
+
+        public OrganisationShares.Share? Share { get; init; }
+
+        public bool HasExceededShare { get; set; }
 
         /// <summary>The highest incarnation counter among its streams.</summary>
         public ulong Counter { get; set; }

@@ -24,6 +24,11 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
     /// <summary>Is called with a key after any change of its candidates.</summary>
     public Action<string>? RowChanged { get; set; }
 
+    /// <summary>Is called with a candidate's bytes when it is kept, and with their negative when it is let go.</summary>
+    public Action<T, long>? Counted { get; set; }
+
+    public long WinnerBytes => _winnerBytes;
+
     public long BytesMax { get; set; } = bytesMax;
 
     public long Bytes => _winnerBytes + _otherBytes;
@@ -125,6 +130,11 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
         for (int i = 1; i < row.Length; i++)
         {
             _otherBytes += sign * row[i].Bytes;
+        }
+
+        foreach (Written<T> candidate in row)
+        {
+            Counted?.Invoke(candidate.Value, sign * candidate.Bytes);
         }
     }
 }
