@@ -38,6 +38,9 @@ public enum BusNoticeKind
 
     /// <summary>A table has left out a message that has an error or no key, or for which it has no room.</summary>
     NotInTable,
+
+    /// <summary>A reader remembers fewer ids of another organisation's clients, so their duplicates may be delivered.</summary>
+    WindowShortened,
 }
 
 /// <summary>Tells of something that the bus has skipped, or that holds a consumer up.</summary>

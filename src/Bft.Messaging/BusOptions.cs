@@ -47,6 +47,9 @@ public sealed record BusOptions
     /// <summary>The same for the topic <c>keys</c>. The history of the encryption keys may take as much again.</summary>
     internal long KeyBytesPerOrganisationMax { get; init; } = 64 << 20;
 
+    /// <summary>How many ids a reader keeps of another organisation, unless four whole windows are more.</summary>
+    internal int IdsPerOrganisation { get; init; } = 1_000_000;
+
     internal static BusOptions Checked(BusOptions? options) =>
         options?.Publishing.WhyIllegal() is { } reason ? throw new ArgumentException(reason, nameof(options))
         : options?.LargeValueBytesMax is < 0 or > 1 << 30 ? throw new ArgumentException("LargeValueBytesMax must be from 0 to 1 GiB.", nameof(options))

@@ -22,7 +22,7 @@ public sealed class MessageReader : IAsyncDisposable
         string? FolderOf(string kind) => options.CursorName is null ? null : bus.FolderFor(kind, subscription.Topic, name);
         Subscription = subscription;
         _decoder = new MessageDecoder(bus, FolderOf("spool"));
-        _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(duplicateWindow, FolderOf("seen"));
+        _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(bus, subscription.Topic, duplicateWindow, FolderOf("seen"));
         if (bus.Client.LastPurgeOf(subscription.Topic) is { } purge)
         {
             OnPurged(purge);
