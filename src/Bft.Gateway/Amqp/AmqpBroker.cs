@@ -144,6 +144,7 @@ internal sealed class AmqpBroker
         {
             try
             {
+                UpdateBudget();
                 State.Changes.Restore(values);
                 _feeds = [.. Hub.Options.VirtualHosts.Select(options => new HostFeed(this, options))];
             }
@@ -215,7 +216,7 @@ internal sealed class AmqpBroker
         using PeriodicTimer timer = new(Tick);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
-            Budget.SavedBytesMax = State.BytesMax;
+            UpdateBudget();
             ForAllClients(client => client.OnTick());
             if (Hub.State.Locked(() => Clients.Count > 0))
             {
@@ -223,6 +224,14 @@ internal sealed class AmqpBroker
                 State.Lease.Renew();
             }
         }
+    }
+
+    private void UpdateBudget()
+    {
+        Budget.SavedBytesMax = State.BytesMax;
+
+        // The guarantees come on top of a full index, and together must stay well below QueueBudget.IsNearRetention.
+        Budget.GuaranteedPart = Hub.Directory.HasSeveralOrganisations ? 0.25 / Hub.Options.VirtualHosts.Count : 0;
     }
 
     private void ForAllClients(Action<AmqpClient> action)

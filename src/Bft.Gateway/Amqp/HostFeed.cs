@@ -172,7 +172,7 @@ internal sealed class HostFeed : IHostEvents
         Host.Scheduler.PumpBackground();
         RouteSome();
         if (Host.IsRecovering && _end is not null
-            && (!MayRead || (_reader is not null && (Host.Streams.Position.Covers(_end) || Host.Budget.IsFull))))
+            && (!MayRead || (_reader is not null && (Host.Streams.Position.Covers(_end) || Host.Room.IsFull))))
         {
             FinishRecovery(_end);
         }
@@ -194,7 +194,7 @@ internal sealed class HostFeed : IHostEvents
     private void RouteSome()
     {
         long end = Host.Scheduler.Effort + EffortPerLock;
-        for (int routed = 1; Host.Budget.MayRoute && _reader?.TryRead() is { } entry; routed++)
+        for (int routed = 1; Host.Room.MayRoute && _reader?.TryRead() is { } entry; routed++)
         {
             Route(entry);
             Host.Pump();

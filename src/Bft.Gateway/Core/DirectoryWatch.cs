@@ -15,6 +15,9 @@ internal sealed class DirectoryWatch(Hub hub)
 
     public bool IsUsed => hub.Client.Cluster.Directory.IsUsed;
 
+    /// <summary>Whether another organisation may be a guest in the gateway's topics.</summary>
+    public bool HasSeveralOrganisations => hub.Client.Cluster.Directory.Organisations.Count > 1;
+
     /// <summary>Whether f + 1 witnesses refuse the gateway's key. A removed key cannot read its own removal.</summary>
     public bool IsRefused { get; private set; }
 

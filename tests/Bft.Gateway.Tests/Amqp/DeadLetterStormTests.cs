@@ -128,7 +128,7 @@ public sealed class DeadLetterStormTests
         for (int second = 0; second < 4; second++)
         {
             PassASecond();
-            Assert.False(Host.Budget.IsNearlyFull);
+            Assert.False(Host.Room.IsNearlyFull);
         }
 
         Assert.Equal(0, Host.Budget.IndexBytes);
@@ -312,7 +312,7 @@ public sealed class DeadLetterStormTests
         _ = Host.Topology.FindQueue("delay")!.ReadyAfterHead; // A get asks for this.
         _simulated.Settle();
 
-        Assert.Equal((20_000, 20_000, false), (ReadyIn("x0"), ReadyIn("x1"), Host.Budget.IsNearlyFull));
+        Assert.Equal((20_000, 20_000, false), (ReadyIn("x0"), ReadyIn("x1"), Host.Room.IsNearlyFull));
     }
 
     [Fact]

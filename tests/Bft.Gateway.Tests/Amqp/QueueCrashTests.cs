@@ -61,7 +61,7 @@ public sealed class QueueCrashTests
         QueueBudget budget = simulated.Host.Budget;
         budget.SavedBytesMax = 10_000;
 
-        for (int count = 0; count < 20_000 && budget.MayRoute; count++)
+        for (int count = 0; count < 20_000 && simulated.Host.Room.MayRoute; count++)
         {
             simulated.Fill("q", 1, bodyBytes: random.Next(500));
             simulated.SettleAndCommit();

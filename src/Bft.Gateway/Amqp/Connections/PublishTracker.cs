@@ -33,7 +33,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     public bool IsBlocked => _isBlocked;
 
     public bool HasRoom => _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
-        && !(_waitsForQueues = client.Host.Budget.IsNearlyFull);
+        && !(_waitsForQueues = client.Host.Room.IsNearlyFull);
 
     private Hub Hub => client.Hub;
 
@@ -100,7 +100,8 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     /// <summary>Tells the client whether the gateway has stopped taking its messages. Hold the lock.</summary>
     public void OnTick()
     {
-        string? reason = _waitsForQueues || (_unsettled > 0 && client.Host.Budget.IsFull) ? "the queues are full"
+        string? reason = _waitsForQueues || (_unsettled > 0 && client.Host.Room.IsFull)
+            ? $"the queues are full ({client.Host.Room.Limit})"
             : _unsettled == 0 || Environment.TickCount64 - _progressAt <= BlockedAfterMs ? null
             : _certified.Count == _unsettled ? "its messages are certified, but the gateway has not routed them yet"
             : "no quorum of witnesses answers";

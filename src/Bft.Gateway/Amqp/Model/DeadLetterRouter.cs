@@ -61,7 +61,7 @@ internal sealed class DeadLetterRouter(VirtualHost host, MessageQueue queue)
 
         // The queues of a circle cannot wait for room, because they would wait for each other.
         return copies == 1
-            ? !budget.IsOverfull
-            : copies * branches <= budget.Limits.DeadLetterCopies / CircleDivisor && !budget.IsHalfFull;
+            ? !host.Room.IsOverfull
+            : copies * branches <= budget.Limits.DeadLetterCopies / CircleDivisor && !host.Room.IsHalfFull;
     }
 }

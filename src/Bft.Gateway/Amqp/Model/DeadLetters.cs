@@ -25,7 +25,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     public bool IsHeld => _heldFor is not null;
 
     /// <summary>Whether the queue must deliver nothing, because there is no room for what its consumers may reject.</summary>
-    public bool StopsDeliveries => _waiting.Count >= Page.MessagesMax && host.Budget.StopsRejections;
+    public bool StopsDeliveries => _waiting.Count >= Page.MessagesMax && host.Room.StopsRejections;
 
     public IEnumerable<QueuedMessage> Waiting => _waiting.Select(letter => letter.Message);
 
@@ -215,8 +215,8 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     {
         _ when host.Budget.IsNearRetention =>
             targets.Find(target => target.Store.Ready + target.Store.Taken > (target == queue ? _waiting.Count : 0)),
-        [var only] when host.Budget.IsExhausted => BacklogOf(only) >= Page.MessagesMax ? only : null,
-        [_, _, ..] when host.Budget.IsOverfull => targets.Find(target => BacklogOf(target) > 0),
+        [var only] when host.Room.IsExhausted => BacklogOf(only) >= Page.MessagesMax ? only : null,
+        [_, _, ..] when host.Room.IsOverfull => targets.Find(target => BacklogOf(target) > 0),
         _ => null,
     };
 

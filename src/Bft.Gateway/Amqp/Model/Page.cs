@@ -154,5 +154,6 @@ internal sealed class Page : ISaved
     {
         _indexBytes += bytes;
         _store.Host.Budget.IndexBytes += bytes;
+        _store.Host.Room.IndexBytes += bytes;
     }
 }

@@ -31,6 +31,9 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     /// <summary>How large the certified state may be, which the retention of the gateway's topic decides.</summary>
     public long SavedBytesMax { get; set; } = long.MaxValue;
 
+    /// <summary>The part of the index that each virtual host may use, however much the others have taken.</summary>
+    public double GuaranteedPart { get; set; }
+
     /// <summary>How many bytes of new messages one queue may keep in memory. That is half of what the others leave.</summary>
     public long CacheShare => limits.CachedBytes - CachedBytes;
 
@@ -41,38 +44,17 @@ internal sealed class QueueBudget(Limits limits, StateChanges saved)
     /// <summary>Whether queues must keep their pages encoded, because a decoded one takes far more of the index.</summary>
     public bool IsIndexShort => IndexBytes > limits.IndexBytes / 4;
 
-    /// <summary>Whether dead letters in a circle must stop multiplying, so that they do not block the publishers.</summary>
-    public bool IsHalfFull => Fill > 0.5;
-
-    /// <summary>Whether the gateway's own publishers must wait for consumers.</summary>
-    public bool IsNearlyFull => Fill > 0.8;
-
-    /// <summary>Whether further messages must wait at the witnesses, unrouted.</summary>
-    public bool IsFull => Fill > 1;
-
-    /// <summary>Whether dead letters for several queues must wait. They go on longest, because consumers need them.</summary>
-    public bool IsOverfull => Fill > 1.1;
-
-    /// <summary>Whether dead letters for one queue must wait too, because each is larger than its message was.</summary>
-    /// <remarks>The index may go further, because forwarding often shrinks it: a waiting letter keeps its page decoded.</remarks>
-    public bool IsExhausted => SavedFill > 1.1 || IndexFill > 2;
-
-    /// <summary>Whether queues with many waiting dead letters must stop delivering, because each rejection adds one.</summary>
-    public bool StopsRejections => IndexFill > 3;
-
     /// <summary>Whether a larger state could lose its snapshot to retention, which holds four times the limit.</summary>
     public bool IsNearRetention => SavedFill > 1.5;
 
     /// <summary>Whether messages must wait for a commit, which measures how much the last ones have added.</summary>
     public bool NeedsCommit => saved.ExpectedBytes > Math.Max(SavedBytesMax / 10, SavedBytesMax - saved.Bytes);
 
-    public bool MayRoute => !IsFull && !NeedsCommit;
-
     public double Fill => Math.Max(IndexFill, SavedFill);
 
-    private double IndexFill => (double)IndexBytes / limits.IndexBytes;
+    public double IndexFill => (double)IndexBytes / limits.IndexBytes;
 
-    private double SavedFill => (double)saved.Bytes / SavedBytesMax;
+    public double SavedFill => (double)saved.Bytes / SavedBytesMax;
 
     /// <summary>Notes that the saved state grows by at most so many bytes.</summary>
     public void ExpectSaved(long bytes)

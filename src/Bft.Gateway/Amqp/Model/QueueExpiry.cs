@@ -20,7 +20,7 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
         .Concat(queue.Store.Waiting.Take(1)).Any(message => message.ExpiresAt > 0 && message.ExpiresAt <= _endsAt);
 
     /// <summary>Whether the pending messages may be waiting for the room that this queue's end would make.</summary>
-    private bool MustMakeRoom => host.Budget.IsNearlyFull && queue.Store.Ready > 0;
+    private bool MustMakeRoom => host.Room.IsNearlyFull && queue.Store.Ready > 0;
 
     public void Restart()
     {

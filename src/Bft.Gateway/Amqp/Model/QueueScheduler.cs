@@ -5,7 +5,7 @@ namespace Bft.Gateway.Amqp;
 /// An operation usually finishes all the work that it causes. Once that is too much, the queues with dead letters move to
 /// the background. An operation then does only a little of their work, and <see cref="PumpBackground"/> does the rest.
 /// </remarks>
-internal sealed class QueueScheduler(QueueBudget budget, IHostEvents events)
+internal sealed class QueueScheduler(QueueBudget budget, HostRoom room, IHostEvents events)
 {
     public const int EffortPerPump = 4096;
 
@@ -88,7 +88,7 @@ internal sealed class QueueScheduler(QueueBudget budget, IHostEvents events)
             return;
         }
 
-        if (!budget.IsOverfull)
+        if (!room.IsOverfull)
         {
             _held.Keys.ToList().ForEach(Schedule);
             _held.Clear();

@@ -54,7 +54,10 @@ internal sealed class VirtualHost
     public VirtualHost(string name, Topic topic, StateChanges changes, QueueBudget budget, IHostEvents events)
     {
         (Name, Budget, Events, Saved) = (name, budget, events, new SavedValues(changes, topic));
-        (Streams, Topology, Scheduler) = (new StreamTable(Saved, topic), new Topology(this), new QueueScheduler(budget, events));
+        Room = new HostRoom(budget, changes.BytesUnder(topic.Name));
+        Streams = new StreamTable(Saved, topic);
+        Topology = new Topology(this);
+        Scheduler = new QueueScheduler(budget, Room, events);
         LetterFetches = new LetterFetches(this);
         SavedTopology.Restore(this);
         HasCrashed = !Saved.IsClean;
@@ -65,6 +68,8 @@ internal sealed class VirtualHost
     public string Name { get; }
 
     public QueueBudget Budget { get; }
+
+    public HostRoom Room { get; }
 
     public IHostEvents Events { get; }
 

@@ -1,9 +1,12 @@
+using System.Runtime.CompilerServices;
+
 namespace Bft.Gateway;
 
 /// <summary>Collects the changes for the next commit to the gateway's own topic. Callers must hold the state's lock.</summary>
 /// <remarks>Commits are numbered from 1. Each holds all changes up to one moment.</remarks>
 internal sealed class StateChanges
 {
+    private readonly Dictionary<string, StrongBox<long>> _bytesByTopic = new(StringComparer.Ordinal); // bound: the virtual hosts
     private HashSet<ISaved> _changed = []; // bound: the things that are saved
     private Dictionary<string, byte[]?> _unsaved = new(StringComparer.Ordinal); // bound: the saved keys, and the present ones
     private long _taken;
@@ -28,8 +31,19 @@ internal sealed class StateChanges
 
     public bool IsWanted => Requested > _taken;
 
-    public void Restore(Dictionary<string, byte[]> values) =>
-        (Values, Bytes) = (values, values.Sum(pair => (long)BytesOf(pair.Key, pair.Value)));
+    /// <summary>Takes the saved values, before the first commit.</summary>
+    public void Restore(Dictionary<string, byte[]> values)
+    {
+        Values = values;
+        foreach ((string key, byte[] value) in values)
+        {
+            Count(key, BytesOf(key, value));
+        }
+    }
+
+    /// <summary>Returns the running count of <see cref="Bytes"/> for the keys that begin with a topic and a zero.</summary>
+    public StrongBox<long> BytesUnder(string topic) =>
+        _bytesByTopic.TryGetValue(topic, out StrongBox<long>? bytes) ? bytes : _bytesByTopic[topic] = new();
 
     /// <summary>Saves a value within a second. Null deletes the key.</summary>
     public void Put(string key, byte[]? value)
@@ -68,7 +82,7 @@ internal sealed class StateChanges
         foreach ((string key, byte[]? value) in Interlocked.Exchange(ref _unsaved, new(StringComparer.Ordinal)))
         {
             Values.Remove(key, out byte[]? before);
-            Bytes += BytesOf(key, value) - BytesOf(key, before);
+            Count(key, BytesOf(key, value) - BytesOf(key, before));
             if (value is not null)
             {
                 Values[key] = value;
@@ -85,4 +99,13 @@ internal sealed class StateChanges
     }
 
     private static int BytesOf(string key, byte[]? value) => value is null ? 0 : key.Length + value.Length + 4;
+
+    private void Count(string key, int bytes)
+    {
+        Bytes += bytes;
+        if (key.IndexOf('\0', StringComparison.Ordinal) is >= 0 and int end)
+        {
+            BytesUnder(key[..end]).Value += bytes;
+        }
+    }
 }
