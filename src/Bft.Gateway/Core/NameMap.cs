@@ -26,6 +26,11 @@ internal sealed class NameMap(IEnumerable<Topic> topics, Topic? root)
 
     public bool Serves(Topic topic) => topic == root || Find(topic.Name) is not null;
 
+    /// <summary>Returns the longest prefix by which a topic is served, or null if it is served by its name.</summary>
+    public string? PrefixOf(Topic topic) => topic == root || _named.Contains(topic.Name)
+        ? null
+        : _prefixes.Where(prefix => topic.Name.StartsWith(prefix, StringComparison.Ordinal)).MaxBy(prefix => prefix.Length);
+
     /// <summary>Returns null if the name belongs to no topic.</summary>
     public (Topic Topic, string Subject)? Resolve(string name)
     {

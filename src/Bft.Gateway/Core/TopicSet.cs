@@ -13,7 +13,8 @@ internal sealed class TopicSet : IDisposable
     private const string ServedKind = "served";
 
     private readonly Hub _hub;
-    private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: the limit on topics
+    private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: twice the limit on topics
+    private readonly Dictionary<string, int> _feedsByPrefix = new(StringComparer.Ordinal); // bound: the patterns
     private readonly HashSet<TopicFeed> _starting = []; // bound: the feeds
     private readonly Signal _changed = new();
 
@@ -129,12 +130,12 @@ internal sealed class TopicSet : IDisposable
             return feed is { IsBarred: true } ? null : feed;
         }
 
-        if (_feeds.Count >= _hub.Limits.Topics)
+        if (!HasRoomFor(topic))
         {
             _hub.Directory.Apply(); // A topic may have been removed a moment ago.
         }
 
-        if (_feeds.Count >= _hub.Limits.Topics)
+        if (!HasRoomFor(topic))
         {
             throw new TooManyTopicsException(
                 $"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
@@ -153,7 +154,11 @@ internal sealed class TopicSet : IDisposable
     public void Forget(TopicFeed feed)
     {
         feed.SetBarred(true);
-        _feeds.Remove(feed.Topic);
+        if (_feeds.Remove(feed.Topic))
+        {
+            Count(feed.Topic, -1);
+        }
+
         _hub.State.CancelSave(feed);
         _hub.State.Put(TopicFeed.Kind, feed.Topic.Name, null);
         if (feed.PurgedUpTo > 0)
@@ -222,8 +227,22 @@ internal sealed class TopicSet : IDisposable
         return Keeps(topic);
     }
 
+    /// <summary>A pattern may take all that is free, and has its equal share even if a guest elsewhere has taken all.</summary>
+    private bool HasRoomFor(Topic topic) => _feeds.Count < _hub.Limits.Topics
+        || (_hub.Directory.HasSeveralOrganisations && _hub.Names.PrefixOf(topic) is { } prefix
+            && _feedsByPrefix.GetValueOrDefault(prefix) < _hub.Limits.Topics / _hub.Options.Patterns.Count());
+
+    private void Count(Topic topic, int change)
+    {
+        if (_hub.Names.PrefixOf(topic) is { } prefix)
+        {
+            _feedsByPrefix[prefix] = _feedsByPrefix.GetValueOrDefault(prefix) + change;
+        }
+    }
+
     private TopicFeed Add(Topic topic, Cursor? start, bool isReady)
     {
+        Count(topic, 1);
         TopicFeed feed = _feeds[topic] = new TopicFeed(_hub, topic, start) { IsReady = isReady };
         _ = isReady || _starting.Add(feed);
         return feed;

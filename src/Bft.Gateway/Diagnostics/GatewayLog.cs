@@ -68,7 +68,8 @@ internal static partial class GatewayLog
     [LoggerMessage(717, LogLevel.Information, "A message of {Name} expired while it waited for {Queue}.")]
     public static partial void Expired(this ILogger log, string name, string queue);
 
-    [LoggerMessage(718, LogLevel.Error, "Topic {Topic} is not read, and neither are other new ones. Raise --limit topics.")]
+    [LoggerMessage(718, LogLevel.Error,
+        "Topic {Topic} is not read, and neither are other new ones of its pattern. Raise --limit topics.")]
     public static partial void TooManyTopics(this ILogger log, string topic);
 
     [LoggerMessage(720, LogLevel.Warning, "Topic {Topic} cannot be read yet, so subscriptions to it are refused. Check the witnesses with bft status.")]
