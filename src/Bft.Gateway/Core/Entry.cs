@@ -27,6 +27,9 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>How many of those are saved.</summary>
     public int SavedHolders { get; set; }
 
+    /// <summary>The share that it counts against while it is retained. Its publisher may lose its name meanwhile.</summary>
+    public RetainedBudget.Share? RetainedShare { get; set; }
+
     public required Topic Topic { get; init; }
 
     public required PublicKey Publisher { get; init; }

@@ -13,9 +13,9 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     private const int SweepIntervalMs = 1000;
 
     private readonly Dictionary<Topic, RetainedMessages<Entry>> _topics = []; // bound: the limit on topics
-    private readonly NameTree<string> _names = new(); // bound: twice the limit on retained bytes
+    private readonly NameTree<string> _names = new(); // bound: the budget
+    private readonly RetainedBudget _budget = new(hub);
     private HashSet<(Topic Topic, string Name)> _changed = []; // bound: the messages between two commits
-    private long _bytes;
     private long _sweepAt;
 
     /// <summary>Restores the messages of the topics that are served. The others stay on disk.</summary>
@@ -61,20 +61,18 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     public void Add(in Delivery delivery, Entry entry)
     {
-        if (_bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes && Environment.TickCount64 >= _sweepAt)
+        if (_budget.Bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes && Environment.TickCount64 >= _sweepAt)
         {
             _sweepAt = Environment.TickCount64 + SweepIntervalMs;
             FreeExpired();
         }
 
-        RetainedMessages<Entry> messages = WithRoom(entry.Topic);
-        long before = messages.Bytes;
+        RetainedMessages<Entry> messages = MessagesOf(entry.Topic);
+        messages.BytesMax = messages.NewestBytes + _budget.RoomFor(entry);
         if (!messages.Add(delivery, entry))
         {
             hub.Monitoring.OnDropped(entry.Topic, $"'{entry.Name}' is delivered but not retained. Raise --limit retained-bytes.");
         }
-
-        _bytes += messages.Bytes - before;
     }
 
     /// <summary>Returns the names that match a filter. Some of them may have no message.</summary>
@@ -97,9 +95,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     {
         if (_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
         {
-            _bytes -= messages.Bytes;
             messages.Purge(counter);
-            _bytes += messages.Bytes;
             if (messages.Bytes == 0)
             {
                 _topics.Remove(topic);
@@ -109,8 +105,10 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     public void FreeExpired()
     {
-        _topics.Values.ToList().ForEach(messages => messages.FreeExpired());
-        _bytes = _topics.Values.Sum(messages => messages.Bytes);
+        foreach (RetainedMessages<Entry> messages in _topics.Values)
+        {
+            messages.FreeExpired();
+        }
     }
 
     public void Save()
@@ -131,24 +129,21 @@ internal sealed class RetainedStore(Hub hub) : ISaved
         }
 
         // What was retained stays, even if the limit is lower now.
-        RetainedMessages<Entry> messages = WithRoom(topic);
-        (long before, messages.BytesMax) = (messages.Bytes, long.MaxValue / 2);
+        RetainedMessages<Entry> messages = MessagesOf(topic);
+        messages.BytesMax = long.MaxValue / 2;
         messages.Restore(saved);
-        _bytes += messages.Bytes - before;
         return true;
     }
 
-    /// <summary>A topic may take all that is free, and has its equal share even if the others have taken all.</summary>
-    private RetainedMessages<Entry> WithRoom(Topic topic)
+    private RetainedMessages<Entry> MessagesOf(Topic topic)
     {
         if (!_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
         {
             messages = _topics[topic] = new(0, (publisher, message) => Entry.Restore(topic, publisher, message, hub.Names));
             messages.Changed = name => OnChanged(topic, name);
+            messages.Counted = _budget.Count;
         }
 
-        long limit = hub.Limits.RetainedBytes;
-        messages.BytesMax = Math.Max(messages.Bytes + Math.Max(0, limit - _bytes), _bytes < 2 * limit ? limit / _topics.Count : 0);
         return messages;
     }
 

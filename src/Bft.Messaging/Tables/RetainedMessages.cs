@@ -57,6 +57,13 @@ public sealed class RetainedMessages<T>
     /// <summary>What all kept messages count for, including those that may yet replace the newest.</summary>
     public long Bytes => _last.Bytes;
 
+    /// <summary>What the newest messages count for, which is the part that <see cref="BytesMax"/> limits.</summary>
+    public long NewestBytes => _last.WinnerBytes;
+
+    /// <summary>Is called with each change of <see cref="Bytes"/>, and the message that is kept or let go.</summary>
+    /// <remarks>A bridge can count each sender's share with it. It must change nothing here.</remarks>
+    public Action<T, long>? Counted { get => _last.Counted; set => _last.Counted = value; }
+
     /// <summary>Is called with each name whose <see cref="Snapshot(string)"/> has changed. It must change nothing here.</summary>
     public Action<string>? Changed { get => _last.RowChanged; set => _last.RowChanged = value; }
 
