@@ -10,6 +10,9 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
 {
     private Spool? _spool;
 
+    /// <summary>Further parts are not stored. A job has reserved only the length that its manifest claims.</summary>
+    public long PartBytesLeft { get; set; } = long.MaxValue;
+
     /// <summary>Decodes a message that does not belong to a large one.</summary>
     public static ReceivedMessage DecodeWhole(MessageBus bus, in Delivery delivery)
     {
@@ -33,7 +36,8 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
         // A bad part is reported once, with its manifest.
         if (envelope.Part is { } part)
         {
-            large = error is null ? SpoolFor(delivery)
+            PartBytesLeft -= content.Payload.Length;
+            large = error is null && PartBytesLeft >= 0 ? SpoolFor(delivery)
                 .Add(delivery.Publisher, transfer, part, content.Payload, delivery.Incarnation.Counter) : null;
             return null;
         }

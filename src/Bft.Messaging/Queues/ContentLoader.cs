@@ -110,6 +110,12 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
                 shared.Change(member => member.Intake.OnCollected(job, message));
             }
             while (await IsNeededAgainAsync(job, release, cancellationToken).ConfigureAwait(false));
+
+            async Task ReserveAsync(PublicKey sender, long bytes)
+            {
+                release = await _budget.TakeAsync(bus.Client.SenderOf(sender), bytes, cancellationToken).ConfigureAwait(false);
+                decoder.PartBytesLeft = bytes;
+            }
         }
         catch (SubscriptionRefusedException)
         {
@@ -127,9 +133,6 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
         {
             release();
         }
-
-        async Task ReserveAsync(PublicKey sender, long bytes) =>
-            release = await _budget.TakeAsync(bus.Client.SenderOf(sender), bytes, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Waits until the member drops the content. A delivery that has overrun may still read it, so it stays for the next.</summary>
