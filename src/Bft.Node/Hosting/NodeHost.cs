@@ -141,7 +141,7 @@ public static class NodeHost
         WitnessCore core = new(driver, mailbox) { Instruments = instruments };
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
-        ConnectionLimiter limiter = new(options.Edge, log) { OrganisationOf = keeper.OrganisationOf };
+        ConnectionLimiter limiter = new(options.Edge, log) { OrganisationOf = keeper.OrganisationOf, Parties = identity.Parties };
         StallDetector stalls = new(() => core.Progress, log);
         ConfigurationReload reload = new(options, identity, lifetime, limiter, log)
         {

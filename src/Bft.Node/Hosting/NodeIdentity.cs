@@ -170,6 +170,9 @@ internal sealed class NodeIdentity : IDisposable
         DirectoryChanged.Set();
     }
 
+    /// <summary>D8: who shares this witness's limits under the present settings.</summary>
+    public Parties Parties => field ??= new Parties(() => Cluster);
+
     public void Dispose()
     {
         Array.ForEach(_current.Keys, key => key.Dispose());

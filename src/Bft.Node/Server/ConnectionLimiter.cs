@@ -22,6 +22,9 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     /// <summary>What a client that publishes and receives needs: none is displaced for fewer.</summary>
     private const int ClientConnections = 2;
 
+    /// <summary>The calls that a new connection may be opening however many others are, if there are parties.</summary>
+    private const int OpeningCallsMin = 4;
+
     private readonly Lock _lock = new();
     private readonly LinkedList<ConnectionState> _waiting = []; // bound: StrangersMax
     private readonly HashSet<ConnectionState> _connections = []; // bound: ConnectionsMax and StrangersMax
@@ -144,9 +147,13 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         lock (_lock)
         {
             AddressCounters address = _addresses.GetValueOrDefault(state.Address) ?? new AddressCounters();
-            refusal = _calls >= limits.CallsMax ? "The witness has reached its limit on open calls."
-                : _pending >= limits.PendingCallsMax ? "The witness has too many unauthenticated calls."
-                : address.Pending >= limits.PendingCallsPerAddressMax ? "This address has too many unauthenticated calls."
+
+            // D8: parties share the open calls, and only the hello will tell whose this one is.
+            refusal = _calls >= limits.CallsMax && !Parties.AreSeveral ? "The witness has reached its limit on open calls."
+                : _pending >= limits.PendingCallsMax && !HasPendingReserve(state)
+                    ? "The witness has too many unauthenticated calls."
+                : address.Pending >= limits.PendingCallsPerAddressMax && !HasPendingReserve(state)
+                    ? "This address has too many unauthenticated calls."
                 : state.Pending >= limits.PendingCallsPerConnectionMax
                     ? "This connection has too many unauthenticated calls."
                 : null;
@@ -177,6 +184,8 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     /// <summary>Returns the organisation to whose share a key counts, or null if it has none.</summary>
     public Func<PublicKey, string?> OrganisationOf { get; init; } = _ => null;
 
+    public Parties Parties { get; init; } = Parties.None;
+
     /// <summary>A session was opened on a call.</summary>
     /// <param name="state">On this connection.</param>
     /// <param name="client">The key that was proven.</param>
@@ -204,6 +213,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
                 _owned[client] = owned + 1;
             }
 
+            state.Party = Parties.Of(client);
             state.Sessions++;
             Pend(state, -1);
             GiveUpPlace(state);
@@ -238,14 +248,29 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         }
     }
 
-    /// <summary>Too much lies unread: the identity that has the most of it loses the connection that has the most of that. Of a connection that several share each has its part.</summary>
+    /// <summary>D8: a call without a session counts for the party that has authenticated on its connection.</summary>
+    private bool HasPendingReserve(ConnectionState state)
+    {
+        if (state.Party is not { } party)
+        {
+            return Parties.AreSeveral && state.Pending < OpeningCallsMin;
+        }
+
+        int pending = _connections.Where(other => other.Party == party).Sum(other => other.Pending);
+        return pending < Math.Max(OpeningCallsMin, Parties.ReserveOf(party, limits.PendingCallsMax));
+    }
+
+    /// <summary>
+    /// Closes the connection with the most unread bytes, of the key with the most, of the party with the most. Keys that
+    /// share a connection each count for a part of it.
+    /// </summary>
     private void Relieve()
     {
         ConnectionState? heaviest;
         lock (_lock)
         {
-            heaviest = UnreadBytes <= limits.UnreadBytesMax ? null : _connections
-                .Where(state => !state.IsGone)
+            heaviest = UnreadBytes <= limits.UnreadBytesMax ? null : Parties
+                .Heaviest(_connections.Where(state => !state.IsGone), state => state.Owner, state => state.UnreadBytes)
                 .GroupBy(state => state.Owner)
                 .MaxBy(states => states.Sum(state => state.UnreadBytes / Math.Max(1, state.Callers)))?
                 .MaxBy(state => state.UnreadBytes);
@@ -397,9 +422,9 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         }
 
         // D8: an organisation can make any number of keys, so its keys count as one against everybody else.
-        string? own = OrganisationOf(client);
+        string? own = GroupOf(client);
         ILookup<string?, ConnectionState> organisations = clients
-            .ToLookup(other => other.Owner is { } key ? OrganisationOf(key) : null, StringComparer.Ordinal);
+            .ToLookup(other => other.Owner is { } key ? GroupOf(key) : null, StringComparer.Ordinal);
         int together = own is null ? owned : organisations[own].Count();
         if (organisations.Where(one => one.Key is not null).MaxBy(one => one.Count()) is { } largest
             && largest.Count() > Math.Max(together + 1, ClientConnections))
@@ -415,6 +440,9 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         leaving = most?.Count() > Math.Max(owned + 1, ClientConnections) || (isPeer && owned < PeerConnections) ? most?.First() : null;
         return leaving is not null;
     }
+
+    private string? GroupOf(PublicKey key) =>
+        Parties.Of(key) is { Organisation: not null } party ? party.ToString() : OrganisationOf(key);
 
     private void Disown(ConnectionState state)
     {

@@ -35,6 +35,9 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     /// <summary>A session was open on it at some time: if it misbehaves, it is an identity that does, not an address.</summary>
     public bool IsKnown => _isKnown;
 
+    /// <summary>Its owner's party, if there are parties. Guarded by the limiter's lock.</summary>
+    public Party? Party { get; set; }
+
     /// <summary>Its owner is a witness. Guarded by the limiter's lock.</summary>
     public bool IsPeer { get; set; }
 

@@ -17,6 +17,10 @@ namespace Bft.Node;
 /// <summary>Opens sessions: challenge, hello, welcome.</summary>
 internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, ConnectionLimiter limiter)
 {
+    /// <summary>Enough for an admin's command, or for a client that publishes and reads.</summary>
+    private const int ReservedCallsMin = 8;
+
+    private readonly SharedLimit _calls = new(limiter.Parties, limits.CallsMax, $"{limits.CallsMax} open calls", ReservedCallsMin);
     private readonly ConcurrentDictionary<PublicKey, int> _open = new(); // bound: the open calls
 
     /// <param name="requests">Of a call that has just begun.</param>
@@ -89,29 +93,9 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         }
 
         call.Caller = hello.Client;
-        if (_open.AddOrUpdate(hello.Client, 1, static (_, count) => count + 1) > limits.SessionsPerIdentityMax)
-        {
-            Close(hello.Client);
-            throw TooMany(limits.SessionsPerIdentityMax, "calls");
-        }
-
-        if (!limiter.TryAdmit(state, hello.Client, out bool isKeyFull, peer is not null))
-        {
-            Close(hello.Client);
-            throw isKeyFull
-                ? TooMany(limits.ConnectionsPerIdentityMax, "connections")
-                : Refused(StatusCode.ResourceExhausted,
-                    $"The witness has reached its limit of {limits.ConnectionsMax} client connections. Raise "
-                    + "connectionsMax under edge in its cluster.yaml, or the host's limits if its log says that they are too low.");
-        }
-
+        Admit(call, hello.Client, isPeer: peer is not null);
         call.IsAskingForPlace = false;
         call.Window.RoundTrip = roundTrip;
-        call.OnOver = () =>
-        {
-            limiter.OnSessionEnded(state);
-            Close(hello.Client);
-        };
         await replies.WriteAsync((TReply)(object)WelcomeFrame.Instance, cancellationToken);
         return new AuthenticatedCaller(hello.Client, peer, limiter) { Cluster = cluster };
     }
@@ -135,12 +119,50 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         new Status(StatusCode.Unavailable, $"This witness is still in epoch {own.Epoch.Value}. Open the call again."),
         new Metadata { { StatusTrailers.OtherEpoch, own.Epoch.Value.ToString(CultureInfo.InvariantCulture) } });
 
-    private static RpcException TooMany(int most, string what) => new(
-        new Status(
-            StatusCode.ResourceExhausted,
-            $"This key has reached its limit of {most} open {what}. Close publishers or subscriptions, use another key, "
-            + "or raise perKeyMax under edge in each witness's cluster.yaml."),
+    private static RpcException TooMany(int most, string what) => Full(
+        most,
+        $"This key has reached its limit of {most} open {what}. Close publishers or subscriptions, use another key, "
+        + "or raise perKeyMax under edge in each witness's cluster.yaml.");
+
+    private static RpcException Full(int most, string detail) => new(
+        new Status(StatusCode.ResourceExhausted, detail),
         new Metadata { { StatusTrailers.OpenMax, most.ToString(CultureInfo.InvariantCulture) } });
+
+    /// <summary>Counts a call for its key, its party and its connection until it is over.</summary>
+    private void Admit(BodyReader call, PublicKey client, bool isPeer)
+    {
+        if (_open.AddOrUpdate(client, 1, static (_, count) => count + 1) > limits.SessionsPerIdentityMax)
+        {
+            Close(client);
+            throw TooMany(limits.SessionsPerIdentityMax, "calls");
+        }
+
+        SharedLimit.Share? share = isPeer ? null : _calls.ShareOf(client);
+        if (share?.TryTake(1) == false)
+        {
+            Close(client);
+            throw Full(limits.CallsMax, $"{share.Refusal} Close publishers or subscriptions, or raise connectionsMax "
+                + "under edge in each witness's cluster.yaml.");
+        }
+
+        if (!limiter.TryAdmit(call.ConnectionState, client, out bool isKeyFull, isPeer))
+        {
+            share?.Add(-1);
+            Close(client);
+            throw isKeyFull
+                ? TooMany(limits.ConnectionsPerIdentityMax, "connections")
+                : Refused(StatusCode.ResourceExhausted,
+                    $"The witness has reached its limit of {limits.ConnectionsMax} client connections. Raise "
+                    + "connectionsMax under edge in its cluster.yaml, or the host's limits if its log says that they are too low.");
+        }
+
+        call.OnOver = () =>
+        {
+            limiter.OnSessionEnded(call.ConnectionState);
+            share?.Add(-1);
+            Close(client);
+        };
+    }
 
     private void Learn(HelloFrame hello, Committee known, BodyReader call)
     {
