@@ -8,25 +8,32 @@ namespace Bft.Node;
 /// then reconnects and sends it again. Small frames are always accepted, so that large ones cannot keep them out.
 /// </remarks>
 /// <param name="bytesMax">At least the largest message.</param>
-internal sealed class WaitingMemory(long bytesMax)
+/// <param name="share">D8: the share of one party, which then replaces the bound for all calls.</param>
+internal sealed class WaitingMemory(long bytesMax, SharedLimit.Share? share = null)
 {
     public const int SmallBytesMax = 16 * 1024;
 
     private long _bytes;
 
     /// <summary>While this is false, a call that has a frame waiting should not read another.</summary>
-    public bool HasRoom => Volatile.Read(ref _bytes) < bytesMax / 2;
+    public bool HasRoom => share?.HasPlenty ?? Volatile.Read(ref _bytes) < bytesMax / 2;
 
     /// <exception cref="RpcException">The frame does not fit.</exception>
     public void Take(long bytes)
     {
-        if (Interlocked.Add(ref _bytes, bytes) > bytesMax && bytes > SmallBytesMax)
+        share?.Add(bytes);
+        long all = Interlocked.Add(ref _bytes, bytes);
+        if ((share?.IsExceededBy(bytes) ?? all > bytesMax) && bytes > SmallBytesMax)
         {
             Release(bytes);
-            throw new RpcException(new Status(StatusCode.Unavailable,
-                "The witness has no memory for more batches that wait for admission. Open the call again."));
+            string why = share?.Refusal ?? "The witness has no memory for more batches that wait for admission.";
+            throw new RpcException(new Status(StatusCode.Unavailable, $"{why} Open the call again."));
         }
     }
 
-    public void Release(long bytes) => Interlocked.Add(ref _bytes, -bytes);
+    public void Release(long bytes)
+    {
+        share?.Add(-bytes);
+        Interlocked.Add(ref _bytes, -bytes);
+    }
 }

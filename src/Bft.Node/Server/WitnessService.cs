@@ -27,6 +27,7 @@ internal sealed class WitnessService(
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
     private readonly StreamUsers _users = new();
     private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
+    private readonly SharedLimit _waitingShares = new(identity.Parties, limits.WaitingBytesMax, "memory for waiting batches");
 
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
     public Func<bool> IsServingReaders { get; init; } = () => true;
@@ -155,7 +156,8 @@ internal sealed class WitnessService(
             Present = () => identity.Cluster,
             Directory = Keeper,
         };
-        PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, _waiting);
+        WaitingMemory waiting = _waitingShares.ShareOf(session.Client) is { } share ? new(limits.WaitingBytesMax, share) : _waiting;
+        PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, waiting);
         validator.AckFilter.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
         publishers.Add(session.Client, outbox, validator.AckFilter);
         Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
