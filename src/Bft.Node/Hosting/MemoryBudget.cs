@@ -16,6 +16,9 @@ internal static class MemoryBudget
     private const double StreamShare = 0.2;
     private const double DirectoryShare = 0.2;
 
+    // D8: these apply only between several organisations.
+    private const double ReplyShare = 0.1;
+
     /// <summary>An idle witness and its pools of small buffers.</summary>
     private const int IdleBytes = 32 * MiB;
 
@@ -48,7 +51,11 @@ internal static class MemoryBudget
         fitted = fitted with
         {
             Limits = ScaleStreams(fitted.Limits, Math.Min(1, heapBytes / wantedForStreams)),
-            Edge = fitted.Edge with { WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)) },
+            Edge = fitted.Edge with
+            {
+                WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)),
+                ReplyBytesMax = (long)(heapBytes * ReplyShare),
+            },
             DirectoryBytesMax = (long)(heapBytes * DirectoryShare),
         };
         if (Differences(options, fitted) is { Length: > 0 } lowered)

@@ -120,9 +120,10 @@ public static class NodeHost
             Instruments = instruments,
             Throttle = tiering?.Throttle,
         };
-        PublisherCalls publishers = new(options.Edge);
+        SharedLimit replies = new(identity.Parties, options.Edge.ReplyBytesMax, "memory for unread replies");
+        PublisherCalls publishers = new(options.Edge) { Replies = replies };
         TopicSignals topics = new();
-        SlowReaders slowReaders = new(options.Edge);
+        SlowReaders slowReaders = new(options.Edge) { Parties = identity.Parties, Replies = replies };
         PeerDialer dialer = new(identity, options.Edge, log, options.Proxy);
         using PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
         PeerFetches fetches = new(dialer, mailbox, input, options.Edge) { Throttle = tiering?.Throttle };

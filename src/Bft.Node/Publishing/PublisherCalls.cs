@@ -11,6 +11,9 @@ internal sealed class PublisherCalls(EdgeLimits limits)
     private readonly ConcurrentDictionary<PublicKey, Call[]> _calls = new();
     private readonly ConcurrentDictionary<PublicKey, OutboxTotal> _totals = new();
 
+    /// <inheritdoc cref="SlowReaders.Replies"/>
+    public SharedLimit? Replies { get; init; }
+
     public IReadOnlyList<Call> Of(PublicKey publisher) => _calls.GetValueOrDefault(publisher, []);
 
     /// <summary>To those that hear of the slot.</summary>
@@ -36,6 +39,7 @@ internal sealed class PublisherCalls(EdgeLimits limits)
         new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax))
         {
             TipInterval = TimeSpan.FromMilliseconds(50),
+            Share = Replies?.ShareOf(publisher),
         };
 
     public void Add(PublicKey publisher, Outbox<IPublishReply> outbox, AckFilter ackFilter) =>

@@ -34,7 +34,7 @@ internal sealed class BoundedWriter<T>(IServerStreamWriter<T> writer, SlowReader
         {
             abort();
             throw new RpcException(new Status(StatusCode.ResourceExhausted,
-                "SLOW_CONSUMER: too much data is waiting for this key to read it."));
+                "SLOW_CONSUMER: too much data is waiting for this key, or for its organisation, to read it."));
         }
 
         await written;

@@ -28,6 +28,9 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
     /// <summary>After tips were written, the next ones wait this long, unless another frame takes them along.</summary>
     public TimeSpan TipInterval { get; init; }
 
+    /// <summary>D8: the share of the caller's party in the memory for unread replies.</summary>
+    public SharedLimit.Share? Share { get; init; }
+
     /// <summary>Cancelled when the outbox overflowed: the call is to end.</summary>
     public CancellationTokenSource Over { get; } = new();
 
@@ -98,7 +101,7 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
         {
             lock (_lock)
             {
-                all?.Add(-_underWay);
+                Release(_underWay);
                 _underWay = 0;
             }
         }
@@ -142,7 +145,7 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
         into.AddRange(_frames);
         _frames.Clear();
         _tips.Clear();
-        all?.Add(-_underWay);
+        Release(_underWay);
         (_underWay, _bytes) = (_bytes, 0);
         return into.Count > 0 || _isClosed;
     }
@@ -157,8 +160,9 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
 
         _bytes += bytes;
         _frames.Add(frame);
+        Share?.Add(bytes);
         bool areTooMany = all?.Add(bytes) == true;
-        if (_bytes > bytesMax || (areTooMany && _bytes > SmallBytes))
+        if (_bytes > bytesMax || (_bytes > SmallBytes && (areTooMany || Share?.IsExceededBy(bytes) == true)))
         {
             Drop();
             _ = Over.CancelAsync();
@@ -167,12 +171,18 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
         return !_isClosed;
     }
 
+    private void Release(long bytes)
+    {
+        all?.Add(-bytes);
+        Share?.Add(-bytes);
+    }
+
     private void Drop()
     {
         _isClosed = true;
         _frames = [];
         _tips.Clear();
-        all?.Add(-_bytes);
+        Release(_bytes);
         _bytes = 0;
     }
 }

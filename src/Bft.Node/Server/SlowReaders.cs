@@ -5,14 +5,22 @@ namespace Bft.Node;
 /// <summary>Calls that wait for their reader: each holds a batch, and what its connection has of others. Thread-safe.</summary>
 /// <remarks>
 /// Bounded for each key, and for all together as far as they have waited for a second, in which whoever reads at all takes a batch. Beyond it the key that holds most loses the call that has waited longest,
-/// which resumes from its cursor (R6).
+/// which resumes from its cursor (R6). A party is also bounded at once, because its many keys could fill the heap within that second.
 /// </remarks>
 internal sealed class SlowReaders(EdgeLimits limits)
 {
     private const int PatienceMs = 1000;
 
+    /// <summary>What a call may have gathered before the frame that waits.</summary>
+    private const int GatheredBytes = 64 * 1024;
+
     private readonly Lock _lock = new();
     private readonly LinkedList<Wait> _waits = []; // the longest first; bound: EdgeLimits.CallsMax
+
+    public Parties Parties { get; init; } = Parties.None;
+
+    /// <summary>D8: the memory for unread replies, which publishers' outboxes use too.</summary>
+    public SharedLimit? Replies { get; init; }
 
     /// <summary>A write did not complete at once.</summary>
     /// <param name="reader">Whose call it is.</param>
@@ -20,13 +28,23 @@ internal sealed class SlowReaders(EdgeLimits limits)
     /// <returns>To be disposed when the call waits no longer.</returns>
     public Wait Begin(PublicKey reader, int bytes)
     {
-        Wait begun = new(this, reader, bytes + limits.ResponseBufferBytes, Environment.TickCount64);
+        Wait begun = new(this, reader, bytes + limits.ResponseBufferBytes, Environment.TickCount64)
+        {
+            Share = Replies?.ShareOf(reader),
+            SharedBytes = bytes + GatheredBytes,
+        };
         lock (_lock)
         {
             _waits.AddLast(begun.Place);
+            begun.Share?.Add(begun.SharedBytes);
             while (_waits.Where(wait => wait.Reader == reader).Sum(wait => wait.Bytes) > limits.UnsentBytesPerIdentityMax)
             {
                 End(_waits.First(wait => wait.Reader == reader));
+            }
+
+            while (!begun.Ended.IsCompleted && begun.Share?.IsExceededBy(begun.SharedBytes) == true)
+            {
+                End(LongestOfHeaviestKey(_waits.Where(wait => wait.Share == begun.Share)));
             }
         }
 
@@ -41,7 +59,7 @@ internal sealed class SlowReaders(EdgeLimits limits)
             List<Wait> old = [.. _waits.TakeWhile(wait => nowMs - wait.SinceMs >= PatienceMs)];
             for (long held = old.Sum(wait => wait.Bytes); held > limits.UnsentBytesMax;)
             {
-                Wait longest = old.GroupBy(wait => wait.Reader).MaxBy(waits => waits.Sum(wait => wait.Bytes))!.First();
+                Wait longest = LongestOfHeaviestKey(Parties.Heaviest(old, wait => wait.Reader, wait => wait.Bytes));
                 old.Remove(longest);
                 held -= longest.Bytes;
                 End(longest);
@@ -49,9 +67,18 @@ internal sealed class SlowReaders(EdgeLimits limits)
         }
     }
 
-    private void End(Wait wait)
+    private static Wait LongestOfHeaviestKey(IEnumerable<Wait> all) =>
+        all.GroupBy(wait => wait.Reader).MaxBy(waits => waits.Sum(wait => wait.Bytes))!.First();
+
+    private void Remove(Wait wait)
     {
         _waits.Remove(wait.Place);
+        wait.Share?.Add(-wait.SharedBytes);
+    }
+
+    private void End(Wait wait)
+    {
+        Remove(wait);
         wait.End();
     }
 
@@ -71,6 +98,10 @@ internal sealed class SlowReaders(EdgeLimits limits)
 
         public long Bytes { get; }
 
+        public SharedLimit.Share? Share { get; init; }
+
+        public long SharedBytes { get; init; }
+
         public long SinceMs { get; }
 
         public LinkedListNode<Wait> Place { get; }
@@ -86,7 +117,7 @@ internal sealed class SlowReaders(EdgeLimits limits)
             {
                 if (Place.List is not null)
                 {
-                    _readers._waits.Remove(Place);
+                    _readers.Remove(this);
                 }
             }
         }

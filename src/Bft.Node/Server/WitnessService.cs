@@ -167,8 +167,9 @@ internal sealed class WitnessService(
         }
         catch (OperationCanceledException) when (outbox.Over.IsCancellationRequested)
         {
+            string who = outbox.Share is null ? "this client" : "this client or its organisation";
             throw new RpcException(new Status(StatusCode.ResourceExhausted,
-                "Too many replies are waiting for this client to read them. Open the call again."));
+                $"Too many replies are waiting for {who} to read them. Open the call again."));
         }
         finally
         {
