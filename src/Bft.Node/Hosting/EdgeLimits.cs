@@ -84,6 +84,9 @@ public sealed record EdgeLimits
     /// <summary>D8: the memory that parties share for replies that they have not read. It follows the heap too.</summary>
     internal long ReplyBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>D8: the same for the positions that subscriptions keep in each stream.</summary>
+    internal long SubscriptionBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>
     /// How long a connection may stay open without a session. A caller that only watches the health service must
     /// reconnect after this time.

@@ -18,6 +18,7 @@ internal static class MemoryBudget
 
     // D8: these apply only between several organisations.
     private const double ReplyShare = 0.1;
+    private const double SubscriptionShare = 0.1;
 
     /// <summary>An idle witness and its pools of small buffers.</summary>
     private const int IdleBytes = 32 * MiB;
@@ -55,6 +56,7 @@ internal static class MemoryBudget
             {
                 WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)),
                 ReplyBytesMax = (long)(heapBytes * ReplyShare),
+                SubscriptionBytesMax = (long)(heapBytes * SubscriptionShare),
             },
             DirectoryBytesMax = (long)(heapBytes * DirectoryShare),
         };

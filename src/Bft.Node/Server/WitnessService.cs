@@ -28,6 +28,7 @@ internal sealed class WitnessService(
     private readonly StreamUsers _users = new();
     private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
     private readonly SharedLimit _waitingShares = new(identity.Parties, limits.WaitingBytesMax, "memory for waiting batches");
+    private readonly SharedLimit _subscriptions = new(identity.Parties, limits.SubscriptionBytesMax, "memory for subscriptions");
 
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
     public Func<bool> IsServingReaders { get; init; } = () => true;
@@ -235,9 +236,9 @@ internal sealed class WitnessService(
         instruments.CountSubscription(start.WithBodies, 1);
         try
         {
-            Subscription subscription =
-                new(new SubscriptionFeed(store, () => identity.Cluster, start), watch.Signal, limits.HeartbeatInterval,
-                    writer);
+            using SubscriptionMemory? memory = _subscriptions.ShareOf(session.Client) is { } share ? new(share) : null;
+            SubscriptionFeed feed = new(store, () => identity.Cluster, start, identity.Parties, memory);
+            Subscription subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer);
             await CallRights.RunAsync(
                 identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken,
                 start.Topic, watch.Signal.Set);

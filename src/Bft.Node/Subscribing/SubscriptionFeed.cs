@@ -28,7 +28,11 @@ internal sealed class SubscriptionFeed
     private readonly List<Cursor> _behind = [];             // those that may have something new
     private readonly List<int> _risen = [];                 // used again
     private readonly Dictionary<PublicKey, Share> _shares = []; // bound: the topic's streams
-    private readonly PriorityQueue<Share, (Int128 End, int Number)> _order = new();
+    private readonly Dictionary<string, Sender> _senders = new(StringComparer.Ordinal); // bound: cluster.yaml
+    private readonly PriorityQueue<Sender, (Int128 End, int Number)> _order = new();
+    private readonly Parties? _parties;
+    private readonly SubscriptionMemory? _memory;
+    private readonly int _startCursors;
     private readonly FairTime _time = new();
     private readonly TipList _told = new();                 // bound: the topic's streams
     private readonly int _present;
@@ -36,13 +40,20 @@ internal sealed class SubscriptionFeed
     private TopicStreams? _list;
     private Digest _directory;
     private bool _isPurgeTold;
+    private bool _isRefused;
     private long _seen = -1; // of what rose
 
     /// <param name="store">What is stored.</param>
     /// <param name="cluster">As it was read last: the publishers' weights.</param>
     /// <param name="start">What the subscriber asks for.</param>
-    public SubscriptionFeed(BatchStore store, Func<ClusterFile> cluster, StartFrame start)
+    /// <param name="parties">D8: the publishers of an organisation take their turns as one.</param>
+    /// <param name="memory">D8: bounds the streams that the feed follows.</param>
+    public SubscriptionFeed(
+        BatchStore store, Func<ClusterFile> cluster, StartFrame start, Parties? parties = null, SubscriptionMemory? memory = null)
     {
+        _parties = parties is { AreSeveral: true } && start.WithBodies ? parties : null;
+        _memory = memory;
+        _startCursors = start.Cursors.Count;
         _store = store;
         _cluster = cluster;
         (_topic, _withBodies) = (start.Topic, start.WithBodies);
@@ -62,7 +73,7 @@ internal sealed class SubscriptionFeed
     /// <summary>Whether the call is sent tips and no bodies.</summary>
     public bool IsTipsOnly => !_withBodies;
 
-    /// <summary>X6: the topic was purged, and the feed has said so. The host ends the call.</summary>
+    /// <summary>The topic was purged (X6) or has too many streams (D8), and the feed has said so. The host ends the call.</summary>
     public bool IsOver { get; private set; }
 
     /// <summary>Why a client may not subscribe; null when it may.</summary>
@@ -97,6 +108,12 @@ internal sealed class SubscriptionFeed
         _behind.RemoveAll(cursor => !(cursor.IsBehind = cursor.HasNews));
         LookForRisen();
         AddStreams();
+        if (_isRefused)
+        {
+            IsOver = true;
+            return [new(new EndFrame(EndReason.OverLimit, _memory!.Refusal))];
+        }
+
         IEnumerable<Served<ISubscribeReply>> round = _withBodies ? Bodies() : Tips();
         round = _purge is null || _isPurgeTold ? round : round.Prepend(new Served<ISubscribeReply>(_purge));
         _isPurgeTold = true;
@@ -136,10 +153,10 @@ internal sealed class SubscriptionFeed
         }
 
         LookForNews();
-        for (long served = 0; served < RoundBytes && _order.TryDequeue(out Share? share, out _);)
+        for (long served = 0; served < RoundBytes && _order.TryDequeue(out Sender? sender, out _);)
         {
             long turn = 0;
-            Int128 start = _time.StartOf(share.Publisher);
+            Share share = sender.Order.Dequeue();
             Cursor cursor = share.Waiting.Dequeue();
             while (turn < TurnBytes && cursor.TryServe(out Served<ISubscribeReply> next))
             {
@@ -172,15 +189,23 @@ internal sealed class SubscriptionFeed
             }
 
             served += turn;
-            _time.AdvanceTo(start);
-            _time.Charge(share.Publisher, FairTime.EndOf(start, turn, WeightOf(share)));
+            Charge(sender.Time, share.Publisher, turn, WeightOf(share));
+            Charge(_time, sender.Key, turn, WeightOf(sender));
             Enqueue(share);
+            Enqueue(sender);
         }
 
         if (_order.Count == 0)
         {
             _time.OnIdle();
         }
+    }
+
+    private static void Charge(FairTime time, PublicKey party, long bytes, int weight)
+    {
+        Int128 start = time.StartOf(party);
+        time.AdvanceTo(start);
+        time.Charge(party, FairTime.EndOf(start, bytes, weight));
     }
 
     private void LookForNews()
@@ -194,6 +219,10 @@ internal sealed class SubscriptionFeed
                 if (cursor.Share.Waiting.Count == 1)
                 {
                     Enqueue(cursor.Share);
+                    if (cursor.Share.Sender.Order.Count == 1)
+                    {
+                        Enqueue(cursor.Share.Sender);
+                    }
                 }
             }
         }
@@ -203,9 +232,34 @@ internal sealed class SubscriptionFeed
     {
         if (share.Waiting.Count > 0)
         {
-            _order.Enqueue(share, (FairTime.EndOf(_time.StartOf(share.Publisher), share.Waiting.Peek().NextBytes, WeightOf(share)), share.Number));
+            Int128 end = FairTime.EndOf(share.Sender.Time.StartOf(share.Publisher), share.Waiting.Peek().NextBytes, WeightOf(share));
+            share.Sender.Order.Enqueue(share, (end, share.Number));
         }
     }
+
+    private void Enqueue(Sender sender)
+    {
+        if (sender.Order.TryPeek(out Share? next, out _))
+        {
+            Int128 end = FairTime.EndOf(_time.StartOf(sender.Key), next.Waiting.Peek().NextBytes, WeightOf(sender));
+            _order.Enqueue(sender, (end, next.Number));
+        }
+        else
+        {
+            sender.Time.OnIdle();
+        }
+    }
+
+    private Sender SenderOf(PublicKey publisher)
+    {
+        string? organisation = _parties?.Of(publisher)?.Organisation;
+        string name = organisation ?? (_parties is null || _cluster().ClientOf(publisher) is null ? "" : $"@{publisher}");
+        return _senders.GetValueOrDefault(name) ?? (_senders[name] = new Sender(publisher, organisation));
+    }
+
+    private int WeightOf(Sender sender) => _senders.Count == 1 ? 1
+        : sender.Organisation is null ? _cluster().ClientOf(sender.Key)?.Weight ?? 1
+        : _cluster().Directory.Ownership.Named(sender.Organisation)?.Weight ?? 1;
 
     private int WeightOf(Share share) => _cluster().ClientOf(share.Publisher)?.Weight ?? 1;
 
@@ -238,17 +292,22 @@ internal sealed class SubscriptionFeed
     private void AddStreams()
     {
         long count = (_list ??= _store.ListOf(_topic))?.Count ?? 0;
-        while (_cursors.Count < count)
+
+        // The call holds the cursors of its request, which take less than half of a stream's memory each.
+        _isRefused |= _memory?.TryGrowTo(count + (_startCursors / 2)) == false;
+        while (!_isRefused && _cursors.Count < count)
         {
             StreamLog log = _list![_cursors.Count];
             Sequence next = !_withBodies ? Sequence.Zero
                 : _cursors.Count < _present ? log.End
                 : _asked.Remove(log.Header.Id, out Sequence asked) ? asked
                 : Sequence.Zero;
-            PublicKey publisher = log.Header.Publisher;
+
+            // Tips take no turns, so they need no memory for each publisher.
+            PublicKey publisher = _withBodies ? log.Header.Publisher : default;
             if (!_shares.TryGetValue(publisher, out Share? share))
             {
-                _shares.Add(publisher, share = new Share(publisher, _shares.Count));
+                _shares.Add(publisher, share = new Share(publisher, _shares.Count, SenderOf(publisher)));
             }
 
             _cursors.Add(new Cursor(log, share) { Next = next });
@@ -256,9 +315,25 @@ internal sealed class SubscriptionFeed
         }
     }
 
-    /// <summary>A publisher's part of the subscription.</summary>
-    private sealed class Share(PublicKey publisher, int number)
+    /// <summary>An organisation or a client of cluster.yaml. Without parties, all publishers are one sender.</summary>
+    private sealed class Sender(PublicKey key, string? organisation)
     {
+        /// <summary>One of its keys, which stands for all.</summary>
+        public PublicKey Key { get; } = key;
+
+        public string? Organisation { get; } = organisation;
+
+        /// <summary>Its publishers that have something new.</summary>
+        public PriorityQueue<Share, (Int128 End, int Number)> Order { get; } = new();
+
+        public FairTime Time { get; } = new();
+    }
+
+    /// <summary>A publisher's part of the subscription.</summary>
+    private sealed class Share(PublicKey publisher, int number, Sender sender)
+    {
+        public Sender Sender { get; } = sender;
+
         public PublicKey Publisher { get; } = publisher;
 
         public int Number { get; } = number;
