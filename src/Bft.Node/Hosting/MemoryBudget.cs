@@ -19,6 +19,7 @@ internal static class MemoryBudget
     // D8: these apply only between several organisations.
     private const double ReplyShare = 0.1;
     private const double SubscriptionShare = 0.1;
+    private const double IndexShareMin = 0.2;
 
     /// <summary>An idle witness and its pools of small buffers.</summary>
     private const int IdleBytes = 32 * MiB;
@@ -59,6 +60,7 @@ internal static class MemoryBudget
                 SubscriptionBytesMax = (long)(heapBytes * SubscriptionShare),
             },
             DirectoryBytesMax = (long)(heapBytes * DirectoryShare),
+            IndexBytesMax = Math.Min(options.IndexBytesMax, IndexBytes(options, heapBytes)),
         };
         if (Differences(options, fitted) is { Length: > 0 } lowered)
         {
@@ -75,6 +77,11 @@ internal static class MemoryBudget
         return edge.UnreadBytesMax + edge.UnsentBytesMax + edge.InputBytesMax + edge.AdmittedBytesAlone + options.Limits.HeldBytesMax
             + ((long)(edge.ConnectionsMax + edge.StrangersMax) * (BytesPerConnection + edge.TransportBufferBytes));
     }
+
+    /// <summary>Buffers and streams do not grow with a large heap, so the index gets what they leave of their shares.</summary>
+    private static long IndexBytes(NodeOptions options, long heapBytes) => (long)Math.Max(
+        heapBytes * IndexShareMin,
+        (heapBytes * (BufferShare + StreamShare)) - BufferBytes(options) - ((long)options.Limits.StreamsMax * BytesPerStream));
 
     private static NodeOptions ScaleBuffers(NodeOptions options, double share, long message, int peers)
     {

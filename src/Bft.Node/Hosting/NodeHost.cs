@@ -157,6 +157,7 @@ public static class NodeHost
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
         ListCall listings = new(new Catalog(store, clock), options.Edge.MessagePatience);
+        IndexShares indexShares = new(store, () => identity.Cluster, options.IndexBytesMax);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,
@@ -166,6 +167,7 @@ public static class NodeHost
             {
                 IsServingReaders = () => driver.IsServingReaders,
                 Keeper = keeper,
+                Index = indexShares,
                 StoreBytes = () => tiering?.BytesRead ?? 0,
             },
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
@@ -194,6 +196,7 @@ public static class NodeHost
                 }
             }),
             lifetime.EverySecondAsync(slowReaders.Relieve),
+            lifetime.EverySecondAsync(indexShares.OnSecond),
             lifetime.EverySecondAsync(_ => clock.OnSecond()),
             lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),
             lifetime.EverySecondAsync(_ =>

@@ -99,6 +99,9 @@ public sealed record NodeOptions
     /// <summary>D7: the memory for the directory's records of all organisations.</summary>
     internal long DirectoryBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>D8: the memory for the journal's index, if several organisations share it.</summary>
+    internal long IndexBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>Reads what the system grants the process. Tests replace it.</summary>
     internal Func<SystemLimits> SystemLimits { get; init; } = ServiceDefaults.SystemLimits.Read;
 

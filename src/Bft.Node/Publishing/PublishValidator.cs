@@ -41,6 +41,8 @@ internal sealed class PublishValidator(
 
     public DirectoryKeeper? Directory { get; init; }
 
+    public IndexShares? Index { get; init; }
+
 #if PLANTED
     private ClusterFile? _beforeRemoval;
 #endif
@@ -163,6 +165,7 @@ internal sealed class PublishValidator(
                 slot, RefusalReason.NotAllowed,
                     Text: $"the policy of the topic '{header.Topic}' does not allow "
                     + $"{Rules.ClientOf(client)?.Name ?? "this key"} to publish")
+            : Index?.WhyRefused(header, slot) is { } why ? new Refusal(slot, RefusalReason.OverLimit, Text: why)
             : null;
     }
 
