@@ -104,6 +104,9 @@ public sealed record NodeLimits
     /// <summary>C3: the same in bytes of their bodies, which are on the disk. Unit: bytes. <value>Default 512 MiB.</value></summary>
     public long UncertifiedBytesMax { get; init; } = 512L * 1024 * 1024;
 
+    /// <summary>D8: the uncertified slots that several organisations share. A witness derives it from its heap.</summary>
+    internal int SharedUncertifiedSlotsMax { get; init; } = int.MaxValue;
+
     /// <summary>W11: K, the most live incarnations of one publisher in one topic. <value>Default 128, as a key has so many calls at a witness and each publisher takes one; at least 2.</value></summary>
     public int LiveIncarnationsMax { get; init; } = 128;
 

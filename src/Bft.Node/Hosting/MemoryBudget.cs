@@ -19,6 +19,7 @@ internal static class MemoryBudget
     // D8: these apply only between several organisations.
     private const double ReplyShare = 0.1;
     private const double SubscriptionShare = 0.1;
+    private const double UncertifiedShare = 0.1;
     private const double IndexShareMin = 0.2;
 
     /// <summary>An idle witness and its pools of small buffers.</summary>
@@ -28,6 +29,7 @@ internal static class MemoryBudget
     private const int LargestMessagesMin = 14;
 
     private const int BytesPerStream = 1600;
+    private const int BytesPerUncertifiedSlot = 1600;
 
     /// <summary>What a connection takes apart from its transport buffer.</summary>
     private const int BytesPerConnection = 64 * KiB;
@@ -52,7 +54,10 @@ internal static class MemoryBudget
         NodeOptions fitted = ScaleBuffers(options, Math.Min(1, heapBytes / wantedForBuffers), message, peers);
         fitted = fitted with
         {
-            Limits = ScaleStreams(fitted.Limits, Math.Min(1, heapBytes / wantedForStreams)),
+            Limits = ScaleStreams(fitted.Limits, Math.Min(1, heapBytes / wantedForStreams)) with
+            {
+                SharedUncertifiedSlotsMax = int.CreateSaturating(heapBytes * UncertifiedShare / BytesPerUncertifiedSlot),
+            },
             Edge = fitted.Edge with
             {
                 WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)),
