@@ -4,8 +4,11 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>Batches of one stream whose predecessor or link target is unknown. Rule W4.</summary>
-/// <remarks>One per slot, within the window, and within a sum of bytes that all streams share.</remarks>
-internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes)
+/// <remarks>
+/// One per slot, within the window, and within a sum of bytes that all streams share. Where organisations share the heap
+/// (D8), their number is bounded too, and one that is not held leaves no state, because tiny batches would fill it.
+/// </remarks>
+internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes, bool isShared)
 {
     /// <summary>Holds a batch; gives the reason when it does not.</summary>
     public IgnoreReason? Hold(SlotState slot, VerifiedBatch batch)
@@ -17,20 +20,21 @@ internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes)
         }
 
         // Lower displaces higher: a stream cannot be stopped by its own future.
-        while (!bytes.HasRoomFor(batch.Body.Length) && HighestFrom(batch.Sequence.Following) is { } higher)
+        while (!HasRoomFor(batch) && HighestFrom(batch.Sequence.Following) is { } higher)
         {
-            Drop(higher);
+            Displace(higher);
         }
 
         // The next batch always fits: the stream that holds most pays for it, so that many streams are bounded like one (C3).
-        while (!bytes.HasRoomFor(batch.Body.Length) && batch.Sequence == window.NextOpen && bytes.Greediest is { } greediest)
+        while (!HasRoomFor(batch) && batch.Sequence == window.NextOpen && bytes.Greediest is { } greediest)
         {
-            HeldBatches most = new(greediest, bytes);
-            most.Drop(most.HighestFrom(Sequence.Zero)!);
+            HeldBatches most = new(greediest, bytes, isShared);
+            most.Displace(most.HighestFrom(Sequence.Zero)!);
         }
 
-        if (!bytes.HasRoomFor(batch.Body.Length))
+        if (!HasRoomFor(batch))
         {
+            Forget(batch.Sequence);
             return IgnoreReason.HeldBytes;
         }
 
@@ -54,6 +58,23 @@ internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes)
 
     /// <summary>The same, and gives its memory back: nobody wants it any more.</summary>
     public void Drop(SlotState slot) => Release(slot)?.BodyOwner?.Dispose();
+
+    private bool HasRoomFor(VerifiedBatch batch) => bytes.HasRoomFor(batch.Body.Length) && !(isShared && bytes.HasTooMany);
+
+    private void Displace(SlotState slot)
+    {
+        Sequence sequence = slot.Held!.Sequence;
+        Drop(slot);
+        Forget(sequence);
+    }
+
+    private void Forget(Sequence sequence)
+    {
+        if (isShared)
+        {
+            window.ForgetIfEmpty(sequence);
+        }
+    }
 
     private SlotState? HighestFrom(Sequence sequence) => window.Known
         .Where(known => known.Sequence >= sequence && known.Slot.Held is not null)

@@ -7,9 +7,15 @@ namespace Bft.Protocol.Witnessing;
 /// <remarks>The streams that hold something are listed in the order in which they began to: who is displaced depends on no hash.</remarks>
 internal sealed class HeldBytes(long max)
 {
+    /// <summary>About what a held batch takes beside its body.</summary>
+    private const int BytesPerBatch = 1024;
+
     private readonly OrderedDictionary<SlotWindow, long> _byStream = [];
 
     private int _turn;
+    private int _count;
+
+    public bool HasTooMany => _count >= max / BytesPerBatch;
 
     public long Value { get; private set; }
 
@@ -47,11 +53,13 @@ internal sealed class HeldBytes(long max)
     {
         _byStream[stream] = _byStream.GetValueOrDefault(stream) + bytes;
         Value += bytes;
+        _count++;
     }
 
     public void Remove(SlotWindow stream, int bytes)
     {
         Value -= bytes;
+        _count--;
         long left = _byStream[stream] - bytes;
         if (left == 0)
         {

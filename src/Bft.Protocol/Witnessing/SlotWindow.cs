@@ -86,6 +86,15 @@ internal sealed class SlotWindow(StreamId stream, ClusterLimits limits)
         return slot;
     }
 
+    public void ForgetIfEmpty(Sequence sequence)
+    {
+        if (Find(sequence) is { Original: null, Covered: null, Certificate: null })
+        {
+            _slots.Remove(sequence);
+            _slots.TrimExcess(2 * _slots.Count);
+        }
+    }
+
     /// <summary>All up to this batch is covered and recorded.</summary>
     public void Recorded(BatchRef tip)
     {

@@ -384,7 +384,7 @@ internal sealed partial class StreamWitness : IOfStream
     /// <summary>W9: evidence about the publisher in this stream is replayed.</summary>
     public void RestoreEvidence() => IsPublisherProven = true;
 
-    private HeldBatches Held => new(_window, _witness.HeldBytes);
+    private HeldBatches Held => new(_window, _witness.HeldBytes, _witness.UncertifiedSlots.IsShared(_witness.Directory));
 
     private Adoption Adoption => new(_window, Held);
 

@@ -25,8 +25,11 @@ internal sealed class UncertifiedSlots(NodeLimits limits)
         IsWithin(_byPublisher.GetValueOrDefault(publisher), keys: 1)
         && (IsWithin(_all, KeysPerOrganisation) || directory?.OrganisationOf(publisher) is not { } own
             || IsWithin(UsedBy(own, directory), KeysPerOrganisation))
-        && (_all.Slots < limits.SharedUncertifiedSlotsMax / 2 || directory is not { Organisations: > 1 }
-            || IsWithinReserve(publisher, directory));
+        && (_all.Slots < limits.SharedUncertifiedSlotsMax / 2 || !IsShared(directory) || IsWithinReserve(publisher, directory!));
+
+    /// <summary>D8: tells whether several organisations share a heap of a known size.</summary>
+    public bool IsShared(IDirectoryView? directory) =>
+        limits.SharedUncertifiedSlotsMax < int.MaxValue && directory is { Organisations: > 1 };
 
     /// <summary>A slot was acked.</summary>
     public void Add(in PublicKey publisher, int bytes) => Change(publisher, 1, bytes);
