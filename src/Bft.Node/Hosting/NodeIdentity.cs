@@ -170,6 +170,13 @@ internal sealed class NodeIdentity : IDisposable
         DirectoryChanged.Set();
     }
 
+    /// <summary>The present settings for whatever keeps them. Each call would otherwise hold its own old directory.</summary>
+    public ClusterFile WithoutDirectory()
+    {
+        ClusterFile now = Cluster;
+        return now.Directory.IsUsed ? now.With(new ClusterDirectory(now.Directory.Ownership)) : now;
+    }
+
     /// <summary>D8: who shares this witness's limits under the present settings.</summary>
     public Parties Parties => field ??= new Parties(() => Cluster);
 

@@ -1,4 +1,3 @@
-using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Wire.Frames;
 using Grpc.Core;
@@ -14,11 +13,11 @@ internal sealed class ListCall(Catalog catalog, TimeSpan queryTimeout)
 
     /// <exception cref="RpcException">The query is malformed or late, or the caller may not read its topic.</exception>
     public async Task RunAsync(
-        IAsyncStreamReader<IListRequest> requests, RangeWriter<IListReply> writer, ClusterFile cluster, AuthenticatedCaller session,
+        IAsyncStreamReader<IListRequest> requests, RangeWriter<IListReply> writer, NodeIdentity identity, AuthenticatedCaller session,
         CancellationToken cancellationToken)
     {
         QueryFrame query = await QueryAsync(requests, cancellationToken);
-        bool MayRead(Topic topic) => session.Peer is not null || cluster.MayList(topic, session.Client);
+        bool MayRead(Topic topic) => session.Peer is not null || identity.Cluster.MayList(topic, session.Client);
         if (query.Topic is { } asked && !MayRead(asked))
         {
             throw new RpcException(new Status(StatusCode.PermissionDenied, "The topic's policy does not allow this client to read."));

@@ -71,7 +71,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         ClusterFile now = cluster();
         ClientEntry? client = now.ClientOf(publisher);
         ClientQuota quota = _quotas.GetOrAdd(publisher, static (_, clock) => new ClientQuota(clock), Clock);
-        bool isSeldom = await quota.PayAsync(cost, client, cancellationToken);
+
         // An admin's changes do not wait behind the clients that it may be about to remove.
         Organisation? organisation = cost.IsOrdinaryBatch || now.Directory.ManagedBy(publisher) is null
             ? now.Directory.Ownership.Named(client?.Organisation)
@@ -79,18 +79,23 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         OrganisationQuota? shared = organisation is null
             ? null
             : _organisations.GetOrAdd(organisation.Name, static (_, clock) => new OrganisationQuota(clock), Clock);
+
+        // A frame may wait for a long time, and must not keep an old directory in memory meanwhile.
+        int organisations = now.Directory.Organisations.Count;
+        ShareBy unit = now.Sharing.By;
+        bool isSeldom = await quota.PayAsync(cost, client, cancellationToken);
         if (shared is not null)
         {
-            isSeldom &= await shared.PayAsync(cost, organisation!, cancellationToken) || now.Directory.Organisations.Count == 1;
+            isSeldom &= await shared.PayAsync(cost, organisation!, cancellationToken) || organisations == 1;
         }
 
-        int? together = organisation?.Weight ?? (shared is not null && now.Directory.Organisations.Count > 1 ? 1 : null);
+        int? together = organisation?.Weight ?? (shared is not null && organisations > 1 ? 1 : null);
         Admission admission = new(this, quota, cost) { Shared = together is null ? null : shared };
         lock (_lock)
         {
             bound.OnAsked(publisher, NowMicroseconds(Clock));
             int weight = client?.Weight ?? 1;
-            long charged = cost.By(now.Sharing.By, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
+            long charged = cost.By(unit, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
             admission.Turn = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Turn);
             Admit();
         }

@@ -13,7 +13,7 @@ internal sealed class AuthenticatedCaller(PublicKey client, WitnessIndex? peer, 
     /// <summary>The client is this witness; null for others.</summary>
     public WitnessIndex? Peer { get; } = peer;
 
-    /// <summary>The settings and the committee under which the session was opened.</summary>
+    /// <summary>The settings and the committee under which the session was opened, without the directory.</summary>
     public ClusterFile? Cluster { get; init; }
 
     /// <summary>Counts an offence against the key, whoever else has a session on the same connection.</summary>

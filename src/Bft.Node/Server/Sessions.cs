@@ -39,8 +39,8 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
         ConnectionState state = call.ConnectionState;
         Digest nonce = new(RandomNumberGenerator.GetBytes(Digest.Length));
-        ClusterFile cluster = identity.Cluster;
-        Committee committee = cluster.Committee;
+        ClusterFile settings = identity.WithoutDirectory();
+        Committee committee = settings.Committee;
         ChallengeFrame challenge = new(nonce) { Cluster = committee.Cluster, Epoch = committee.Epoch, Chain = committee.Chain };
         await replies.WriteAsync((TReply)(object)challenge, cancellationToken);
         long challenged = Stopwatch.GetTimestamp();
@@ -54,7 +54,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         }
 
         // D6: a caller must not keep its rights by delaying its hello.
-        cluster = cluster.With(identity.Cluster.Directory);
+        ClusterFile cluster = settings.With(identity.Cluster.Directory);
 
         // A leaver may have been removed for a stolen key, so it may hand its data over but read nothing.
         (WitnessIndex Index, WitnessStanding Standing)? witness = cluster.WitnessOf(hello.Client);
@@ -97,7 +97,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         call.IsAskingForPlace = false;
         call.Window.RoundTrip = roundTrip;
         await replies.WriteAsync((TReply)(object)WelcomeFrame.Instance, cancellationToken);
-        return new AuthenticatedCaller(hello.Client, peer, limiter) { Cluster = cluster };
+        return new AuthenticatedCaller(hello.Client, peer, limiter) { Cluster = settings };
     }
 
     /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>

@@ -55,7 +55,7 @@ internal sealed class WitnessService(
                 AuthenticatedCaller session =
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 FetchAnswers answers =
-                    new(identity.Cluster, store, session.Client, session.Peer) { Present = () => identity.Cluster };
+                    new(identity.WithoutDirectory(), store, session.Client, session.Peer) { Present = () => identity.Cluster };
                 FetchCall call = new(answers, RangeWriterOf(responseStream, session, context));
                 await CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over);
             },
@@ -69,8 +69,8 @@ internal sealed class WitnessService(
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 TaskCompletionSource<IReadOnlyList<VerifiedEvidence>> held = new(TaskCreationOptions.RunContinuationsAsynchronously);
                 core.Post(new EvidenceListInput(held));
-                TopicVisibility visibility = new(identity.Cluster, session.Client);
-                foreach (VerifiedEvidence evidence in (await held.Task.WaitAsync(over)).Where(visibility.MaySee))
+                bool MaySee(VerifiedEvidence evidence) => new TopicVisibility(identity.Cluster, session.Client).MaySee(evidence);
+                foreach (VerifiedEvidence evidence in (await held.Task.WaitAsync(over)).Where(MaySee))
                 {
                     await responseStream.WriteAsync(new EvidenceFrame(evidence.Evidence.Encode()), over);
                 }
@@ -94,7 +94,7 @@ internal sealed class WitnessService(
                 AuthenticatedCaller session =
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 await AwaitTakeOverAsync(over);
-                await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity.Cluster, session, over);
+                await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity, session, over);
             },
             context.CancellationToken);
 
@@ -153,7 +153,8 @@ internal sealed class WitnessService(
         ThrowIfNoMember();
         Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
-        PublishValidator validator = new(identity.Cluster, store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post)
+        PublishValidator validator = new(
+            identity.WithoutDirectory(), store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post)
         {
             Call = new(_users, session.Client),
             Present = () => identity.Cluster,
