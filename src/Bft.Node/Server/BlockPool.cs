@@ -64,9 +64,11 @@ internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFactory<byte>
 
     private class Block(BlockPool pool, int bytes) : IMemoryOwner<byte>
     {
-        // Sockets and TLS pin what they are given, which would fragment the ordinary heap.
-        public Memory<byte> Memory { get; } =
-            MemoryMarshal.CreateFromPinnedArray(GC.AllocateUninitializedArray<byte>(bytes, pinned: true), 0, bytes);
+        // Sockets and TLS pin what they are given, which would fragment the ordinary heap. But the pinned heap is never
+        // compacted, so a burst of small blocks there would take its memory from everything else for good.
+        public Memory<byte> Memory { get; } = bytes == SmallBytes
+            ? GC.AllocateUninitializedArray<byte>(bytes)
+            : MemoryMarshal.CreateFromPinnedArray(GC.AllocateUninitializedArray<byte>(bytes, pinned: true), 0, bytes);
 
         protected BlockPool Pool => pool;
 
