@@ -8,12 +8,15 @@ namespace Bft.Node;
 /// <summary>D6: ends one call when a change of the directory takes its right away. All other calls go on.</summary>
 internal static class CallRights
 {
+    /// <summary>D8: all calls of a party together hear of about so many changes a second. Rights end without a pause.</summary>
+    private const int AnnouncementsPerSecond = 200;
+
     /// <param name="identity">Has the present settings.</param>
     /// <param name="caller">Who opened the call.</param>
     /// <param name="call">Serves the call until its token fires.</param>
     /// <param name="cancellationToken">The call is over.</param>
     /// <param name="topic">A topic that the caller must be allowed to read.</param>
-    /// <param name="onChange">Is called at the start, and after each change that the call survives.</param>
+    /// <param name="onChange">Is called at the start, and after the changes that the call survives.</param>
     /// <exception cref="RpcException">The caller has lost its right.</exception>
     public static async Task RunAsync(
         NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call,
@@ -28,6 +31,8 @@ internal static class CallRights
 
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task serving = call(over.Token);
+        Task? pause = null;
+        long dueMs = 0;
         while (!serving.IsCompleted)
         {
             Task changed = identity.DirectoryChanged.Next;
@@ -38,6 +43,19 @@ internal static class CallRights
                 throw new RpcException(new Status(StatusCode.PermissionDenied, reason));
             }
 
+            long nowMs = Environment.TickCount64;
+            if (nowMs < dueMs)
+            {
+                if (pause is not { IsCompleted: false })
+                {
+                    pause = Task.Delay(TimeSpan.FromMilliseconds(dueMs - nowMs), CancellationToken.None);
+                }
+
+                await Task.WhenAny(serving, changed, pause);
+                continue;
+            }
+
+            dueMs = nowMs + ((caller.Calls?.Used ?? 0) * 1000 / AnnouncementsPerSecond);
             onChange?.Invoke();
             await Task.WhenAny(serving, changed);
         }

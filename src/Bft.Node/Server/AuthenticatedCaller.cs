@@ -16,6 +16,9 @@ internal sealed class AuthenticatedCaller(PublicKey client, WitnessIndex? peer, 
     /// <summary>The settings and the committee under which the session was opened, without the directory.</summary>
     public ClusterFile? Cluster { get; init; }
 
+    /// <summary>D8: the open calls of the caller's party, if there are parties.</summary>
+    public SharedLimit.Share? Calls { get; init; }
+
     /// <summary>Counts an offence against the key, whoever else has a session on the same connection.</summary>
     /// <exception cref="RpcException">That was one too many: the call ends.</exception>
     public void Offend(double weight, string why)

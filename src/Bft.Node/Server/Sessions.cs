@@ -93,11 +93,11 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         }
 
         call.Caller = hello.Client;
-        Admit(call, hello.Client, isPeer: peer is not null);
+        SharedLimit.Share? calls = Admit(call, hello.Client, isPeer: peer is not null);
         call.IsAskingForPlace = false;
         call.Window.RoundTrip = roundTrip;
         await replies.WriteAsync((TReply)(object)WelcomeFrame.Instance, cancellationToken);
-        return new AuthenticatedCaller(hello.Client, peer, limiter) { Cluster = settings };
+        return new AuthenticatedCaller(hello.Client, peer, limiter) { Cluster = settings, Calls = calls };
     }
 
     /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>
@@ -129,7 +129,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         new Metadata { { StatusTrailers.OpenMax, most.ToString(CultureInfo.InvariantCulture) } });
 
     /// <summary>Counts a call for its key, its party and its connection until it is over.</summary>
-    private void Admit(BodyReader call, PublicKey client, bool isPeer)
+    private SharedLimit.Share? Admit(BodyReader call, PublicKey client, bool isPeer)
     {
         if (_open.AddOrUpdate(client, 1, static (_, count) => count + 1) > limits.SessionsPerIdentityMax)
         {
@@ -162,6 +162,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
             share?.Add(-1);
             Close(client);
         };
+        return share;
     }
 
     private void Learn(HelloFrame hello, Committee known, BodyReader call)

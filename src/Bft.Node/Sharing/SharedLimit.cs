@@ -47,9 +47,11 @@ internal sealed class SharedLimit(Parties parties, long limit, string what, long
 
         public string Refusal => refusal;
 
+        public long Used => Volatile.Read(ref _used);
+
         /// <summary>Whether the party is far from being refused.</summary>
         public bool HasPlenty =>
-            Volatile.Read(ref _used) < Volatile.Read(ref _reserve) / 2 || Volatile.Read(ref all._common) < all._commonMax / 2;
+            Used < Volatile.Read(ref _reserve) / 2 || Volatile.Read(ref all._common) < all._commonMax / 2;
 
         private long Borrowed => Math.Max(0, _used - _reserve);
 
