@@ -81,11 +81,10 @@ public sealed record EdgeLimits
     /// <summary>The most bytes of all frames that wait for admission. A witness derives it from its heap's limit.</summary>
     internal long WaitingBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>D8: the memory that parties share for replies that they have not read. It follows the heap too.</summary>
-    internal long ReplyBytesMax { get; init; } = long.MaxValue;
+    /// <summary>D8: what several organisations share. A witness derives it from its heap's limit.</summary>
+    internal SharedMemory Shared { get; init; } = new(long.MaxValue);
 
-    /// <summary>D8: the same for the positions that subscriptions keep in each stream.</summary>
-    internal long SubscriptionBytesMax { get; init; } = long.MaxValue;
+    internal int SharedCallsMax => Math.Min(CallsMax, Shared.Calls);
 
     /// <summary>
     /// How long a connection may stay open without a session. A caller that only watches the health service must

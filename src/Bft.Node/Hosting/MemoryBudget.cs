@@ -15,11 +15,6 @@ internal static class MemoryBudget
     private const double WaitingShare = 0.2;
     private const double StreamShare = 0.2;
     private const double DirectoryShare = 0.2;
-
-    // D8: these apply only between several organisations.
-    private const double ReplyShare = 0.1;
-    private const double SubscriptionShare = 0.1;
-    private const double UncertifiedShare = 0.1;
     private const double IndexShareMin = 0.2;
 
     /// <summary>An idle witness and its pools of small buffers.</summary>
@@ -29,7 +24,6 @@ internal static class MemoryBudget
     private const int LargestMessagesMin = 14;
 
     private const int BytesPerStream = 1600;
-    private const int BytesPerUncertifiedSlot = 1600;
 
     /// <summary>What a connection takes apart from its transport buffer.</summary>
     private const int BytesPerConnection = 64 * KiB;
@@ -52,17 +46,17 @@ internal static class MemoryBudget
         double wantedForBuffers = BufferBytes(options) / BufferShare;
         double wantedForStreams = (double)options.Limits.StreamsMax * BytesPerStream / StreamShare;
         NodeOptions fitted = ScaleBuffers(options, Math.Min(1, heapBytes / wantedForBuffers), message, peers);
+        SharedMemory shared = new(heapBytes);
         fitted = fitted with
         {
             Limits = ScaleStreams(fitted.Limits, Math.Min(1, heapBytes / wantedForStreams)) with
             {
-                SharedUncertifiedSlotsMax = int.CreateSaturating(heapBytes * UncertifiedShare / BytesPerUncertifiedSlot),
+                SharedUncertifiedSlotsMax = shared.UncertifiedSlots,
             },
             Edge = fitted.Edge with
             {
                 WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)),
-                ReplyBytesMax = (long)(heapBytes * ReplyShare),
-                SubscriptionBytesMax = (long)(heapBytes * SubscriptionShare),
+                Shared = shared,
             },
             DirectoryBytesMax = (long)(heapBytes * DirectoryShare),
             IndexBytesMax = Math.Min(options.IndexBytesMax, IndexBytes(options, heapBytes)),

@@ -120,7 +120,7 @@ public static class NodeHost
             Instruments = instruments,
             Throttle = tiering?.Throttle,
         };
-        SharedLimit replies = new(identity.Parties, options.Edge.ReplyBytesMax, "memory for unread replies");
+        SharedLimit replies = new(identity.Parties, options.Edge.Shared.ReplyBytes, "memory for unread replies");
         PublisherCalls publishers = new(options.Edge) { Replies = replies };
         TopicSignals topics = new();
         SlowReaders slowReaders = new(options.Edge) { Parties = identity.Parties, Replies = replies };

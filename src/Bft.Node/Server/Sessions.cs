@@ -20,7 +20,8 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     /// <summary>Enough for an admin's command, or for a client that publishes and reads.</summary>
     private const int ReservedCallsMin = 8;
 
-    private readonly SharedLimit _calls = new(limiter.Parties, limits.CallsMax, $"{limits.CallsMax} open calls", ReservedCallsMin);
+    private readonly SharedLimit _calls =
+        new(limiter.Parties, limits.SharedCallsMax, $"{limits.SharedCallsMax} open calls", ReservedCallsMin);
     private readonly ConcurrentDictionary<PublicKey, int> _open = new(); // bound: the open calls
 
     /// <param name="requests">Of a call that has just begun.</param>
@@ -141,8 +142,8 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         if (share?.TryTake(1) == false)
         {
             Close(client);
-            throw Full(limits.CallsMax, $"{share.Refusal} Close publishers or subscriptions, or raise connectionsMax "
-                + "under edge in each witness's cluster.yaml.");
+            throw Full(limits.SharedCallsMax, $"{share.Refusal} Close publishers or subscriptions, or raise connectionsMax "
+                + "under edge in each witness's cluster.yaml, or its memory.");
         }
 
         if (!limiter.TryAdmit(call.ConnectionState, client, out bool isKeyFull, isPeer))

@@ -27,8 +27,8 @@ internal sealed class WitnessService(
     private readonly BatchVerifier _batches = new(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance);
     private readonly StreamUsers _users = new();
     private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
-    private readonly SharedLimit _waitingShares = new(identity.Parties, limits.WaitingBytesMax, "memory for waiting batches");
-    private readonly SharedLimit _subscriptions = new(identity.Parties, limits.SubscriptionBytesMax, "memory for subscriptions");
+    private readonly SharedLimit _waitingShares = new(identity.Parties, limits.Shared.WaitingBytes, "memory for waiting batches");
+    private readonly SharedLimit _subscriptions = new(identity.Parties, limits.Shared.SubscriptionBytes, "memory for subscriptions");
 
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
     public Func<bool> IsServingReaders { get; init; } = () => true;
