@@ -58,12 +58,13 @@ internal sealed class SharedLimit(Parties parties, long limit, string what, long
         /// <summary>Counts an item if it fits.</summary>
         /// <param name="amount">The item's size.</param>
         /// <param name="before">What is counted for the same item already.</param>
-        public bool TryTake(long amount, long before = 0)
+        /// <param name="together">How many such items a party needs at once, and so gets while it is below its reserve.</param>
+        public bool TryTake(long amount, long before = 0, int together = 1)
         {
             lock (all._lock)
             {
                 Add(amount - before);
-                if (IsExceededBy(amount))
+                if (IsExceededBy(together * amount))
                 {
                     Add(before - amount);
                     return false;

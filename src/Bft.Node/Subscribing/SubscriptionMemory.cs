@@ -8,6 +8,9 @@ internal sealed class SubscriptionMemory(SharedLimit.Share share) : IDisposable
     /// <summary>So little counts as part of the call. A topic that guests have filled thus blocks no small one.</summary>
     public const int FreeStreams = 32;
 
+    /// <summary>A reader may both watch a witness and be served by it.</summary>
+    private const int CallsPerReader = 2;
+
     private long _bytes;
 
     public string Refusal => $"{share.Refusal} Close subscriptions, or purge topics that have many streams.";
@@ -15,7 +18,7 @@ internal sealed class SubscriptionMemory(SharedLimit.Share share) : IDisposable
     public bool TryGrowTo(long streams)
     {
         long bytes = (streams - FreeStreams) * BytesPerStream;
-        if (bytes > _bytes && share.TryTake(bytes, before: _bytes))
+        if (bytes > _bytes && share.TryTake(bytes, before: _bytes, CallsPerReader))
         {
             _bytes = bytes;
         }
