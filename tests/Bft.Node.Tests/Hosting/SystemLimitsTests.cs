@@ -16,11 +16,22 @@ public sealed class SystemLimitsTests
     private readonly List<string> _lines = [];
 
     [Fact]
+    public void D8_what_organisations_share_follows_the_heap()
+    {
+        NodeOptions fitted = FitMemory(256 * MiB);
+
+        Assert.Equal((819, 8388), (fitted.Edge.SharedCallsMax, fitted.Limits.SharedUncertifiedSlotsMax));
+        Assert.Equal(51, fitted.IndexBytesMax / MiB);
+    }
+
+    [Fact]
     public void Generous_limits_change_nothing()
     {
         NodeOptions fitted = FitMemory(4096 * MiB);
 
-        Assert.Equal((Defaults.Edge, Defaults.Limits), (fitted.Edge with { WaitingBytesMax = long.MaxValue }, fitted.Limits));
+        Assert.Equal(Defaults.Edge, fitted.Edge with { WaitingBytesMax = long.MaxValue, Shared = Defaults.Edge.Shared });
+        Assert.Equal(Defaults.Limits, fitted.Limits with { SharedUncertifiedSlotsMax = int.MaxValue });
+        Assert.Equal(Defaults.Edge.CallsMax, fitted.Edge.SharedCallsMax);
         Assert.Same(fitted, FitDescriptors(fitted, 2048));
         Assert.Empty(_lines);
     }

@@ -77,6 +77,28 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
 
     /// <summary>Else a receiver that hands over and comes back would be heard sixty-four times, and then never again.</summary>
     [Fact]
+    public async Task Open_calls_keep_no_old_directory_in_memory()
+    {
+        WeakReference old = UseNewDirectory();
+        using TestConnection connection = new(_cluster, 0);
+        using IDisposable publishing = await connection.PublishAsync(_cluster.Publisher);
+        using IDisposable fetching = await connection.FetchAsync(_cluster.Reader);
+        UseNewDirectory();
+
+        await Eventually.TrueAsync(() =>
+        {
+            GC.Collect();
+            return !old.IsAlive;
+        });
+
+        WeakReference UseNewDirectory()
+        {
+            _identity.Use(new Configuration.ClusterDirectory(Sharing.TwoOrganisations.Cluster.Ownership));
+            return new WeakReference(_identity.Cluster.Directory);
+        }
+    }
+
+    [Fact]
     public async Task R5_what_was_handed_over_on_a_call_takes_no_place_when_that_is_over()
     {
         using TestConnection connection = new(_cluster, 0);
