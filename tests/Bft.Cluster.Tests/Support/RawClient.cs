@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
@@ -23,11 +24,16 @@ internal sealed class RawClient : IDisposable
     private readonly SocketsHttpHandler _bare; // a channel may make its handler its own, and upstream's does
     private readonly GrpcChannel _channel;
 
-    public RawClient(ProcessCluster cluster, int witness)
+    public RawClient(ProcessCluster cluster, int witness, IPAddress? from = null)
     {
         _cluster = cluster;
         Entry = cluster.File.Witnesses[witness];
         _handler = NewHandler();
+        if (from is not null)
+        {
+            _handler.ConnectCallback = async (_, _) => await DialAsync(Entry, from);
+        }
+
         _bare = NewHandler();
         _channel = GrpcChannel.ForAddress(Entry.Address, new GrpcChannelOptions { HttpHandler = _handler, MaxReceiveMessageSize = FrameLimits.MessageBytesMax(cluster.File.Limits) });
         Witness = new WitnessClient(_channel);
@@ -42,9 +48,14 @@ internal sealed class RawClient : IDisposable
     public PeerClient Peer { get; }
 
     /// <summary>A TCP connection with nothing on it.</summary>
-    public static async Task<NetworkStream> DialAsync(WitnessEntry entry)
+    public static async Task<NetworkStream> DialAsync(WitnessEntry entry, IPAddress? from = null)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
+        if (from is not null)
+        {
+            socket.Bind(new IPEndPoint(from, 0));
+        }
+
         await socket.ConnectAsync(entry.Address.DnsSafeHost, entry.Address.Port, ProcessCluster.Deadline);
         return new NetworkStream(socket, ownsSocket: true);
     }
@@ -141,6 +152,16 @@ internal sealed class RawCall<TRequest, TReply>(AsyncDuplexStreamingCall<TReques
     where TReply : class, IFrame
 {
     public Task WriteAsync(IFrame frame) => call.RequestStream.WriteAsync((TRequest)frame).WaitAsync(ProcessCluster.Patience);
+
+    /// <summary>Writes frames with one flush.</summary>
+    public async Task WriteAllAsync(IReadOnlyList<IFrame> frames)
+    {
+        foreach ((int index, IFrame frame) in frames.Index())
+        {
+            call.RequestStream.WriteOptions = index < frames.Count - 1 ? new WriteOptions(WriteFlags.BufferHint) : null;
+            await WriteAsync(frame);
+        }
+    }
 
     /// <summary>The next frame of this kind; others before it are skipped, refusals and ends are not.</summary>
     public async Task<TFrame> NextAsync<TFrame>()
