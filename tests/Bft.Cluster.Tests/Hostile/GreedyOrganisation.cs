@@ -191,8 +191,7 @@ internal sealed class GreedyOrganisation(ProcessCluster cluster)
     private async Task IdleAsync(string load, int witness)
     {
         RawClient client = ConnectionOf(load, witness);
-        using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> inner = client.Witness.Publish(default);
-        using RawCall<IPublishRequest, IPublishReply> call = await client.OpenAsync(inner, AnyKey);
+        using RawCall<IPublishRequest, IPublishReply> call = await client.OpenAsync(client.Witness.Publish(default), AnyKey);
         Count("idle calls");
 
         // Its end gives the other loads a chance.

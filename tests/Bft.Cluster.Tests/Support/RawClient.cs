@@ -102,10 +102,18 @@ internal sealed class RawClient : IDisposable
         where TReply : class, IFrame
     {
         RawCall<TRequest, TReply> call = new(inner);
-        ChallengeFrame challenge = await call.NextAsync<ChallengeFrame>();
-        await call.WriteAsync(new HelloFrame(signer.PublicKey, Hello(signer.PublicKey, challenge.Nonce).Sign(signer)));
-        await call.NextAsync<WelcomeFrame>();
-        return call;
+        try
+        {
+            ChallengeFrame challenge = await call.NextAsync<ChallengeFrame>();
+            await call.WriteAsync(new HelloFrame(signer.PublicKey, Hello(signer.PublicKey, challenge.Nonce).Sign(signer)));
+            await call.NextAsync<WelcomeFrame>();
+            return call;
+        }
+        catch
+        {
+            call.Dispose();
+            throw;
+        }
     }
 
     public async Task<RawCall<IPublishRequest, IPublishReply>> PublishAsync(string client = "publisher", CancellationToken cancellationToken = default)
