@@ -16,12 +16,10 @@ internal sealed class RetentionBounds(RunFacts facts)
     private readonly Dictionary<Topic, long> _bytes = [];
     private readonly Dictionary<BatchRef, BatchStatement> _victims = []; // what a has published in its own topics
 
-    public void OnRecord(int witness, WitnessRecord record)
+    public void OnRecord(WitnessRecord record)
     {
-        // A witness that has not read a guest's name yet takes its batch for the owner's.
         if (facts.Plan.HasHostileOrganisation && record is BatchRecord { Batch.Statement.Statement: var statement }
-            && IsOfVictim(statement.Header.Topic)
-            && facts.Changes.Rules.GetValueOrDefault(witness)?.OrganisationOf(statement.Header.Publisher) != "b")
+            && IsOfVictim(statement.Header.Topic) && !IsOfGuest(statement.Header))
         {
             _victims[statement.Reference] = statement;
         }
@@ -49,10 +47,13 @@ internal sealed class RetentionBounds(RunFacts facts)
 
     private static bool IsOfVictim(Topic topic) => topic.Name is ['a', '/', ..] || topic.Name.StartsWith("topic-", StringComparison.Ordinal);
 
+    private bool IsOfGuest(StreamHeader stream) =>
+        facts.Changes.Records.Exists(record => record.Key == stream.Publisher && record.Name.EndsWith("@b", StringComparison.Ordinal));
+
     /// <summary>D8: guests take at most half of a topic's limit from its owner, and a fifth of the disk from topics without one.</summary>
     private bool IsOverShare(StreamHeader stream)
     {
-        if (facts.Changes.Records.Exists(record => record.Key == stream.Publisher && record.Name.EndsWith("@b", StringComparison.Ordinal)))
+        if (IsOfGuest(stream))
         {
             return IsOfVictim(stream.Topic);
         }

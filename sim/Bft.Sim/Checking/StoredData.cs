@@ -24,7 +24,7 @@ internal sealed class StoredData : Checker
     public override void OnRecord(int witness, WitnessRecord record)
     {
         RecordsOf(witness).Append(record);
-        Retention.OnRecord(witness, record);
+        Retention.OnRecord(record);
     }
 
     public override void OnSealed(int witness, ulong mark) => RecordsOf(witness).Seal(mark);

@@ -87,18 +87,29 @@ internal sealed class StorageShares(BatchStore store)
     private static bool IsGuest(PublicKey key, Organisation owner, ClusterDirectory directory) =>
         !directory.HasNamed(owner.Name, key) && directory.OrganisationOf(key) is { } sender && sender != owner.Name;
 
-    /// <summary>Only the organisations above an equal part lose messages. Keys without an organisation count as the owner's.</summary>
+    /// <summary>A witness that lags may store a key's batches before it reads whose key that is.</summary>
+    private static bool IsUnknown(PublicKey key, ClusterFile cluster) =>
+        cluster.Directory.Organisations.Count > 1 && cluster.Directory.OrganisationOf(key) is null && cluster.NameOf(key) is null;
+
+    /// <summary>Only the organisations above an equal part lose messages. The clients of cluster.yaml count as the owner's.</summary>
     private IEnumerable<ByteLimit> Divide(Topic topic, long bytes, ClusterFile cluster)
     {
         ClusterDirectory directory = cluster.Directory;
         Organisation? owner = directory.OwnerOf(topic);
-        ILookup<string?, IGrouping<PublicKey, StreamLog>> senders = store.StoredIn(topic).GroupBy(log => log.Header.Publisher).ToLookup(
+        IGrouping<PublicKey, StreamLog>[] all = [.. store.StoredIn(topic).GroupBy(log => log.Header.Publisher)];
+        HashSet<PublicKey> unknown = [.. all.Select(key => key.Key).Where(key => IsUnknown(key, cluster))];
+        if (unknown.Count > 0)
+        {
+            yield return new ByteLimit(bytes, unknown);
+        }
+
+        ILookup<string?, IGrouping<PublicKey, StreamLog>> senders = all.Where(key => !unknown.Contains(key.Key)).ToLookup(
             key => owner is null || IsGuest(key.Key, owner, directory) ? directory.OrganisationOf(key.Key) : null,
             StringComparer.Ordinal);
         long level = ShareLevels.LevelOf(senders.Select(keys => keys.Sum(BytesOf)), bytes);
         foreach (IEnumerable<IGrouping<PublicKey, StreamLog>> keys in senders)
         {
-            yield return new ByteLimit(level, senders.Count == 1 ? null : keys.Select(key => key.Key).ToHashSet());
+            yield return new ByteLimit(level, keys.Count() == all.Length ? null : keys.Select(key => key.Key).ToHashSet());
         }
     }
 
@@ -112,8 +123,10 @@ internal sealed class StorageShares(BatchStore store)
         }
 #endif
         ILookup<Pool, StreamLog> pools = topics.SelectMany(topic => PoolsOf(topic.Topic, owner, cluster))
-            .ToLookup(stream => stream.Pool, stream => stream.Log);
-        IGrouping<int, Pool>[] ranks = [.. pools.GroupBy(pool => pool.Key.Rank, pool => pool.Key).OrderBy(rank => rank.Key)];
+            .ToLookup(stream => IsUnknown(stream.Log.Header.Publisher, cluster) ? Pool.Unknown : stream.Pool, stream => stream.Log);
+        FitSenders(pools[Pool.Unknown], owner.RetainBytes!.Value, cluster.Directory);
+        IGrouping<int, Pool>[] ranks =
+            [.. pools.Select(pool => pool.Key).Except([Pool.Unknown]).GroupBy(pool => pool.Rank).OrderBy(rank => rank.Key)];
         long[] parts = ShareLevels.ByRank(
             [.. ranks.Select(rank => rank.Sum(pool => BytesOf(pools[pool])))], owner.RetainBytes!.Value);
         foreach ((IGrouping<int, Pool> rank, long part) in ranks.Zip(parts))
@@ -176,5 +189,9 @@ internal sealed class StorageShares(BatchStore store)
     /// <summary>Streams that count as one.</summary>
     /// <param name="Rank">Rank 0 is cut last.</param>
     /// <param name="Entry">The entry that applies to the owner's own streams, or null for guests and mail.</param>
-    private readonly record struct Pool(int Rank, string? Entry);
+    private readonly record struct Pool(int Rank, string? Entry)
+    {
+        /// <summary>The streams of unknown keys, which count against nobody and have a share of their own.</summary>
+        public static Pool Unknown => new(-1, null);
+    }
 }

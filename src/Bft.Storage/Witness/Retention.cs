@@ -153,7 +153,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             {
                 topic.Bodies.MoveOldest(stream.OldestAt);
             }
-            else if (limit is { Bytes: > 0, IsStrict: false } && stream.OldestBytes == bytes && !IsOver(age, at, now))
+            else if (limit is { Bytes: > 0, IsStrict: false } && IsCounted(log) && stream.OldestBytes == bytes && !IsOver(age, at, now))
             {
                 break; // what came last stays, however much it is: else nobody would ever read it
             }

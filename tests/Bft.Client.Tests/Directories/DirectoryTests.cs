@@ -185,6 +185,23 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D8_a_key_that_the_witnesses_do_not_know_pushes_out_only_its_own_messages()
+    {
+        using Crypto.Ed25519Signer other = new(new byte[32]);
+        DirectoryTopic open = new("acme/in", ["*"], ["*"]);
+        await ChangeAsync(edit => edit.SetTopic(open));
+        await PublishAsync(Acme, "acme/in", "own");
+        await PublishAsync(Globex, "acme/in", [.. Enumerable.Repeat(new string('x', 15_000), 8)]);
+        await RestartAsync(text => text.Replace($"{Globex.Identity}", $"{other.PublicKey}", StringComparison.Ordinal));
+
+        await ChangeAsync(edit => edit.SetTopic(open with { RetainBytes = 50_000 }));
+
+        await UntilAsync(async () => (await ReadAsync(Acme, "acme/in")).Length <= 4);
+        Assert.Null(Acme.Cluster.NameOf(Globex.Identity));
+        Assert.Contains("own", await ReadAsync(Acme, "acme/in"));
+    }
+
+    [Fact]
     public async Task D8_a_guest_that_fills_a_topic_pushes_out_only_its_own_messages()
     {
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/in", ["*"], ["*"]) { RetainBytes = 50_000 }));
