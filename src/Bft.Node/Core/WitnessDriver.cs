@@ -220,6 +220,7 @@ internal sealed class WitnessDriver
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
         _journal.OnTick(nowMs, _replicatedEnd);
+        Directory?.OnJournalTicked();
         _repairs.OnTick();
         Growth.OnTick();
         CheckpointIfDue();

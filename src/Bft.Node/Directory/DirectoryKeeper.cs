@@ -184,7 +184,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         Volatile.Write(ref _nowMs, nowMs);
         _tick++;
-        Shares?.OnTick(_cluster());
         if (!_cluster().Ownership.IsSame(_state.Ownership))
         {
             Use(_cluster().Ownership);
@@ -197,6 +196,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
             TakeTurns(Math.Max(1, WorkPerTick / busy));
         }
     }
+
+    public void OnJournalTicked() => Shares?.OnTick(_cluster(), _journal.HasRetentionJustRun);
 
     /// <summary>
     /// X1: returns the purges to apply now. One that reaches too far waits, or it would close its topic until that day.

@@ -15,21 +15,23 @@ namespace Bft.Node;
 /// </remarks>
 internal sealed class StorageShares(BatchStore store)
 {
-    private const int IntervalTicks = 50;
+    private const int IntervalTicksMin = 25;
     private const int MailRank = 3;
 
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
     private readonly Dictionary<Topic, List<ByteLimit>> _limits = []; // bound: the topics, times the organisations
-    private long _ticks;
+    private long _ticks = IntervalTicksMin;
 
-    public void OnTick(ClusterFile cluster)
+    /// <summary>Measures right after retention has run, so that no bytes count which their topic's own limit deletes anyway.</summary>
+    public void OnTick(ClusterFile cluster, bool hasRetentionRun)
     {
-        if (_ticks++ % IntervalTicks != 0)
+        if (++_ticks < IntervalTicksMin || !hasRetentionRun)
         {
             return;
         }
 
+        _ticks = 0;
         _limits.Clear();
         ClusterDirectory directory = cluster.Directory;
         if (store.ListOf(Keys)?.BodyBytes > BuiltInTopics.Keys.RetainBytes && IsBuiltInKeys(cluster, Keys))

@@ -296,6 +296,8 @@ public sealed class WitnessJournal : IDisposable
         }
     }
 
+    internal bool HasRetentionJustRun => _looked == _clock.Elapsed && _storedSinceLook == 0;
+
     /// <summary>Gives this run's certificates later times than all before them. Call it before the first tick.</summary>
     public void SeparateRun() => _clock = new SteadyClock(_clock.Elapsed + ClockStep);
 
