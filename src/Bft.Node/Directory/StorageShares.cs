@@ -18,6 +18,9 @@ internal sealed class StorageShares(BatchStore store)
     private const int IntervalTicksMin = 25;
     private const int MailRank = 3;
 
+    /// <summary>Each limit costs a pass over its topic's streams, so very many keys of similar sizes share one.</summary>
+    private const int KeyGroupsMax = 16;
+
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
     private readonly Dictionary<Topic, List<ByteLimit>> _limits = []; // bound: the topics, times the organisations
@@ -171,8 +174,11 @@ internal sealed class StorageShares(BatchStore store)
         {
             ILookup<PublicKey, StreamLog> keys = sender.ToLookup(log => log.Header.Publisher);
             long level = ShareLevels.LevelOf(keys.Select(BytesOf), forEach);
-            IEnumerable<StreamLog>[] heavy = [.. keys.Where(key => BytesOf(key) > level)];
-            FitTopics(heavy.SelectMany(key => key), heavy.Length * level);
+            IEnumerable<StreamLog>[] heavy = [.. keys.Where(key => BytesOf(key) > level).OrderBy(BytesOf)];
+            foreach (IEnumerable<StreamLog>[] group in heavy.Chunk((heavy.Length / KeyGroupsMax) + 1))
+            {
+                FitTopics(group.SelectMany(key => key), group.Length * level);
+            }
         }
     }
 
