@@ -44,7 +44,7 @@ internal sealed class WitnessDriver
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
         _heldAcks = new HeldAcks(store);
-        _replicatedEnd = role.ReplicatedEnd;
+        _replicatedEnd = stream => Directory?.MayLackChanges(role) == true ? default : role.ReplicatedEnd(stream);
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;

@@ -28,6 +28,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int RecordsPerWork = 128;
 
+    /// <summary>Ten minutes. A witness that waits longer to become a member must not fill its disk.</summary>
+    private const int JoiningTicksMax = 30_000;
+
     /// <summary>D7: each reading of the directory costs time for every stream, and commands continue each other's streams.</summary>
     private const int AdminStreamsMax = 1024;
 
@@ -196,6 +199,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
             TakeTurns(Math.Max(1, WorkPerTick / busy));
         }
     }
+
+    /// <summary>S2: a witness that joins may have read a short retention, and not yet the change that has raised it.</summary>
+    public bool MayLackChanges(WitnessRole role) =>
+        Organisations > 0 && _tick < JoiningTicksMax && !(role.IsMember && role.HasTakenOver);
 
     public void OnJournalTicked() => Shares?.OnTick(_cluster(), _journal.HasRetentionJustRun);
 
