@@ -291,12 +291,18 @@ public sealed partial class DirectoryEdit
     {
         Refuse(WhyNot(entry));
         HashSet<string> earlier = [.. ListsOf(Find(entry.Id))];
+
+        // A new entry may copy a wider one, which still names a client that another organisation has removed.
+        earlier.UnionWith(entry is DirectoryTopic ? ListsOf(_before.TopicFor(entry.Name)).Where(IsOfOther) : []);
         return WithLists(entry, names => names.Count > DirectoryCodec.NamesMax
             ? throw new DirectoryException(
                 $"A list can name at most {DirectoryCodec.NamesMax} clients. Use *@ORGANISATION for more.")
             : [.. names.Select(name => earlier.Contains(name) ? name : Known(ListName(name)))
                 .Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)]);
     }
+
+    private bool IsOfOther(string name) =>
+        name.Contains('@', StringComparison.Ordinal) && DirectoryNames.OrganisationOf(name) != Organisation.Name;
 
     /// <summary>A mistyped name must not wait for whoever takes it later.</summary>
     private string Known(string name)

@@ -232,6 +232,21 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D3_a_new_entry_may_copy_the_name_of_a_client_that_another_organisation_has_removed()
+    {
+        using Crypto.Ed25519Signer key = new(new byte[32]);
+        DirectoryClient gus = DirectoryClient.Sign("gus@globex", key, Globex.Cluster.Committee.Cluster);
+        await Globex.Directory.ChangeAsync(edit => edit.AddClient(gus), Token);
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/*", ["gus@globex"], [])));
+        await Globex.Directory.ChangeAsync(edit => edit.RemoveClient("gus"), Token);
+        await Acme.Directory.RefreshAsync(Token);
+
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/in", ["gus@globex"], [])));
+
+        Assert.False(Acme.Cluster.MayPublish(new Topic("acme/in"), key.PublicKey));
+    }
+
+    [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
         await RestartAsync(
