@@ -189,16 +189,11 @@ public sealed class ClientDirectory
         }
     }
 
-    /// <summary>Only an edit that names a client whom the admin has not heard of waits for the other organisations' changes.</summary>
     private async Task CheckNamesAsync(DirectoryEdit edit, CancellationToken cancellationToken)
     {
-        if (edit.UnknownNames is [_, ..] names)
+        if (edit.NeedsWholeDirectory)
         {
-            ClusterFile whole = await RefreshAsync(cancellationToken).ConfigureAwait(false);
-            if (names.Find(name => whole.ClientWithName(name) is null) is { } unknown)
-            {
-                throw DirectoryEdit.NoSuchName(unknown);
-            }
+            edit.CheckAgainst(await RefreshAsync(cancellationToken).ConfigureAwait(false));
         }
     }
 

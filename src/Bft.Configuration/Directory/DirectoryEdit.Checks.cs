@@ -89,7 +89,30 @@ public sealed partial class DirectoryEdit
     internal string ListName(string name) =>
         name == EntryReader.AllClients || Cluster.Clients.Any(client => client.Name == name) ? name : Full(name);
 
-    internal static DirectoryException NoSuchName(string name) => new($"There is no client '{name}'. `bft client list` shows the names.");
+    /// <summary>
+    /// D6: whether the edit has to be checked against changes that the admin has passed over. A new key may have a name
+    /// there, but that must not hold up the end of another key's rights.
+    /// </summary>
+    internal bool NeedsWholeDirectory => UnknownNames is not null
+        && (UnknownNames.Count > 0 || (_newKeys.Count > 0 && !Changes.Any(entry => entry is RetiredKey)));
+
+    internal void CheckAgainst(ClusterFile whole)
+    {
+        if (UnknownNames?.Find(name => whole.ClientWithName(name) is null) is { } unknown)
+        {
+            throw NoSuchName(unknown);
+        }
+
+        foreach ((PublicKey key, string name) in _newKeys)
+        {
+            Refuse(whole.NameOf(key) is { } other && other != name ? KeyIsTaken(name, other) : null);
+        }
+    }
+
+    private static string KeyIsTaken(string name, string other) =>
+        $"The key of {name} belongs to {other}. Each client needs a key of its own.";
+
+    private static DirectoryException NoSuchName(string name) => new($"There is no client '{name}'. `bft client list` shows the names.");
 
     private int RecordBytesMax => Math.Min(DirectoryChange.RecordBytesMax, Cluster.Limits.MessageBytesMax - ChangeOverhead);
 
@@ -205,7 +228,7 @@ public sealed partial class DirectoryEdit
 
     private string? WhyNotItsKey(DirectoryEntry entry, PublicKey key) =>
         (_newKeys.GetValueOrDefault(key) ?? Cluster.NameOf(key)) is { } other && other != entry.Name
-            ? $"The key of {entry.Name} belongs to {other}. Each client needs a key of its own."
+            ? KeyIsTaken(entry.Name, other)
         : Cluster.Directory.ClaimOf(key) is { Name: null }
             ? $"The key of {entry.Name} has signed for several names, so it counts for none."
         : DirectoryCodec.AreEqual(entry, Before(entry.Id)) || NameProof.Holds(entry, Cluster.Committee.Cluster, _scheme) ? null

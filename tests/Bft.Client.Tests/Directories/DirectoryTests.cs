@@ -247,6 +247,20 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D6_a_command_that_has_passed_over_other_changes_refuses_a_key_that_has_a_name_there()
+    {
+        using Crypto.Ed25519Signer key = new(new byte[32]);
+        DirectoryClient Named(string name) => DirectoryClient.Sign(name, key, Globex.Cluster.Committee.Cluster);
+        await Globex.Directory.ChangeAsync(edit => edit.AddClient(Named("gus@globex")), Token);
+        Acme.Committees.Directory!.OthersWaitMax = TimeSpan.Zero;
+
+        DirectoryException refusal =
+            await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.AddClient(Named("gus@acme"))));
+
+        Assert.Contains("belongs to gus@globex", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
         await RestartAsync(
