@@ -48,8 +48,9 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
         RefusalReason.OverLimit =>
             "the batch exceeds the cluster's limits, or the witnesses keep no more streams for this key or for all keys "
             + "together. Compare limits in cluster.yaml. Publish with a journal, so that a restart continues its stream. "
-            + "Replace a key that has used up its streams. An organisation may also have used up its share of the "
-            + "witnesses' index of batches. It must then purge topics or set retainHistoryAge.",
+            + "Replace a key that has used up its streams. A key may have only a part of them in another organisation's "
+            + "topics. An organisation may also have used up its share of the witnesses' "
+            + "streams or index of batches. It must then purge topics or set retainHistoryAge.",
         _ =>
             $"f + 1 witnesses rejected a batch permanently ({reason}). Open the publisher again. If the error comes back, "
             + "report it with the witnesses' logs.",
