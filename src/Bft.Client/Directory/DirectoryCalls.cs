@@ -23,7 +23,8 @@ internal static class DirectoryCalls
     /// <exception cref="TooFewAnswersException">Fewer witnesses answered.</exception>
     public static Task<List<WitnessAnswer<DirectoryReport>>> AskAsync(
         CommitteeTracker committees, DirectoryQuestion question, TimeSpan grace, CancellationToken cancellationToken,
-        Func<DirectoryAnswer, string?>? whyNot = null, Action<WitnessAnswer<DirectoryReport>>? onAnswer = null) =>
+        Func<DirectoryAnswer, string?>? whyNot = null, Action<WitnessAnswer<DirectoryReport>>? onAnswer = null,
+        Digest own = default) =>
         committees.AskAsync(view => QuorumCalls.AskAsync(
             view.Connections,
             view.Committee.Size,
@@ -32,7 +33,7 @@ internal static class DirectoryCalls
                 while (true)
                 {
                     WitnessAnswer<DirectoryReport> answer =
-                        await AskAsync(connection, view.Session, question, enough).ConfigureAwait(false);
+                        await AskAsync(connection, view.Session, new DirectoryFrame(own, question.Encode()), enough).ConfigureAwait(false);
                     onAnswer?.Invoke(answer);
                     string? problem = answer.Value is null ? null : whyNot?.Invoke(answer.Value.Answer);
                     if (whyNot is null || problem is not null || answer.Value is not { Answer.HasApplied: false })

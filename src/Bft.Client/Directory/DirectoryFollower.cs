@@ -242,15 +242,18 @@ internal sealed class DirectoryFollower
 
     private async Task UpdateAsync(bool hasPublished, bool onlyOwn, CancellationToken cancellationToken)
     {
+        Digest own = onlyOwn ? _client.Cluster.Directory.OwnDigestOf(_client.Identity) : default;
         List<WitnessAnswer<DirectoryReport>> reports = hasPublished ? []
             : await DirectoryCalls.AskAsync(
                 _client.Committees, new DirectoryQuestion([], []), TimeSpan.Zero, cancellationToken,
-                onAnswer: answer => _problems[answer.Witness] = answer.Value is null ? answer.Problem : null).ConfigureAwait(false);
+                onAnswer: answer => _problems[answer.Witness] = answer.Value is null ? answer.Problem : null, own: own)
+                .ConfigureAwait(false);
         (Committee committee, ClusterDirectory known) = (_client.Cluster.Committee, _client.Cluster.Directory);
         Ownership ownership =
             DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);
         bool isSame = ownership.IsSame(known.Ownership);
-        if (isSame && !hasPublished && reports.TrueForAll(report => report.Value!.Digest == known.Digest))
+        if (isSame && !hasPublished
+            && reports.TrueForAll(report => report.Value!.Digest == known.Digest || (onlyOwn && report.Value.Digest == own)))
         {
             return;
         }

@@ -71,6 +71,9 @@ public sealed class ClusterDirectory
     internal string? OrganisationOf(PublicKey key) =>
         (ManagedBy(key) ?? Organisations.FirstOrDefault(one => HasNamed(one.Name, key)))?.Name;
 
+    /// <summary>Returns the digest of the organisation that a key manages, or else that of the whole directory.</summary>
+    internal Digest OwnDigestOf(PublicKey admin) => EntriesOf(ManagedBy(admin)?.Name)?.Digest ?? Digest;
+
     /// <inheritdoc cref="OrganisationEntries.NamesEverGiven"/>
     internal IEnumerable<(PublicKey Key, string Name)> NamesEverGiven() =>
         _entries.Values.SelectMany(entries => entries.NamesEverGiven());

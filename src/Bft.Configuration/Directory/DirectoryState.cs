@@ -147,7 +147,10 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
                 [.. _admins.Where(pair => pair.Value.Organisation == one.Name).OrderBy(pair => pair.Key)];
             IEnumerable<SignedRecord> allowed = admins.SelectMany(
                 pair => pair.Value.Allowed(Ownership, one), (pair, record) => new SignedRecord(record, pair.Key));
-            _entries[one.Name] = new OrganisationEntries(one, allowed, admins.SelectMany(pair => pair.Value.All));
+            _entries[one.Name] = new OrganisationEntries(one, allowed, admins.SelectMany(pair => pair.Value.All))
+            {
+                Digest = DigestOf(TipsOf(one.Name)),
+            };
             _voided[one.Name] = new OrganisationEntries(one, _former.Values
                 .Where(former => former.Organisation == one.Name).SelectMany(former => former.Allowed(Ownership, one))
                 .Where(record => !_entries[one.Name].Records.ContainsKey(record.Entry.Id))
@@ -156,13 +159,16 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
         _changed.Clear();
         HasChanged = false;
-        Slot[] tips = [.. Tips.OrderBy(tip => tip.Stream)];
-        Digest digest = tips.Length == 0 ? default
-            : Sha256.Hash([.. Ownership.Bytes, .. DirectoryCodec.Build(writer => Array.ForEach(tips, writer.Slot))]);
-        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), digest)
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default)
         {
             Voided = new(_voided, StringComparer.Ordinal),
         };
+    }
+
+    private Digest DigestOf(IEnumerable<Slot> tips)
+    {
+        Slot[] sorted = [.. tips.OrderBy(tip => tip.Stream)];
+        return Sha256.Hash([.. Ownership.Bytes, .. DirectoryCodec.Build(writer => Array.ForEach(sorted, writer.Slot))]);
     }
 
     private IEnumerable<AdminRecords> AdminsOf(string? organisation) =>

@@ -63,6 +63,9 @@ internal sealed class OrganisationEntries
 
     public IReadOnlySet<EntryId> Excess => _excess;
 
+    /// <summary>Like <see cref="ClusterDirectory.Digest"/>, but only over the streams of this organisation's admins.</summary>
+    public Digest Digest { get; init; }
+
     public IEnumerable<DirectoryEntry> Entries =>
         _records.Where(pair => _excess.Count == 0 || !_excess.Contains(pair.Key)).Select(pair => pair.Value.Record.Entry);
 

@@ -23,7 +23,10 @@ internal sealed class DirectoryCall(
         ClusterDirectory present = identity.Cluster.Directory;
         if (question is { Tips: [], Topics: [], Purges: [] } || present.ManagedBy(asker) is null)
         {
-            DirectoryFrame plain = new(present.Digest, new DirectoryAnswer(question.Tips is [], [], present.Ownership).Encode());
+            // D9: an admin that knows all of its own organisation's changes need not look at the others' streams.
+            Digest ownDigest = present.OwnDigestOf(asker);
+            Digest shown = ((DirectoryFrame)request!).Digest == ownDigest ? ownDigest : present.Digest;
+            DirectoryFrame plain = new(shown, new DirectoryAnswer(question.Tips is [], [], present.Ownership).Encode());
             if (request is not DirectoryFrame { Step: not LeaseStep.None } lease || present.ManagedBy(asker) is not { } own)
             {
                 return plain;

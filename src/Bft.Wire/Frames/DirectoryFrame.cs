@@ -7,7 +7,7 @@ namespace Bft.Wire.Frames;
 /// <summary>
 /// Says which directory a witness has applied (D9). On a Directory call it also carries the question or the answer.
 /// </summary>
-/// <param name="Digest">Differs whenever the directory does. It is zero for a directory without records, and in a question.</param>
+/// <param name="Digest">Differs whenever the directory does. It is zero for a directory without records. D9 has its use in a question.</param>
 /// <param name="Message">The bytes of the question or the answer.</param>
 internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Message = default)
     : IPublishReply, ISubscribeReply, IStatusRequest, IStatusReply

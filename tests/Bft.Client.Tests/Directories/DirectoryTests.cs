@@ -261,6 +261,22 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D9_witnesses_repeat_an_admins_own_digest_until_its_organisation_changes()
+    {
+        await OpenAsync("acme/*");
+        Crypto.Digest own = Acme.Cluster.Directory.OwnDigestOf(Acme.Identity);
+        async Task<int> CountRepeatsAsync() =>
+            (await DirectoryCalls.AskAsync(Acme.Committees, new([], []), TimeSpan.Zero, Token, own: own))
+            .Count(answer => answer.Value!.Digest == own);
+
+        await Globex.Directory.ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("globex/*", [], [])), Token);
+        Assert.InRange(await CountRepeatsAsync(), 2, 4);
+
+        await OpenAsync("acme/more");
+        Assert.InRange(await CountRepeatsAsync(), 0, 1);
+    }
+
+    [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
         await RestartAsync(
