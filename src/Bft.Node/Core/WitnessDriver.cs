@@ -220,7 +220,6 @@ internal sealed class WitnessDriver
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
         _journal.OnTick(nowMs, _replicatedEnd);
-        Directory?.OnJournalTicked();
         _repairs.OnTick();
         Growth.OnTick();
         CheckpointIfDue();

@@ -69,6 +69,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
 
         journal.Directory = _state.Save;
+        journal.SharedRetention = mayCut => Shares?.CutToShares(cluster(), mayCut) ?? [];
     }
 
     public StorageShares? Shares { get; init; }
@@ -203,8 +204,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>S2: a witness that joins may have read a short retention, and not yet the change that has raised it.</summary>
     public bool MayLackChanges(WitnessRole role) =>
         Organisations > 0 && _tick < JoiningTicksMax && !(role.IsMember && role.HasTakenOver);
-
-    public void OnJournalTicked() => Shares?.OnTick(_cluster(), _journal.HasRetentionJustRun);
 
     /// <summary>
     /// X1: returns the purges to apply now. One that reaches too far waits, or it would close its topic until that day.

@@ -10,36 +10,28 @@ namespace Bft.Node;
 /// organisations that publish there. It runs on the core's thread.
 /// </summary>
 /// <remarks>
-/// The share is divided between ranks, and a rank's part between its entries, so a prefix counts once however many
-/// topics somebody opens under it. What guests have sent ranks below the owner's messages in the same topic.
+/// An organisation loses one range at a time until it fits. A prefix counts once however many topics somebody opens under
+/// it, and what guests have sent ranks below the owner's messages in the same topic.
 /// </remarks>
 internal sealed class StorageShares(BatchStore store)
 {
-    private const int IntervalTicksMin = 25;
     private const int MailRank = 3;
 
-    /// <summary>Each limit costs a pass over its topic's streams, so very many keys of similar sizes share one.</summary>
-    private const int KeyGroupsMax = 16;
+    /// <summary>Without a reserve, a full share would delete a lower rank's messages before anybody could read them.</summary>
+    private const int ReserveDivisor = 10;
 
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
-    private readonly Dictionary<Topic, List<ByteLimit>> _limits = []; // bound: the topics, times the organisations
-    private long _ticks = IntervalTicksMin;
-
-    /// <summary>Measures right after retention has run, so that no bytes count which their topic's own limit deletes anyway.</summary>
-    public void OnTick(ClusterFile cluster, bool hasRetentionRun)
+    /// <inheritdoc cref="SharedRetention"/>
+    public List<Cutting> CutToShares(ClusterFile cluster, Func<Cutting, bool> mayCut)
     {
-        if (++_ticks < IntervalTicksMin || !hasRetentionRun)
-        {
-            return;
-        }
-
-        _ticks = 0;
-        _limits.Clear();
+        List<Cutting> all = [];
         ClusterDirectory directory = cluster.Directory;
+        Func<StreamHeader, object?>[] bySender =
+            [stream => directory.OrganisationOf(stream.Publisher), stream => stream.Publisher, stream => stream.Topic];
         if (store.ListOf(Keys)?.BodyBytes > BuiltInTopics.Keys.RetainBytes && IsBuiltInKeys(cluster, Keys))
         {
-            FitSenders(store.StoredIn(Keys), BuiltInTopics.Keys.RetainBytes!.Value, directory);
+            Fit([new CutOrder(Begin(store.StoredIn(Keys)), bySender)], BuiltInTopics.Keys.RetainBytes!.Value, mayCut);
         }
 
         Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null)];
@@ -48,7 +40,19 @@ internal sealed class StorageShares(BatchStore store)
             .ToLookup(topic => directory.OwnerOf(topic.Topic)?.Name, StringComparer.Ordinal);
         foreach (Organisation one in limited.Where(one => owned[one.Name].Sum(topic => topic.BodyBytes) > one.RetainBytes))
         {
-            FitOrganisation(one, owned[one.Name], cluster);
+            ILookup<bool, StreamLog> isUnknown = owned[one.Name].SelectMany(topic => store.StoredIn(topic.Topic))
+                .ToLookup(log => IsUnknown(log.Header.Publisher, cluster));
+            Fit([new CutOrder(Begin(isUnknown[true]), bySender)], one.RetainBytes!.Value, mayCut);
+            Fit(RanksOf(Begin(isUnknown[false]), one, cluster), one.RetainBytes.Value, mayCut);
+        }
+
+        return all;
+
+        Cutting[] Begin(IEnumerable<StreamLog> logs)
+        {
+            Cutting[] streams = [.. logs.Select(log => new Cutting(log)).Where(mayCut)];
+            all.AddRange(streams);
+            return streams;
         }
     }
 
@@ -56,15 +60,11 @@ internal sealed class StorageShares(BatchStore store)
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
         RetentionPolicy own = OwnPolicyOf(cluster, topic);
-        IEnumerable<ByteLimit>? limits = _limits.GetValueOrDefault(topic);
         bool isDivided = cluster.Directory.Organisations.Count > 1 && store.ListOf(topic)?.BodyBytes > own.Bytes && !IsState(topic);
 #if PLANTED
         isDivided &= !Planted.Is("guest-uses-up-retention");
 #endif
-        return own with
-        {
-            Limits = isDivided ? Divide(topic, own.Bytes!.Value, cluster).Concat(limits ?? []) : limits?.Append(new ByteLimit(own.Bytes)),
-        };
+        return isDivided ? own with { Limits = Divide(topic, own.Bytes!.Value, cluster) } : own;
     }
 
     // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
@@ -111,95 +111,63 @@ internal sealed class StorageShares(BatchStore store)
         ILookup<string?, IGrouping<PublicKey, StreamLog>> senders = all.Where(key => !unknown.Contains(key.Key)).ToLookup(
             key => owner is null || IsGuest(key.Key, owner, directory) ? directory.OrganisationOf(key.Key) : null,
             StringComparer.Ordinal);
-        long level = ShareLevels.LevelOf(senders.Select(keys => keys.Sum(BytesOf)), bytes);
+        long level = LevelOf(senders.Select(keys => keys.Sum(BytesOf)), bytes);
         foreach (IEnumerable<IGrouping<PublicKey, StreamLog>> keys in senders)
         {
             yield return new ByteLimit(level, keys.Count() == all.Length ? null : keys.Select(key => key.Key).ToHashSet());
         }
     }
 
-    private void FitOrganisation(Organisation owner, IEnumerable<TopicStreams> topics, ClusterFile cluster)
+    /// <summary>Returns the highest limit for each size at which all of them fit into so many bytes.</summary>
+    private static long LevelOf(IEnumerable<long> sizes, long bytes)
+    {
+        long[] rising = [.. sizes.Order()];
+        for (int i = 0; i < rising.Length; bytes -= rising[i++])
+        {
+            if (bytes / (rising.Length - i) is var level && rising[i] > level)
+            {
+                return level;
+            }
+        }
+
+        return long.MaxValue;
+    }
+
+    /// <summary>Cuts the first rank that is above its reserve, until all of them fit into so many bytes.</summary>
+    private static void Fit(CutOrder[] ranks, long bytes, Func<Cutting, bool> mayCut)
+    {
+        long excess = ranks.Sum(rank => rank.Bytes) - bytes;
+        foreach (CutOrder rank in ranks)
+        {
+            while (excess > 0 && rank.Bytes > bytes / ReserveDivisor)
+            {
+                excess -= rank.CutOne(mayCut);
+            }
+        }
+    }
+
+    private static CutOrder[] RanksOf(Cutting[] streams, Organisation owner, ClusterFile cluster)
     {
 #if PLANTED
         if (Planted.Is("guest-pushes-out-other-topics"))
         {
-            FitTopics(topics.SelectMany(topic => store.StoredIn(topic.Topic)), owner.RetainBytes!.Value);
-            return;
+            return [new CutOrder(streams, [stream => stream.Topic])];
         }
 #endif
-        ILookup<Pool, StreamLog> pools = topics.SelectMany(topic => PoolsOf(topic.Topic, owner, cluster))
-            .ToLookup(stream => IsUnknown(stream.Log.Header.Publisher, cluster) ? Pool.Unknown : stream.Pool, stream => stream.Log);
-        FitSenders(pools[Pool.Unknown], owner.RetainBytes!.Value, cluster.Directory);
-        IGrouping<int, Pool>[] ranks =
-            [.. pools.Select(pool => pool.Key).Except([Pool.Unknown]).GroupBy(pool => pool.Rank).OrderBy(rank => rank.Key)];
-        long[] parts = ShareLevels.ByRank(
-            [.. ranks.Select(rank => rank.Sum(pool => BytesOf(pools[pool])))], owner.RetainBytes!.Value);
-        foreach ((IGrouping<int, Pool> rank, long part) in ranks.Zip(parts))
-        {
-            long level = ShareLevels.LevelOf(rank.Select(pool => BytesOf(pools[pool])), part);
-            foreach (Pool pool in rank.Where(pool => BytesOf(pools[pool]) > level))
-            {
-                if (pool.Entry is null)
-                {
-                    FitSenders(pools[pool], level, cluster.Directory);
-                }
-                else
-                {
-                    FitTopics(pools[pool], level);
-                }
-            }
-        }
-    }
+        ClusterDirectory directory = cluster.Directory;
+        Func<StreamHeader, object?>[] levels =
+        [
+            stream => CountsBySender(stream) ? null : cluster.EntryFor(stream.Topic, out _)?.Name ?? "",
+            stream => CountsBySender(stream) ? directory.OrganisationOf(stream.Publisher) : null,
+            stream => CountsBySender(stream) ? stream.Publisher : null,
+            stream => stream.Topic,
+        ];
+        return [.. streams.GroupBy(stream => RankOf(stream.Log.Header)).OrderByDescending(rank => rank.Key)
+            .Select(rank => new CutOrder([.. rank], levels))];
 
-    private IEnumerable<(Pool Pool, StreamLog Log)> PoolsOf(Topic topic, Organisation owner, ClusterFile cluster)
-    {
-        if (BuiltInTopics.IsMail(topic.Name))
-        {
-            return store.StoredIn(topic).Select(log => (new Pool(MailRank, null), log));
-        }
+        bool CountsBySender(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) || IsGuest(stream.Publisher, owner, directory);
 
-        Pool own = new(AsksForRetention(cluster, topic) ? 1 : 0, cluster.EntryFor(topic, out _)?.Name ?? "");
-        Pool guests = new(own.Rank + 1, null);
-        return store.StoredIn(topic)
-            .Select(log => (IsGuest(log.Header.Publisher, owner, cluster.Directory) ? guests : own, log));
-    }
-
-    /// <summary>Divides the bytes between the senders' organisations, and then between the keys of each.</summary>
-    private void FitSenders(IEnumerable<StreamLog> streams, long bytes, ClusterDirectory directory)
-    {
-        ILookup<string?, StreamLog> senders =
-            streams.ToLookup(log => directory.OrganisationOf(log.Header.Publisher), StringComparer.Ordinal);
-        long forEach = ShareLevels.LevelOf(senders.Select(BytesOf), bytes);
-        foreach (IEnumerable<StreamLog> sender in senders)
-        {
-            ILookup<PublicKey, StreamLog> keys = sender.ToLookup(log => log.Header.Publisher);
-            long level = ShareLevels.LevelOf(keys.Select(BytesOf), forEach);
-            IEnumerable<StreamLog>[] heavy = [.. keys.Where(key => BytesOf(key) > level).OrderBy(BytesOf)];
-            foreach (IEnumerable<StreamLog>[] group in heavy.Chunk((heavy.Length / KeyGroupsMax) + 1))
-            {
-                FitTopics(group.SelectMany(key => key), group.Length * level);
-            }
-        }
-    }
-
-    /// <summary>Lowers the largest topics of these streams until all of them fit.</summary>
-    private void FitTopics(IEnumerable<StreamLog> streams, long bytes)
-    {
-        ILookup<Topic, StreamLog> topics = streams.ToLookup(log => log.Header.Topic);
-        long level = ShareLevels.LevelOf(topics.Select(BytesOf), bytes);
-        foreach (IGrouping<Topic, StreamLog> topic in topics.Where(topic => BytesOf(topic) > level))
-        {
-            _limits.TryAdd(topic.Key, []);
-            _limits[topic.Key].Add(new ByteLimit(level, topic.Select(log => log.Header.Publisher).ToHashSet(), IsStrict: true));
-        }
-    }
-
-    /// <summary>Streams that count as one.</summary>
-    /// <param name="Rank">Rank 0 is cut last.</param>
-    /// <param name="Entry">The entry that applies to the owner's own streams, or null for guests and mail.</param>
-    private readonly record struct Pool(int Rank, string? Entry)
-    {
-        /// <summary>The streams of unknown keys, which count against nobody and have a share of their own.</summary>
-        public static Pool Unknown => new(-1, null);
+        int RankOf(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) ? MailRank
+            : (AsksForRetention(cluster, stream.Topic) ? 1 : 0) + (IsGuest(stream.Publisher, owner, directory) ? 1 : 0);
     }
 }

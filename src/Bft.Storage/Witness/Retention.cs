@@ -16,6 +16,10 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     /// <summary>Topics that are looked at though nothing was stored there: in turn, for what is old by now and for policies that changed.</summary>
     public const int TopicsInTurn = 1024;
 
+    /// <summary>The shared limits look at all streams of an organisation, so much traffic must not make that more frequent.</summary>
+    private const int SharedPauseMs = 500;
+
+    private long _sharedDue;
     private int _turn;
     private uint _looks; // one a second, or a few
 
@@ -56,6 +60,21 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
 
         return cuts;
+    }
+
+    /// <summary>D8: call it once the topics' own cuts are planned, so that no bytes count which those delete anyway.</summary>
+    public List<Cut> DecideShared(SharedRetention? shared, long now, Func<StreamId, Sequence> replicatedEnd)
+    {
+        if (shared is null || now < _sharedDue)
+        {
+            return [];
+        }
+
+        _sharedDue = now + SharedPauseMs;
+        List<Cutting> streams = shared(stream => stream.OldestAt is not null && !MustWaitForPeers(stream, replicatedEnd));
+        streams.RemoveAll(stream => stream.Cut.Bytes == 0);
+        streams.ForEach(stream => store.ListOf(stream.Log.Header.Topic)?.History?.Add(stream.Log, stream.HistoryAt));
+        return streams.ConvertAll(stream => stream.Cut);
     }
 
     private void Decide(TopicStreams topic, long now, Func<StreamId, Sequence> replicatedEnd, List<Cut> cuts)
@@ -147,13 +166,13 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         List<Cutting> waiting = [];
         while (topic.Bodies!.Oldest is var (log, at) && (bytes > limit.Bytes || IsOver(age, at, now)))
         {
-            // It may stand where it was before a floor was accepted (S3).
+            // It may stand where it was before a floor was accepted (S3), or a shared limit has cut it.
             Cutting stream = CuttingOf(log, streams);
             if (stream.OldestAt != at)
             {
                 topic.Bodies.MoveOldest(stream.OldestAt);
             }
-            else if (limit is { Bytes: > 0, IsStrict: false } && IsCounted(log) && stream.OldestBytes == bytes && !IsOver(age, at, now))
+            else if (limit.Bytes > 0 && IsCounted(log) && stream.OldestBytes == bytes && !IsOver(age, at, now))
             {
                 break; // what came last stays, however much it is: else nobody would ever read it
             }

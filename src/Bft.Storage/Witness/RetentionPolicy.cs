@@ -25,5 +25,8 @@ public sealed record RetentionPolicy
 /// <summary>A limit on the bodies in one topic.</summary>
 /// <param name="Bytes">The most bytes, or null for any number.</param>
 /// <param name="Only">The publishers whose streams are counted and cut, or null for all.</param>
-/// <param name="IsStrict">Whether even the newest batch goes if it exceeds the limit.</param>
-internal sealed record ByteLimit(long? Bytes, IReadOnlySet<PublicKey>? Only = null, bool IsStrict = false);
+internal sealed record ByteLimit(long? Bytes, IReadOnlySet<PublicKey>? Only = null);
+
+/// <summary>D8: applies the limits that span topics, and returns the streams that it may have cut.</summary>
+/// <remarks>It is given a function that tells whether a stream's oldest range may go.</remarks>
+internal delegate List<Cutting> SharedRetention(Func<Cutting, bool> mayCut);

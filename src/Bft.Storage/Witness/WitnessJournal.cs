@@ -275,19 +275,8 @@ public sealed class WitnessJournal : IDisposable
 
         _looked = _clock.Elapsed;
         _storedSinceLook = 0;
-        foreach (Cut cut in _retention.Decide(_clock.Elapsed, replicatedEnd))
-        {
-            StreamLog log = cut.Log;
-            for (Sequence sequence = log.Planned.Floor; sequence < cut.Floor; sequence = sequence.Following)
-            {
-                log.BodyBytes -= log.Index[sequence].BodyLength;
-            }
-
-            log.Planned = (cut.Floor, cut.First);
-            _cutBytes += cut.Bytes;
-            _cuts.Enqueue((Journal.NextMark, cut));
-            Journal.Append((byte)WitnessRecordKind.Floor, CheckpointRecords.Floor(log.Header.Id, cut.Floor, cut.First));
-        }
+        _retention.Decide(_clock.Elapsed, replicatedEnd).ForEach(Plan);
+        _retention.DecideShared(SharedRetention, _clock.Elapsed, replicatedEnd).ForEach(Plan);
 
         // A quiet witness writes no certificates, so without this each restart would make its data young again.
         if (_retention.ShortestRunningAge is { } age && _clock.Elapsed - _clockRecorded >= Math.Min(age.TotalMilliseconds / 16, ClockLossMaxMs))
@@ -296,7 +285,7 @@ public sealed class WitnessJournal : IDisposable
         }
     }
 
-    internal bool HasRetentionJustRun => _looked == _clock.Elapsed && _storedSinceLook == 0;
+    internal SharedRetention? SharedRetention { get; set; }
 
     /// <summary>Gives this run's certificates later times than all before them. Call it before the first tick.</summary>
     public void SeparateRun() => _clock = new SteadyClock(_clock.Elapsed + ClockStep);
@@ -467,6 +456,20 @@ public sealed class WitnessJournal : IDisposable
             _cuts.Dequeue();
             next.Cut.Log.Cut(next.Cut.Floor, next.Cut.First);
         }
+    }
+
+    private void Plan(Cut cut)
+    {
+        StreamLog log = cut.Log;
+        for (Sequence sequence = log.Planned.Floor; sequence < cut.Floor; sequence = sequence.Following)
+        {
+            log.BodyBytes -= log.Index[sequence].BodyLength;
+        }
+
+        log.Planned = (cut.Floor, cut.First);
+        _cutBytes += cut.Bytes;
+        _cuts.Enqueue((Journal.NextMark, cut));
+        Journal.Append((byte)WitnessRecordKind.Floor, CheckpointRecords.Floor(log.Header.Id, cut.Floor, cut.First));
     }
 }
 

@@ -277,6 +277,20 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D8_an_organisation_loses_no_more_messages_than_it_needs_to_fit()
+    {
+        await RestartAsync(
+            text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
+        await OpenAsync("acme/*");
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(i => PublishAsync(Acme, $"acme/{i}", new string('x', 19_000 + i))));
+
+        await PublishAsync(Globex, "inbox/admin@acme", new string('x', 6000));
+
+        await UntilAsync(async () => await ReadAsync(Acme, "acme/4") is []);
+        Assert.All(await Task.WhenAll(Enumerable.Range(0, 4).Select(i => ReadAsync(Acme, $"acme/{i}"))), read => Assert.Single(read));
+    }
+
+    [Fact]
     public async Task D8_an_organisation_above_its_bytes_loses_the_oldest_messages_of_its_largest_topic()
     {
         await RestartAsync(
