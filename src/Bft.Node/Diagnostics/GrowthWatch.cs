@@ -44,6 +44,11 @@ internal sealed class GrowthWatch(Func<LimitUse[]> measure, ILogger log)
         GrowingLimit.DirectoryMemory =>
             $"{key} is an admin of an organisation whose records take {use.Used >> 10} of its {use.Max >> 10} KiB of memory. "
             + "See 'Limits' in docs/directory.md",
+        GrowingLimit.DirectoryStreams =>
+            $"{key} has begun {use.Used} of the {use.Max} streams that an admin key may have in the directory. Replace that key",
+        GrowingLimit.Index =>
+            $"The journal's index takes {use.Used >> 10} MiB. From {use.Max >> 10} MiB on, an organisation above its part is "
+            + "refused. Purge topics, set retainHistoryAge, or add memory",
         GrowingLimit.WitnessIndexes or _ => $"Former witnesses have used {use.Used} of the {use.Max} spare indexes, and each newcomer needs one",
     };
 }

@@ -74,6 +74,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public StorageShares? Shares { get; init; }
 
+    public IndexShares? Index { get; init; }
+
     public DirectoryMemory Memory { get; init; } = new(long.MaxValue);
 
     public int WorkPerTick { get; init; } = UsualWorkPerTick;
@@ -91,7 +93,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
         .Select(admin => new LimitUse(
             GrowingLimit.DirectoryBytes, int.CreateSaturating(admin.Value), (int)AdminRecords.BytesMax, admin.Key))
         .Concat(_state.Ownership.Organisations.Select(one => Memory.UseOf(one, _state.Ownership))
-            .OrderByDescending(use => (double)use.Used / use.Max).Take(1));
+            .OrderByDescending(use => (double)use.Used / use.Max).Take(1))
+        .Concat(_store.StoredIn(ClusterDirectory.Topic).CountBy(log => log.Header.Publisher)
+            .Where(admin => _state.Ownership.Admins.ContainsKey(admin.Key)).OrderByDescending(admin => admin.Value).Take(1)
+            .Select(admin => new LimitUse(GrowingLimit.DirectoryStreams, admin.Value, AdminStreamsMax, admin.Key)))
+        .Concat(Index?.Use ?? []);
 
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
@@ -126,7 +132,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
                 ? "the purge names a topic that its organisation does not own"
             : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
                 ? "this admin key has published all that one key may add to the directory"
-            : BeginsStreamTooMany(statement) ? "this admin key has begun all streams that one key may have in the directory"
+            : BeginsStreamTooMany(statement, (onlyTakesAway ? 2 : 1) * AdminStreamsMax)
+                ? "this admin key has begun all streams that one key may have in the directory"
             : !TryReserve(statement, change) ? "the organisation's records have used up their share of this witness's memory"
             : null;
     }
@@ -224,8 +231,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
         return due;
     }
 
-    private bool BeginsStreamTooMany(BatchStatement statement) => statement.Sequence.IsFirst && !_store.IsStored(statement.Reference.Slot)
-        && _store.StoredIn(ClusterDirectory.Topic).Count(log => log.Header.Publisher == statement.Header.Publisher) >= AdminStreamsMax;
+    private bool BeginsStreamTooMany(BatchStatement statement, int max) =>
+        statement.Sequence.IsFirst && !_store.IsStored(statement.Reference.Slot)
+        && _store.StoredIn(ClusterDirectory.Topic).Count(log => log.Header.Publisher == statement.Header.Publisher) >= max;
 
     private bool TryReserve(BatchStatement statement, DirectoryChange? change)
     {

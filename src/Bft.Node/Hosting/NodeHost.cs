@@ -106,9 +106,11 @@ public static class NodeHost
 
         tiering?.MakeRoom();
         identity.MoveTo(role.Committee);
+        IndexShares indexShares = new(store, () => identity.Cluster, options.IndexBytesMax);
         DirectoryKeeper keeper = new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log)
         {
             Shares = shares,
+            Index = indexShares,
             Memory = new DirectoryMemory(options.DirectoryBytesMax),
         };
         keeper.Start(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
@@ -157,7 +159,6 @@ public static class NodeHost
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
         ListCall listings = new(new Catalog(store, clock), options.Edge.MessagePatience);
-        IndexShares indexShares = new(store, () => identity.Cluster, options.IndexBytesMax);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,

@@ -1,23 +1,27 @@
 using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Witnessing;
 using Bft.Storage;
 
 namespace Bft.Node;
 
-/// <summary>D8: stops the organisations that are above their equal part of the journal's index, once that is nearly full.</summary>
+/// <summary>D8: stops the organisations that are above their part of the journal's index, once that is nearly full.</summary>
 /// <remarks>The index also changes through peers, retention and purges, so it is measured and not counted.</remarks>
 internal sealed class IndexShares(BatchStore store, Func<ClusterFile> cluster, long bytesMax)
 {
     private const int IntervalMs = 5000;
 
-    private volatile string[] _stopped = [];
+    private volatile Account[] _stopped = [];
+    private volatile LimitUse[] _use = [];
     private long _dueMs;
+
+    /// <summary>How full the index is, in KiB. It is empty if the index is not shared.</summary>
+    public IEnumerable<LimitUse> Use => _use;
 
     /// <summary>Returns why a batch is not acked, or null if it may be. Any thread may call it.</summary>
     public string? WhyRefused(StreamHeader stream, Slot slot) =>
         _stopped is [_, ..] stopped && stream.Topic != ClusterDirectory.Topic && !store.IsStored(slot)
-        && cluster().Directory.OrganisationOf(stream.Publisher) is { } own && stopped.Contains(own, StringComparer.Ordinal)
+        && AccountOf(stream, cluster().Directory) is { Sender: { } own } account && stopped.Contains(account)
             ? $"the share of {own} in this witness's memory for the journal's index is used up; purge topics or set retainHistoryAge"
             : null;
 
@@ -33,17 +37,37 @@ internal sealed class IndexShares(BatchStore store, Func<ClusterFile> cluster, l
     private static long BytesOf(StreamLog log) =>
         (log.Index.Slots.Count * StoredSlot.Bytes) + (log.Index.Certificates.Count * StoredCertificate.Bytes);
 
-    private string[] Measure(ClusterDirectory directory)
+    private static Account AccountOf(StreamHeader stream, ClusterDirectory directory)
     {
-        if (directory.Organisations.Count < 2 || store.Streams.Sum(BytesOf) < bytesMax - (bytesMax / 10))
+        string? sender = directory.OrganisationOf(stream.Publisher);
+        return new Account(sender, directory.OwnerOf(stream.Topic)?.Name ?? sender);
+    }
+
+    private Account[] Measure(ClusterDirectory directory)
+    {
+        int count = directory.Organisations.Count;
+        if (count < 2)
+        {
+            _use = [];
+            return [];
+        }
+
+        long used = store.Streams.Sum(BytesOf);
+        long full = bytesMax - (bytesMax / 10);
+        _use = [new LimitUse(GrowingLimit.Index, int.CreateSaturating(used >> 10), int.CreateSaturating((full >> 10) + 1))];
+        if (used < full)
         {
             return [];
         }
 
-        IEnumerable<KeyValuePair<PublicKey, long>> keys =
-            store.Streams.AggregateBy(log => log.Header.Publisher, 0L, (sum, log) => sum + BytesOf(log));
-        return [.. keys.GroupBy(key => directory.OrganisationOf(key.Key), key => key.Value, StringComparer.Ordinal)
-            .Where(organisation => organisation.Sum() > bytesMax / directory.Organisations.Count)
-            .Select(organisation => organisation.Key).OfType<string>()];
+        long part = bytesMax / count;
+        return [.. store.Streams.AggregateBy(log => AccountOf(log.Header, directory), 0L, (sum, log) => sum + BytesOf(log))
+            .GroupBy(account => account.Key.Sender, StringComparer.Ordinal)
+            .Where(sender => sender.Sum(account => account.Value) > part)
+            .SelectMany(sender => sender.Where(account => account.Value > (account.Key.Owner == sender.Key ? part : part / count)))
+            .Select(account => account.Key)];
     }
+
+    /// <summary>Only the owner can free the index of its topics, so what a guest has there stops it nowhere else.</summary>
+    private readonly record struct Account(string? Sender, string? Owner);
 }

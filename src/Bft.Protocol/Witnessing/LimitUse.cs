@@ -19,6 +19,12 @@ internal enum GrowingLimit
 
     /// <summary>D7: the memory that the records of the fullest organisation take.</summary>
     DirectoryMemory,
+
+    /// <summary>D7: the streams in the directory of the admin key that has the most.</summary>
+    DirectoryStreams,
+
+    /// <summary>D8: the KiB of the journal's index, if organisations share it.</summary>
+    Index,
 }
 
 /// <summary>How much of a limit is used, and by which key if the limit is one for each key.</summary>

@@ -78,6 +78,19 @@ public sealed class SharedStoreTests : IDisposable
         }
     }
 
+    [Fact]
+    public void D8_an_index_that_a_guest_has_filled_stops_it_only_in_the_topics_of_that_owner()
+    {
+        TestStream[] streams = Store(AcmeNumber + 1);
+        ClusterFile cluster = Make("orders");
+        IndexShares index = new(_witness.Store, () => cluster, 22 * 52);
+        index.OnSecond(0);
+
+        Assert.NotNull(index.WhyRefused(streams[0].Header, default));
+        Assert.Null(index.WhyRefused(new TestStream(_cluster, TestCluster.SignerOf('p', 0), "other", 1).Header, default));
+        Assert.True(Assert.Single(index.Use).IsHalfUsed);
+    }
+
     private TestStream[] Store(int publishers)
     {
         TestStream[] streams = [.. Enumerable.Range(0, publishers).Select(number => _cluster.Stream(number))];

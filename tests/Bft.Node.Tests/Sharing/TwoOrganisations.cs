@@ -23,10 +23,10 @@ internal static class TwoOrganisations
     private static PublicKey[] KeysOf(char kind, int count) =>
         [.. Enumerable.Range(0, count).Select(number => TestCluster.SignerOf(kind, number).PublicKey)];
 
-    private static ClusterFile Make()
+    public static ClusterFile Make(params string[] topicsOfAcme)
     {
         using TestCluster cluster = new();
-        Organisation greedy = new("greedy", GreedyAdmins, []), acme = new("acme", KeysOf('b', 1), []);
+        Organisation greedy = new("greedy", GreedyAdmins, []), acme = new("acme", KeysOf('b', 1), topicsOfAcme);
         ClusterFile file = PolicyFile
             .Of(cluster, "  orders:\n    publish: [\"*\"]\n    read: [\"*\"]\n", new ClientEntry("listed", KeysOf('c', 1)[0]))
             .WithOrganisations([greedy, acme]);
