@@ -32,6 +32,13 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
     /// <summary>The topic that was refused.</summary>
     public Topic Topic { get; } = topic;
 
+    /// <summary>Whether the key has reached a limit that applies only in the topics of this topic's owner.</summary>
+    internal bool IsGuestLimit { get; private init; }
+
+    internal static PublishRefusedException Of(BatchRefused refused, Topic topic) => refused.Limit.Describe() is { } limit
+        ? new(RefusalReason.OverLimit, topic, limit) { IsGuestLimit = refused.Limit.IsForGuests() }
+        : Of(refused.Reason, topic);
+
     internal static PublishRefusedException Of(RefusalReason reason, Topic topic) => new(reason, topic, reason switch
     {
         RefusalReason.NotAllowed =>
@@ -48,9 +55,7 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
         RefusalReason.OverLimit =>
             "the batch exceeds the cluster's limits, or the witnesses keep no more streams for this key or for all keys "
             + "together. Compare limits in cluster.yaml. Publish with a journal, so that a restart continues its stream. "
-            + "Replace a key that has used up its streams. A key may have only a part of them in another organisation's "
-            + "topics. An organisation may also have used up its share of the witnesses' "
-            + "streams or index of batches. It must then purge topics or set retainHistoryAge.",
+            + "Replace a key that has used up its streams.",
         _ =>
             $"f + 1 witnesses rejected a batch permanently ({reason}). Open the publisher again. If the error comes back, "
             + "report it with the witnesses' logs.",

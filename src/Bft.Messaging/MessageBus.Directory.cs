@@ -128,7 +128,9 @@ public sealed partial class MessageBus
     {
         switch ((error as PublishRefusedException)?.Reason)
         {
-            case RefusalReason.OverLimit or RefusalReason.TooFarAhead:
+            case RefusalReason.OverLimit:
+                return error is not PublishRefusedException { IsGuestLimit: true };
+            case RefusalReason.TooFarAhead:
                 return false;
             case null or RefusalReason.NotAllowed or RefusalReason.UnknownTopic:
                 // A removed key cannot read its own removal, and learns of it only by a refusal.

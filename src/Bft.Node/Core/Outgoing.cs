@@ -44,7 +44,11 @@ internal static class Outgoing
                 outputs.ToPublisher(refusal.Stream.Publisher, refusal.Refusal.Slot, purge, purge.Bytes);
             }
 
-            Refusal whole = refusal.Refusal with { Text = RefusalSentence.Of(refusal.Refusal.Reason), Live = [.. Originals(refusal.LiveTips, store), .. refusal.Refusal.Live] };
+            Refusal whole = refusal.Refusal with
+            {
+                Text = refusal.Refusal.Limit.Describe() ?? RefusalSentence.Of(refusal.Refusal.Reason),
+                Live = [.. Originals(refusal.LiveTips, store), .. refusal.Refusal.Live],
+            };
             outputs.ToPublisher(refusal.Stream.Publisher, whole.Slot, RefusalFrame.From(whole), FrameBytes.Of(whole));
         }
 

@@ -168,7 +168,6 @@ public static class NodeHost
             {
                 IsServingReaders = () => driver.IsServingReaders,
                 Keeper = keeper,
-                Index = indexShares,
                 StoreBytes = () => tiering?.BytesRead ?? 0,
             },
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));

@@ -7,8 +7,6 @@ internal static class RefusalSentence
 {
     public static string Of(RefusalReason reason) => reason switch
     {
-        RefusalReason.OverLimit => "the batch would start a new stream, but the witness has reached its limit on "
-            + "streams, for this publisher or in total",
         RefusalReason.Conflict => "the witness has already acknowledged a different batch with this sequence number",
         RefusalReason.BelowFloor => "the batch's sequence number is older than the oldest one that this witness retains",
         RefusalReason.OutOfWindow =>

@@ -38,8 +38,6 @@ internal sealed class WitnessService(
 
     public required DirectoryKeeper Keeper { get; init; }
 
-    public IndexShares? Index { get; init; }
-
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
 
     public override Task Publish(IAsyncStreamReader<IPublishRequest> requestStream, IServerStreamWriter<IPublishReply> responseStream, ServerCallContext context) =>
@@ -159,7 +157,7 @@ internal sealed class WitnessService(
             Call = new(_users, session.Client),
             Present = () => identity.Cluster,
             Directory = Keeper,
-            Index = Index,
+            Index = Keeper?.Index,
         };
         WaitingMemory waiting = _waitingShares.ShareOf(session.Client) is { } share ? new(limits.WaitingBytesMax, share) : _waiting;
         PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, waiting);

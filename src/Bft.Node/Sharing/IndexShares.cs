@@ -19,11 +19,22 @@ internal sealed class IndexShares(BatchStore store, Func<ClusterFile> cluster, l
     public IEnumerable<LimitUse> Use => _use;
 
     /// <summary>Returns why a batch is not acked, or null if it may be. Any thread may call it.</summary>
-    public string? WhyRefused(StreamHeader stream, Slot slot) =>
-        _stopped is [_, ..] stopped && stream.Topic != ClusterDirectory.Topic && !store.IsStored(slot)
-        && AccountOf(stream, cluster().Directory) is { Sender: { } own } account && stopped.Contains(account)
-            ? $"the share of {own} in this witness's memory for the journal's index is used up; purge topics or set retainHistoryAge"
-            : null;
+    public ExceededLimit? WhyRefused(StreamHeader stream, Slot slot)
+    {
+        Account[] stopped = _stopped;
+        if (stopped.Length == 0 || stream.Topic == ClusterDirectory.Topic || store.IsStored(slot))
+        {
+            return null;
+        }
+
+        Account account = AccountOf(stream, cluster().Directory);
+        if (account.Sender is null || !stopped.Contains(account))
+        {
+            return null;
+        }
+
+        return account.Owner == account.Sender ? ExceededLimit.Index : ExceededLimit.GuestIndex;
+    }
 
     public void OnSecond(long nowMs)
     {

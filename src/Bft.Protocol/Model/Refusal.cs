@@ -15,4 +15,6 @@ public sealed record Refusal(
 {
     /// <summary>W11: with <see cref="RefusalReason.Full"/> and <see cref="RefusalReason.Retired"/>, signed originals of the live incarnations, the newest slot of each first. <value>Default: none.</value></summary>
     public IReadOnlyList<SignedStatement> Live { get; init; } = [];
+
+    internal ExceededLimit Limit { get; init; }
 }

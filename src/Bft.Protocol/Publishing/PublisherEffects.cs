@@ -18,7 +18,10 @@ public readonly record struct CoveredBatch(VerifiedBatch Batch, VerifiedCertific
 
 /// <summary>P6: f + 1 witnesses refused this batch for good, so a correct one did. It may still be certified, but nobody should wait for that.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct BatchRefused(Sequence Sequence, RefusalReason Reason);
+public readonly record struct BatchRefused(Sequence Sequence, RefusalReason Reason)
+{
+    internal ExceededLimit Limit { get; init; }
+}
 
 /// <summary>Why an input changed nothing.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -7,7 +7,7 @@ namespace Bft.Protocol.Publishing;
 /// <summary>A batch of ours that is not covered yet, or lies above one that is not.</summary>
 internal sealed class SentBatch(VerifiedBatch batch)
 {
-    private SortedDictionary<WitnessIndex, RefusalReason>? _refusedBy; // for good; one reason each
+    private SortedDictionary<WitnessIndex, BatchRefused>? _refusedBy; // for good; one reason each
     private bool _isRefused;
 
     public VerifiedBatch Batch { get; } = batch;
@@ -30,16 +30,22 @@ internal sealed class SentBatch(VerifiedBatch batch)
 
     /// <summary>P6: a witness refuses it for good.</summary>
     /// <returns>The reason that most gave, once so many refused that a correct one did; null before, and after it was told.</returns>
-    public RefusalReason? OnRefused(WitnessIndex witness, RefusalReason reason, int enough)
+    /// <remarks>
+    /// Up to f of these witnesses may lie. A reason that the topic's owner can cause comes first, so that its witness cannot
+    /// make a responder believe that its own key has failed.
+    /// </remarks>
+    public BatchRefused? OnRefused(WitnessIndex witness, Refusal refusal, int enough)
     {
         _refusedBy ??= [];
-        _refusedBy[witness] = reason;
+        _refusedBy[witness] = new BatchRefused(Batch.Sequence, refusal.Reason) { Limit = refusal.Limit };
         if (_isRefused || _refusedBy.Count < enough)
         {
             return null;
         }
 
         _isRefused = true;
-        return _refusedBy.Values.CountBy(given => given).OrderByDescending(votes => votes.Value).ThenBy(votes => votes.Key).First().Key;
+        return _refusedBy.Values.CountBy(given => given)
+            .OrderByDescending(votes => votes.Key.Reason == RefusalReason.NotAllowed || votes.Key.Limit.IsForGuests())
+            .ThenByDescending(votes => votes.Value).ThenBy(votes => votes.Key.Reason).First().Key;
     }
 }

@@ -384,9 +384,9 @@ public sealed class PublisherRole
         }
         else if (reason.IsPermanent())
         {
-            if (sent.OnRefused(witness, reason, _committee.Size.OneCorrect) is { } verdict)
+            if (sent.OnRefused(witness, refusal.Refusal, _committee.Size.OneCorrect) is { } verdict)
             {
-                effects.Refused.Add(new BatchRefused(sent.Batch.Sequence, verdict));
+                effects.Refused.Add(verdict);
             }
         }
         else if (reason.CallsForNewIncarnation())

@@ -165,7 +165,7 @@ public sealed partial class WitnessRole
         // C3: no memory is spent on a stream for a batch that could not even be held.
         if (known is null && _streams.WhyNotBegun(statement) is { } reason)
         {
-            effects.Refusals.Add(new PublisherRefusal(statement.Header, new Refusal(batch.Reference.Slot, reason)));
+            effects.Refusals.Add(_streams.WithLimit(new(statement.Header, new Refusal(batch.Reference.Slot, reason))));
             effects.Ignored.Add(reason switch
             {
                 RefusalReason.TooFarAhead => IgnoreReason.TooFarAhead,
@@ -190,7 +190,7 @@ public sealed partial class WitnessRole
                 known.IsBarred = _incarnations.IsClosed(statement.Header);
             }
 
-            effects.Refusals.Add(_incarnations.Refuse(statement, notLive));
+            effects.Refusals.Add(_streams.WithLimit(_incarnations.Refuse(statement, notLive)));
             effects.Ignored.Add(IgnoreReason.NotLive);
             return;
         }

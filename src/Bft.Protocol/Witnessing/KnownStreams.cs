@@ -109,6 +109,11 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         : IsAtBound(statement.Header) ? RefusalReason.OverLimit
         : null;
 
+    /// <summary>Adds the name of the limit to a refusal for too many streams.</summary>
+    public PublisherRefusal WithLimit(PublisherRefusal refused) => refused.Refusal.Reason == RefusalReason.OverLimit
+        ? refused with { Refusal = refused.Refusal with { Limit = _counts.LimitOf(refused.Stream, Directory) } }
+        : refused;
+
     public LimitUse[] UsedLimits()
     {
         (PublicKey key, int most) = _counts.Most;

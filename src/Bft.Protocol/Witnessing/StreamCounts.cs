@@ -48,6 +48,12 @@ internal sealed class StreamCounts(NodeLimits limits, Func<Topic, string?>? owne
             : own < limits.StreamsGuaranteed;
     }
 
+    /// <summary>Names the limit of a stream that has no room.</summary>
+    public ExceededLimit LimitOf(StreamHeader stream, IDirectoryView? directory) =>
+        IsFullAsGuest(stream, directory) ? ExceededLimit.GuestStreams
+        : _ofKeys.GetValueOrDefault(stream.Publisher) >= limits.StreamsPerPublisherMax ? ExceededLimit.KeyStreams
+        : ExceededLimit.WitnessStreams;
+
     private static void Add<TKey>(Dictionary<TKey, int> counts, TKey key, int change)
         where TKey : notnull
     {

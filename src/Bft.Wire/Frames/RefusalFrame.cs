@@ -25,6 +25,8 @@ public sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text =
     /// <inheritdoc cref="Refusal.Live"/>
     public IReadOnlyList<SignedStatement> Live { get; init; } = [];
 
+    internal ExceededLimit Limit { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Refusal;
 
     /// <summary>A refusal of our own.</summary>
@@ -33,6 +35,7 @@ public sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text =
         ArgumentNullException.ThrowIfNull(refusal);
         return new RefusalFrame(refusal.Slot, refusal.Reason, refusal.Text)
         {
+            Limit = refusal.Limit,
             Original = refusal.Original,
             Acks = refusal.Acks?.Encode(),
             Certificate = refusal.Certificate?.Bytes ?? default,
@@ -47,7 +50,7 @@ public sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text =
         QuorumCertificate? certificate = null;
         bool parsed = (Acks.IsEmpty || AckBundle.TryParse(cluster, Acks.Span, out acks))
             && (Certificate.IsEmpty || QuorumCertificate.TryParse(Certificate.Span, out certificate));
-        refusal = parsed ? new Refusal(Slot, Reason, Original, acks, certificate, Text) { Live = Live } : null;
+        refusal = parsed ? new Refusal(Slot, Reason, Original, acks, certificate, Text) { Live = Live, Limit = Limit } : null;
         return parsed;
     }
 
@@ -65,18 +68,20 @@ public sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text =
         writer.Bytes(6, Certificate.Span);
         writer.Text(7, Text);
         StatementFields.Write(ref writer, 8, Live);
+        writer.Number(9, (int)Limit);
     }
 
     internal static RefusalFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> stream = default, acks = default, certificate = default, text = default;
         ulong sequence = 0;
-        int reason = 0;
+        int reason = 0, limit = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
             _ = reader.Bytes(1, ref stream) || reader.Number(2, ref sequence) || reader.Number(3, ref reason)
-                || reader.Bytes(5, ref acks) || reader.Bytes(6, ref certificate) || reader.Bytes(7, ref text);
+                || reader.Bytes(5, ref acks) || reader.Bytes(6, ref certificate) || reader.Bytes(7, ref text)
+                || reader.Number(9, ref limit);
         }
 
         return reader.IsWhole
@@ -93,6 +98,7 @@ public sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text =
                 Acks = ackBytes,
                 Certificate = certificateBytes,
                 Live = live,
+                Limit = (ExceededLimit)limit,
             }
             : null;
     }

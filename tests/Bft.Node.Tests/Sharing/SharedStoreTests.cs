@@ -86,7 +86,7 @@ public sealed class SharedStoreTests : IDisposable
         IndexShares index = new(_witness.Store, () => cluster, 22 * 52);
         index.OnSecond(0);
 
-        Assert.NotNull(index.WhyRefused(streams[0].Header, default));
+        Assert.Equal(ExceededLimit.GuestIndex, index.WhyRefused(streams[0].Header, default));
         Assert.Null(index.WhyRefused(new TestStream(_cluster, TestCluster.SignerOf('p', 0), "other", 1).Header, default));
         Assert.True(Assert.Single(index.Use).IsHalfUsed);
     }

@@ -184,6 +184,18 @@ public sealed class PublisherRefusalTests : PublisherFixture
     }
 
     [Fact]
+    public void P6_faulty_witnesses_cannot_hide_the_limit_of_a_guest()
+    {
+        using TestCluster seven = new(7);
+        SentBatch sent = new(seven.Stream(0, "orders").Append());
+        Refusal lie = new(default, RefusalReason.OverLimit) { Limit = ExceededLimit.KeyStreams };
+        sent.OnRefused(W(0), lie, enough: 3);
+        sent.OnRefused(W(1), lie with { Limit = ExceededLimit.GuestStreams }, enough: 3);
+
+        Assert.Equal(ExceededLimit.GuestStreams, sent.OnRefused(W(2), lie, enough: 3)?.Limit);
+    }
+
+    [Fact]
     public void P6_of_several_reasons_the_most_frequent_is_told()
     {
         using TestCluster seven = new(7);

@@ -21,6 +21,7 @@ public sealed class StreamCountTests : IDisposable
 
         Refusal refusal = Assert.Single(_witness.Out.Refusals).Refusal;
         Assert.Equal((streams[3][0].Reference.Slot, RefusalReason.OverLimit), (refusal.Slot, refusal.Reason));
+        Assert.Equal(ExceededLimit.KeyStreams, refusal.Limit);
         Assert.Contains(IgnoreReason.TooManyStreams, _witness.Out.Ignored);
         Assert.Equal(3, _witness.Role.StreamCount);
 
@@ -40,6 +41,7 @@ public sealed class StreamCountTests : IDisposable
         _witness.Flush();
         Begin(publisher: 2, count: 2);
         Assert.Equal(RefusalReason.OverLimit, Assert.Single(_witness.Out.Refusals).Refusal.Reason);
+        Assert.Equal(ExceededLimit.WitnessStreams, _witness.Out.Refusals[0].Refusal.Limit);
         Assert.Equal(6, _witness.Role.StreamCount); // few keys close it to nobody: each has its first
     }
 
@@ -184,6 +186,7 @@ public sealed class StreamCountTests : IDisposable
         counts.Add(_cluster.Stream(0, used).Header, 2);
 
         Assert.Equal(hasRoom, counts.HasRoomFor(_cluster.Stream(0, next).Header, all: 2, new AllOfAcme()));
+        Assert.Equal(ExceededLimit.GuestStreams == counts.LimitOf(_cluster.Stream(0, next).Header, new AllOfAcme()), !hasRoom);
     }
 
     [Fact]

@@ -463,7 +463,7 @@ internal sealed partial class PublisherDriver
             _effects.Clear();
             if (refused is { } why)
             {
-                Abandon(PublishRefusedException.Of(why.Reason, _topic));
+                Abandon(PublishRefusedException.Of(why, _topic));
             }
             else if (end is JournalLost lost)
             {
