@@ -11,6 +11,9 @@ internal sealed class SlowReaders(EdgeLimits limits)
 {
     private const int PatienceMs = 1000;
 
+    /// <summary>A call that has waited so long gives its party's memory to a new one.</summary>
+    private const int StalledMs = 10_000;
+
     /// <summary>What a call may have gathered before the frame that waits.</summary>
     private const int GatheredBytes = 64 * 1024;
 
@@ -44,7 +47,9 @@ internal sealed class SlowReaders(EdgeLimits limits)
 
             while (!begun.Ended.IsCompleted && begun.Share?.IsExceededBy(begun.SharedBytes) == true)
             {
-                End(LongestOfHeaviestKey(_waits.Where(wait => wait.Share == begun.Share)));
+                // An earlier call may be half through its frame, which would have to be sent again.
+                Wait oldest = _waits.First(wait => wait.Share == begun.Share);
+                End(begun.SinceMs - oldest.SinceMs >= StalledMs ? oldest : begun);
             }
         }
 

@@ -54,7 +54,7 @@ public sealed class SharedBuffersTests
         SlowReaders slow = new(limits) { Parties = Shared, Replies = _limit };
         using SlowReaders.Wait acme = slow.Begin(Acme, 3 * MiB / 2);
         SlowReaders.Wait[] greedy = [.. Greedy.Select(key => slow.Begin(key, MiB))];
-        Assert.Equal(7, greedy.Count(wait => !wait.Ended.IsCompleted));
+        Assert.Equal(greedy[..7], greedy.Where(wait => !wait.Ended.IsCompleted));
 
         slow.Relieve(Environment.TickCount64 + 1000);
         Assert.Equal(2, greedy.Count(wait => !wait.Ended.IsCompleted));
