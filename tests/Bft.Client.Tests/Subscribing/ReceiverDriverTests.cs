@@ -252,12 +252,46 @@ public sealed class ReceiverDriverTests : DriverFixture
         }
 
         Driver.OnOpened(new WitnessIndex(0), SubscriptionChannel.Bodies); // a dead process's calls were forgotten
+        Driver.OnFrame(new WitnessIndex(0), SubscriptionChannel.Bodies, new HeartbeatFrame());
         Driver.OnTick(Now + 40_000);
-        Driver.OnFull(new WitnessIndex(0), "full, still");
+        foreach (int witness in (int[])[0, 1, 2])
+        {
+            Driver.OnFull(new WitnessIndex(witness), "full, still");
+        }
+
         Driver.OnTick(Now + 69_000);
         Assert.Null(Outputs.RefusedWhy);
         Driver.OnTick(Now + 70_000);
         Assert.EndsWith("full, still", Outputs.RefusedWhy, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void D8_witnesses_that_keep_refusing_it_for_their_memory_end_it()
+    {
+        while (Outputs.RefusedWhy is null && Now < 60_000)
+        {
+            Run(20, [.. Cluster.Committee.Members]);
+            foreach ((WitnessIndex witness, SubscriptionChannel channel) in Outputs.Open.ToArray())
+            {
+                Driver.OnFrame(witness, channel, new EndFrame(EndReason.OverLimit, "no memory"));
+            }
+        }
+
+        Assert.EndsWith("no memory", Outputs.RefusedWhy, StringComparison.Ordinal);
+        Assert.InRange(Now, 30_000, 40_000);
+    }
+
+    [Fact]
+    public void D8_it_goes_on_if_the_last_witness_has_the_memory_to_serve_it()
+    {
+        for (int refusals = 0; refusals < 3; refusals++)
+        {
+            Run(3000);
+            Driver.OnFrame(Outputs.Serving!.Value, SubscriptionChannel.Bodies, new EndFrame(EndReason.OverLimit, "no memory"));
+        }
+
+        Run(60_000);
+        Assert.Null(Outputs.RefusedWhy);
     }
 
     /// <summary>No witness takes a longer list.</summary>

@@ -24,6 +24,8 @@ internal sealed class FullWitnesses(int enough, long patience)
 
     public void OnOpened(WitnessIndex witness) => _full = _full.Without(witness);
 
+    public void Clear() => _full = WitnessSet.Empty;
+
     /// <summary>What the last one said, once enough have refused for long enough; null before.</summary>
     public string? WhyOver(long now) => _full.Count >= enough && now - _since >= patience ? _why : null;
 }

@@ -135,7 +135,6 @@ internal sealed partial class ReceiverDriver
     public void OnOpened(WitnessIndex witness, SubscriptionChannel channel)
     {
         LinkOf(witness, channel)?.OnOpened(_nowMs);
-        _full.OnOpened(witness);
         if (channel == SubscriptionChannel.Bodies)
         {
             _role?.OnServing();
@@ -185,6 +184,18 @@ internal sealed partial class ReceiverDriver
 
         if (LinkOf(from, channel) is { } link)
         {
+            // A witness refuses a subscription for its memory only after the session is open.
+            if (!link.HasAnswered && received.Frame is not EndFrame)
+            {
+                _full.OnOpened(from);
+                if (link == _serving)
+                {
+                    // The witnesses that have refused to serve are not asked again.
+                    _full.Clear();
+                }
+            }
+
+            link.HasAnswered = true;
             link.OnHeard(_nowMs, isLate: link == _serving ? _turn.IsLagging : _role is null);
             OnReceived(link, received);
         }
@@ -354,6 +365,10 @@ internal sealed partial class ReceiverDriver
                 if (end.Reason == EndReason.NotAllowed)
                 {
                     OnNotAdmitted(received.From, PlainText.Escape(end.Text));
+                }
+                else if (end.Reason == EndReason.OverLimit)
+                {
+                    OnFull(received.From, PlainText.Escape(end.Text));
                 }
 
                 break;

@@ -15,6 +15,9 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
 
     public bool IsOpen => _openedAt is not null;
 
+    /// <summary>Whether the witness has sent a frame since the session was opened.</summary>
+    public bool HasAnswered { get; set; }
+
     /// <summary>When it was opened, or last heard of. Unit: milliseconds.</summary>
     public long LastHeard { get; private set; }
 
@@ -46,6 +49,7 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
     public void OnOpened(long nowMs)
     {
         _openedAt = nowMs;
+        HasAnswered = false;
         LastHeard = nowMs;
         MeasureAnew(nowMs);
     }
