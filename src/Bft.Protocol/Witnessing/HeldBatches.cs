@@ -26,7 +26,7 @@ internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes, bool is
         }
 
         // The next batch always fits: the stream that holds most pays for it, so that many streams are bounded like one (C3).
-        while (!HasRoomFor(batch) && batch.Sequence == window.NextOpen && bytes.Greediest is { } greediest)
+        while (!HasRoomFor(batch) && batch.Sequence == window.NextOpen && GreediestFor(batch) is { } greediest)
         {
             HeldBatches most = new(greediest, bytes, isShared);
             most.Displace(most.HighestFrom(Sequence.Zero)!);
@@ -60,6 +60,9 @@ internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes, bool is
     public void Drop(SlotState slot) => Release(slot)?.BodyOwner?.Dispose();
 
     private bool HasRoomFor(VerifiedBatch batch) => bytes.HasRoomFor(batch.Body.Length) && !(isShared && bytes.HasTooMany);
+
+    private SlotWindow? GreediestFor(VerifiedBatch batch) =>
+        bytes.HasRoomFor(batch.Body.Length) ? bytes.WithMostBatches : bytes.Greediest;
 
     private void Displace(SlotState slot)
     {

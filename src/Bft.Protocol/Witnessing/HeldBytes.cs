@@ -10,7 +10,7 @@ internal sealed class HeldBytes(long max)
     /// <summary>About what a held batch takes beside its body.</summary>
     private const int BytesPerBatch = 1024;
 
-    private readonly OrderedDictionary<SlotWindow, long> _byStream = [];
+    private readonly OrderedDictionary<SlotWindow, (long Bytes, int Count)> _byStream = [];
 
     private int _turn;
     private int _count;
@@ -28,7 +28,9 @@ internal sealed class HeldBytes(long max)
 #if PLANTED
         : Crypto.Planted.Is("oldest-stream-displaced") ? _byStream.GetAt(0).Key
 #endif
-        : _byStream.MaxBy(entry => entry.Value).Key;
+        : _byStream.MaxBy(entry => entry.Value.Bytes).Key;
+
+    public SlotWindow? WithMostBatches => _byStream.Count == 0 ? null : _byStream.MaxBy(entry => entry.Value.Count).Key;
 
 #if PLANTED
     public bool HasRoomFor(int bytes) => Value + bytes <= max || Crypto.Planted.Is("future-unbounded");
@@ -51,7 +53,8 @@ internal sealed class HeldBytes(long max)
 
     public void Add(SlotWindow stream, int bytes)
     {
-        _byStream[stream] = _byStream.GetValueOrDefault(stream) + bytes;
+        (long Bytes, int Count) held = _byStream.GetValueOrDefault(stream);
+        _byStream[stream] = (held.Bytes + bytes, held.Count + 1);
         Value += bytes;
         _count++;
     }
@@ -60,14 +63,14 @@ internal sealed class HeldBytes(long max)
     {
         Value -= bytes;
         _count--;
-        long left = _byStream[stream] - bytes;
-        if (left == 0)
+        (long Bytes, int Count) held = _byStream[stream];
+        if (held.Count == 1)
         {
             _byStream.Remove(stream);
         }
         else
         {
-            _byStream[stream] = left;
+            _byStream[stream] = (held.Bytes - bytes, held.Count - 1);
         }
     }
 }

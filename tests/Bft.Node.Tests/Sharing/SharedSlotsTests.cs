@@ -50,6 +50,25 @@ public sealed class SharedSlotsTests
         Assert.Equal([1UL, 2, 3, 4], window.Known.Select(known => known.Sequence.Value));
     }
 
+    [Fact]
+    public void D8_tiny_batches_that_wait_displace_no_larger_one_of_another_stream()
+    {
+        using TestCluster cluster = new();
+        HeldBytes all = new(4096);
+        SlotWindow quiet = Hold([cluster.Stream(0).Append(new string('x', 1000))]);
+        SlotWindow greedy = Hold(cluster.Stream(1).AppendMany(3));
+        Hold([cluster.Stream(2).Append()]);
+
+        Assert.Equal((1, 2), (quiet.Known.Count(), greedy.Known.Count()));
+
+        SlotWindow Hold(VerifiedBatch[] batches)
+        {
+            SlotWindow window = new(batches[0].Reference.Stream, ClusterLimits.Default);
+            Assert.All(batches, batch => Assert.Null(new HeldBatches(window, all, isShared: true).Hold(window.At(batch.Sequence), batch)));
+            return window;
+        }
+    }
+
     private sealed class View : IDirectoryView
     {
         public IEnumerable<Slot> Tips => [];
