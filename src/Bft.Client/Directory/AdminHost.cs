@@ -7,7 +7,7 @@ using Bft.Protocol.Model;
 namespace Bft.Client;
 
 /// <summary>Makes the calls of one <see cref="AdminCommand"/> through a client, and repeats each for up to a minute.</summary>
-internal sealed class AdminHost(BftClient client, AdminLease lease, CancellationToken cancellationToken) : IAdminHost
+internal sealed class AdminHost(BftClient client, AdminLease lease, CancellationToken cancellationToken) : IAdminHost, IAsyncDisposable
 {
     /// <summary>A witness that lags would refuse a new client, so a change waits this long for the last ones too.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
@@ -15,6 +15,11 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ConfirmationMax = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan ReadingPause = TimeSpan.FromSeconds(3);
+
+    private Publisher? _publisher;
+
+    /// <summary>A publisher finishes the changes of failed commands (P7), so a command without changes opens none.</summary>
+    public bool HasChanges { get; init; }
 
     public ClusterFile Settings => client.Cluster;
 
@@ -41,7 +46,15 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
         }
 
         client.Directory.IsQueued = false;
+
+        // The publisher finds its stream while the command reads the directory. The last holder has released that stream by now.
+        if (HasChanges)
+        {
+            await OpenPublisherAsync().ConfigureAwait(false);
+        }
     }
+
+    public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? default;
 
     public Task<bool> HoldsLeaseAsync() => lease.IsHeldAsync(cancellationToken);
 
@@ -64,22 +77,21 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
 
     public async Task<List<Slot>> PublishAsync(List<DirectoryChange> changes)
     {
-        // A journal would publish an abandoned change at the next command, whenever that is.
-        PublisherOptions options = new() { KeepJournal = false };
-        Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)publisher).ConfigureAwait(false))
+        Publisher publisher = await OpenPublisherAsync().ConfigureAwait(false);
+        List<Slot> slots = [];
+        foreach (DirectoryChange change in changes)
         {
-            List<Slot> slots = [];
-            foreach (DirectoryChange change in changes)
-            {
-                Message message = new(change.Sign(Settings.Committee.Cluster, client.Committees.Current.Session.Signer));
-                MessagePosition at = (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
-                slots.Add(new Slot(at.Stream, at.Sequence));
-            }
-
-            return slots;
+            Message message = new(change.Sign(Settings.Committee.Cluster, client.Committees.Current.Session.Signer));
+            MessagePosition at = (await publisher.PublishAsync(message, cancellationToken).ConfigureAwait(false)).MessagePosition;
+            slots.Add(new Slot(at.Stream, at.Sequence));
         }
+
+        return slots;
     }
+
+    /// <summary>A journal would publish an abandoned change at the next command, whenever that is.</summary>
+    private async Task<Publisher> OpenPublisherAsync() => _publisher ??=
+        await client.OpenPublisherAsync(ClusterDirectory.Topic, new() { KeepJournal = false }, cancellationToken).ConfigureAwait(false);
 
     private async Task<T> RetryAsync<T>(Func<Func<bool>, Task<T>> ask)
     {

@@ -183,9 +183,11 @@ public sealed class ClientDirectory
         ArgumentNullException.ThrowIfNull(edit);
         await CheckNamesAsync(edit, cancellationToken).ConfigureAwait(false);
         AdminLease lease = new(_client.Committees);
+        AdminHost host = new(_client, lease, cancellationToken) { HasChanges = edit.Changes.Count > 0 };
         await using (lease.ConfigureAwait(false))
+        await using (host.ConfigureAwait(false))
         {
-            return await new AdminCommand(new AdminHost(_client, lease, cancellationToken), edit).RunAsync().ConfigureAwait(false);
+            return await new AdminCommand(host, edit).RunAsync().ConfigureAwait(false);
         }
     }
 

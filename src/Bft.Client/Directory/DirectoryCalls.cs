@@ -14,6 +14,9 @@ internal sealed record DirectoryReport(Digest Digest, DirectoryAnswer Answer)
 /// <summary>D9: asks the witnesses about their directories.</summary>
 internal static class DirectoryCalls
 {
+    /// <summary>A witness takes only a few bytes from a connection before it has verified a hello.</summary>
+    private const int EarlyBytesMax = 512;
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
@@ -104,8 +107,13 @@ internal static class DirectoryCalls
     {
         using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call =
             route.Client.Directory(new CallOptions(cancellationToken: limit));
-        await session.OpenAsync(call, route, limit).ConfigureAwait(false);
-        await call.RequestStream.WriteAsync(question, limit).ConfigureAwait(false);
+        bool isSmall = question.Message.Length <= EarlyBytesMax;
+        await session.OpenAsync(call, route, limit, isSmall ? question : null).ConfigureAwait(false);
+        if (!isSmall)
+        {
+            await call.RequestStream.WriteAsync(question, limit).ConfigureAwait(false);
+        }
+
         await call.RequestStream.CompleteAsync().ConfigureAwait(false);
         return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false)
             && call.ResponseStream.Current is DirectoryFrame frame

@@ -214,6 +214,21 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D1_a_command_without_changes_opens_no_publisher_that_could_finish_a_failed_one()
+    {
+        int reached = 0;
+        await OpenAsync("acme/*");
+        await using BftClient admin = BftClient.Connect(
+            Acme.Options with { OnNotice = notice => Interlocked.Add(ref reached, notice is WitnessReached ? 1 : 0) });
+
+        await admin.Directory.ChangeAsync(_ => { }, Token);
+        Assert.Equal(0, reached);
+
+        await admin.Directory.ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/new", [], [])), Token);
+        Assert.NotEqual(0, reached);
+    }
+
+    [Fact]
     public async Task D6_a_command_reads_the_changes_of_others_only_for_a_name_that_it_does_not_know()
     {
         using Crypto.Ed25519Signer key = new(new byte[32]);
