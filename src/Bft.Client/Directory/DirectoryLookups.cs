@@ -12,19 +12,26 @@ internal static class DirectoryLookups
     public static IEnumerable<PublicKey> FormerKeys(this BftClient client) => client.Cluster.FormerKeysOf(client.Identity);
 
     /// <summary>Names the sender against whose share of this client's memory or disk a key's messages count.</summary>
+    public static string SenderOf(this BftClient client, PublicKey key) =>
+        client.ForeignSenderOf(key) ?? client.Cluster.NameOf(key) ?? key.ToString();
+
+    /// <summary>Names the other organisation that a key counts for, or returns null if it is a sender by itself.</summary>
     /// <remarks>Another organisation can make any number of keys, so all of them are one sender. So are all unknown keys.</remarks>
-    public static string SenderOf(this BftClient client, PublicKey key)
+    public static string? ForeignSenderOf(this BftClient client, PublicKey key)
     {
         ClusterFile cluster = client.Cluster;
         ClusterDirectory directory = cluster.Directory;
         if (directory.Organisations.Count < 2)
         {
-            return cluster.NameOf(key) ?? key.ToString();
+            return null;
         }
 
-        return directory.OrganisationOf(key) is { } other && other != directory.OrganisationOf(client.Identity)
-            ? $"*@{other}"
-            : cluster.NameOf(key) ?? "unknown keys";
+        if (directory.OrganisationOf(key) is { } other && other != directory.OrganisationOf(client.Identity))
+        {
+            return $"*@{other}";
+        }
+
+        return cluster.NameOf(key) is null ? "unknown keys" : null;
     }
 
     /// <summary>Returns the folder of the client's key, or the one that it has used before a rotation.</summary>

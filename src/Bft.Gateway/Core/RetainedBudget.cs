@@ -57,12 +57,9 @@ internal sealed class RetainedBudget(Hub hub)
         return entry.RetainedShare;
     }
 
-    /// <summary>A retired key keeps its name. The clients of cluster.yaml have the empty organisation.</summary>
-    private string OrganisationOf(PublicKey key) => hub.Client.Cluster.NameOf(key) switch
-    {
-        null => Unknown,
-        var name => name.LastIndexOf('@') is >= 0 and int at ? name[at..] : "",
-    };
+    /// <summary>The clients of cluster.yaml have the empty organisation.</summary>
+    private string OrganisationOf(PublicKey key) =>
+        hub.Client.Cluster.Directory.OrganisationOf(key) ?? (hub.Client.Cluster.NameOf(key) is null ? Unknown : "");
 
     internal sealed class Share
     {
