@@ -29,6 +29,10 @@ internal sealed class WitnessService(
     private readonly WaitingMemory _waiting = new(limits.WaitingBytesMax);
     private readonly SharedLimit _waitingShares = new(identity.Parties, limits.Shared.WaitingBytes, "memory for waiting batches");
     private readonly SharedLimit _subscriptions = new(identity.Parties, limits.Shared.SubscriptionBytes, "memory for subscriptions");
+    private readonly SharedThreads _reading = new(identity.Parties);
+
+    // An admitted frame holds room that all publishers share, so it must not wait behind its organisation's readers.
+    private readonly SharedThreads _publishing = new(identity.Parties);
 
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
     public Func<bool> IsServingReaders { get; init; } = () => true;
@@ -44,7 +48,15 @@ internal sealed class WitnessService(
         lifetime.RunCallAsync(over => PublishAsync(requestStream, responseStream, context, over), context.CancellationToken);
 
     public override Task Subscribe(IAsyncStreamReader<ISubscribeRequest> requestStream, IServerStreamWriter<ISubscribeReply> responseStream, ServerCallContext context) =>
-        lifetime.RunCallAsync(over => SubscribeAsync(requestStream, responseStream, context, over), context.CancellationToken);
+        lifetime.RunCallAsync(
+            async over =>
+            {
+                AuthenticatedCaller session =
+                    await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
+                await _reading.RunAsync(session.Client, () =>
+                    SubscribeAsync(requestStream, RangeWriterOf(responseStream, session, context), session, over));
+            },
+            context.CancellationToken);
 
     public override Task Fetch(IAsyncStreamReader<IFetchRequest> requestStream, IServerStreamWriter<IFetchReply> responseStream, ServerCallContext context) =>
         lifetime.RunCallAsync(
@@ -55,7 +67,8 @@ internal sealed class WitnessService(
                 FetchAnswers answers =
                     new(identity.WithoutDirectory(), store, session.Client, session.Peer) { Present = () => identity.Cluster };
                 FetchCall call = new(answers, RangeWriterOf(responseStream, session, context));
-                await CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over);
+                await _reading.RunAsync(session.Client, () =>
+                    CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over));
             },
             context.CancellationToken);
 
@@ -92,7 +105,8 @@ internal sealed class WitnessService(
                 AuthenticatedCaller session =
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
                 await AwaitTakeOverAsync(over);
-                await listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity, session, over);
+                await _reading.RunAsync(session.Client, () =>
+                    listings.RunAsync(requestStream, RangeWriterOf(responseStream, session, context), identity, session, over));
             },
             context.CancellationToken);
 
@@ -166,7 +180,7 @@ internal sealed class WitnessService(
         Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
         try
         {
-            await await Task.WhenAny(ReadAsync(), writing);
+            await await Task.WhenAny(_publishing.RunAsync(session.Client, ReadAsync), writing);
         }
         catch (OperationCanceledException) when (outbox.Over.IsCancellationRequested)
         {
@@ -215,10 +229,9 @@ internal sealed class WitnessService(
     }
 
     private async Task SubscribeAsync(
-        IAsyncStreamReader<ISubscribeRequest> requests, IServerStreamWriter<ISubscribeReply> replies, ServerCallContext context, CancellationToken cancellationToken)
+        IAsyncStreamReader<ISubscribeRequest> requests, RangeWriter<ISubscribeReply> writer, AuthenticatedCaller session,
+        CancellationToken cancellationToken)
     {
-        AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
-        RangeWriter<ISubscribeReply> writer = RangeWriterOf(replies, session, context);
         ISubscribeRequest? first = await requests.MoveNext(cancellationToken) ? requests.Current : null;
         if (first is not StartFrame start)
         {

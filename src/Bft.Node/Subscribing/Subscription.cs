@@ -35,7 +35,7 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
             else if (!served)
             {
                 await changed.WaitAsync(left, barred.CanBeCanceled ? barred : stopping)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             }
         }
 
