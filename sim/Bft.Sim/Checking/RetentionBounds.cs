@@ -50,7 +50,7 @@ internal sealed class RetentionBounds(RunFacts facts)
     private bool IsOfGuest(StreamHeader stream) =>
         facts.Changes.Records.Exists(record => record.Key == stream.Publisher && record.Name.EndsWith("@b", StringComparison.Ordinal));
 
-    /// <summary>D8: guests take at most half of a topic's limit from its owner, and a fifth of the disk from topics without one.</summary>
+    /// <summary>D8: guests take at most half of a topic's limit from its owner, and nothing of its share of the disk.</summary>
     private bool IsOverShare(StreamHeader stream)
     {
         if (IsOfGuest(stream))
@@ -60,11 +60,8 @@ internal sealed class RetentionBounds(RunFacts facts)
 
         long all = _victims.Values.Sum(batch => (long)batch.Body.Length);
         long here = _victims.Values.Where(batch => batch.Header.Topic == stream.Topic).Sum(batch => (long)batch.Body.Length);
-
-        // A topic with a retention shares its rank with the guests of the topics without one.
-        return stream.Topic.Name is ['a', '/', ..]
-            ? here > DirectoryWorld.TopicBytes / 2 || all > DirectoryWorld.DiskBytes * 2 / 5
-            : IsOfVictim(stream.Topic) && all > DirectoryWorld.DiskBytes * 4 / 5;
+        return (IsOfVictim(stream.Topic) && all > DirectoryWorld.DiskBytes)
+            || (stream.Topic.Name is ['a', '/', ..] && here > DirectoryWorld.TopicBytes / 2);
     }
 
     private bool IsOlder(StreamLog log, Sequence slot, int milliseconds)

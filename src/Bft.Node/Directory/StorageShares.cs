@@ -10,17 +10,26 @@ namespace Bft.Node;
 /// organisations that publish there. It runs on the core's thread.
 /// </summary>
 /// <remarks>
-/// An organisation loses one range at a time until it fits. A prefix counts once however many topics somebody opens under
-/// it, and what guests have sent ranks below the owner's messages in the same topic.
+/// An organisation's own messages may fill its share, and what others can send gets the rest, so it never deletes them.
+/// Each of these accounts loses one range at a time until it fits. A prefix counts once, however many topics it has.
 /// </remarks>
 internal sealed class StorageShares(BatchStore store)
 {
-    private const int MailRank = 3;
+    private const int MailRank = 2;
 
-    /// <summary>Without a reserve, a full share would delete a lower rank's messages before anybody could read them.</summary>
+    /// <summary>Without a reserve, a full share would delete the least important messages before anybody could read them.</summary>
     private const int ReserveDivisor = 10;
 
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
+
+    private enum Account
+    {
+        Own,
+        DeadLetters,
+        Guests,
+        ForeignMail,
+        UnknownKeys,
+    }
 
     /// <inheritdoc cref="SharedRetention"/>
     public List<Cutting> CutToShares(ClusterFile cluster, Func<Cutting, bool> mayCut)
@@ -38,12 +47,18 @@ internal sealed class StorageShares(BatchStore store)
         ILookup<string?, TopicStreams> owned =
             (limited.Length == 0 ? [] : store.Topics).Where(topic => !IsBuiltInKeys(cluster, topic.Topic))
             .ToLookup(topic => directory.OwnerOf(topic.Topic)?.Name, StringComparer.Ordinal);
-        foreach (Organisation one in limited.Where(one => owned[one.Name].Sum(topic => topic.BodyBytes) > one.RetainBytes))
+
+        // Anybody may write to the mailbox of a client of cluster.yaml. If that has no owner, the sender pays.
+        ILookup<string?, StreamLog> sent = owned[null].Where(topic => BuiltInTopics.IsMail(topic.Topic.Name))
+            .SelectMany(topic => store.StoredIn(topic.Topic))
+            .ToLookup(log => directory.OrganisationOf(log.Header.Publisher), StringComparer.Ordinal);
+        foreach (Organisation one in limited)
         {
-            ILookup<bool, StreamLog> isUnknown = owned[one.Name].SelectMany(topic => store.StoredIn(topic.Topic))
-                .ToLookup(log => IsUnknown(log.Header.Publisher, cluster));
-            Fit([new CutOrder(Begin(isUnknown[true]), bySender)], one.RetainBytes!.Value, mayCut);
-            Fit(RanksOf(Begin(isUnknown[false]), one, cluster), one.RetainBytes.Value, mayCut);
+            if (owned[one.Name].Sum(topic => topic.BodyBytes) + BytesOf(sent[one.Name]) > one.RetainBytes)
+            {
+                IEnumerable<StreamLog> logs = owned[one.Name].SelectMany(topic => store.StoredIn(topic.Topic));
+                FitShare(Begin(logs.Concat(sent[one.Name])), one, cluster, mayCut);
+            }
         }
 
         return all;
@@ -133,6 +148,49 @@ internal sealed class StorageShares(BatchStore store)
         return long.MaxValue;
     }
 
+    private static void FitShare(Cutting[] streams, Organisation owner, ClusterFile cluster, Func<Cutting, bool> mayCut)
+    {
+        long share = owner.RetainBytes!.Value;
+#if PLANTED
+        if (Planted.Is("guest-pushes-out-other-topics"))
+        {
+            Fit([new CutOrder(streams, [stream => stream.Topic])], share, mayCut);
+            return;
+        }
+#endif
+        long left = share;
+        foreach (IGrouping<Account, Cutting> account in
+            streams.GroupBy(stream => AccountOf(stream.Log.Header, owner, cluster)).OrderBy(account => account.Key))
+        {
+            CutOrder[] ranks = RanksOf(account, owner, cluster);
+            Fit(ranks, account.Key == Account.UnknownKeys ? share : Math.Max(left, share / ReserveDivisor), mayCut);
+            left -= ranks.Sum(rank => rank.Bytes);
+        }
+    }
+
+    private static Account AccountOf(StreamHeader stream, Organisation owner, ClusterFile cluster)
+    {
+        if (IsUnknown(stream.Publisher, cluster))
+        {
+            return Account.UnknownKeys;
+        }
+
+        bool isGuest = IsGuest(stream.Publisher, owner, cluster.Directory);
+        if (BuiltInTopics.IsMail(stream.Topic.Name))
+        {
+            return isGuest || cluster.Directory.OwnerOf(stream.Topic) is null ? Account.ForeignMail : Account.Own;
+        }
+
+        if (isGuest)
+        {
+            return Account.Guests;
+        }
+
+        // The owner's workers sign dead letters, but a guest's jobs can cause any number of them.
+        bool isDeadLetter = BuiltInTopics.Split(stream.Topic.Name) is (BuiltInTopics.Dead, _);
+        return isDeadLetter && cluster.Directory.Organisations.Count > 1 ? Account.DeadLetters : Account.Own;
+    }
+
     /// <summary>Cuts the first rank that is above its reserve, until all of them fit into so many bytes.</summary>
     private static void Fit(CutOrder[] ranks, long bytes, Func<Cutting, bool> mayCut)
     {
@@ -146,14 +204,8 @@ internal sealed class StorageShares(BatchStore store)
         }
     }
 
-    private static CutOrder[] RanksOf(Cutting[] streams, Organisation owner, ClusterFile cluster)
+    private static CutOrder[] RanksOf(IEnumerable<Cutting> streams, Organisation owner, ClusterFile cluster)
     {
-#if PLANTED
-        if (Planted.Is("guest-pushes-out-other-topics"))
-        {
-            return [new CutOrder(streams, [stream => stream.Topic])];
-        }
-#endif
         ClusterDirectory directory = cluster.Directory;
         Func<StreamHeader, object?>[] levels =
         [
@@ -167,7 +219,7 @@ internal sealed class StorageShares(BatchStore store)
 
         bool CountsBySender(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) || IsGuest(stream.Publisher, owner, directory);
 
-        int RankOf(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) ? MailRank
-            : (AsksForRetention(cluster, stream.Topic) ? 1 : 0) + (IsGuest(stream.Publisher, owner, directory) ? 1 : 0);
+        int RankOf(StreamHeader stream) =>
+            BuiltInTopics.IsMail(stream.Topic.Name) ? MailRank : AsksForRetention(cluster, stream.Topic) ? 1 : 0;
     }
 }

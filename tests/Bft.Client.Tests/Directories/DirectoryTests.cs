@@ -292,6 +292,31 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D8_what_others_can_cause_costs_a_nearly_full_ledger_nothing_and_stays_within_a_tenth()
+    {
+        await RestartAsync(
+            text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
+        await ChangeAsync(edit =>
+        {
+            edit.SetTopic(new DirectoryTopic("acme/*", ["*"], ["*"]) { RetainAge = TimeSpan.FromDays(30) });
+            edit.SetGroup(new DirectoryGroup("mill", ["*@acme"]));
+        });
+        await PublishAsync(Acme, "acme/ledger", new string('x', 99_000));
+        string[] flood = [.. Enumerable.Repeat(new string('x', 4000), 4)];
+        string unowned = $"inbox/{Acme.Cluster.Clients[0].Name}";
+        await using BftClient listed = Cluster.Connect(Acme.Cluster.Clients[0].Name);
+
+        await Task.WhenAll(
+            PublishAsync(Globex, "inbox/admin@acme", flood), PublishAsync(Globex, "acme/in", flood),
+            PublishAsync(Acme, "dead/mill@acme", flood), PublishAsync(Acme, unowned, flood));
+
+        await UntilAsync(async () => await Task.WhenAll(
+            ReadAsync(Acme, "inbox/admin@acme"), ReadAsync(Acme, "acme/in"), ReadAsync(Acme, "dead/mill@acme"),
+            ReadAsync(listed, unowned)) is [[_], [_, _], [_, _], [_]]);
+        Assert.Single(await ReadAsync(Acme, "acme/ledger"));
+    }
+
+    [Fact]
     public async Task D8_an_organisation_loses_no_more_messages_than_it_needs_to_fit()
     {
         await RestartAsync(
@@ -299,7 +324,7 @@ public sealed class DirectoryTests : DirectoryCluster
         await OpenAsync("acme/*");
         await Task.WhenAll(Enumerable.Range(0, 5).Select(i => PublishAsync(Acme, $"acme/{i}", new string('x', 19_000 + i))));
 
-        await PublishAsync(Globex, "inbox/admin@acme", new string('x', 6000));
+        await PublishAsync(Acme, "inbox/admin@acme", new string('x', 6000));
 
         await UntilAsync(async () => await ReadAsync(Acme, "acme/4") is []);
         Assert.All(await Task.WhenAll(Enumerable.Range(0, 4).Select(i => ReadAsync(Acme, $"acme/{i}"))), read => Assert.Single(read));
