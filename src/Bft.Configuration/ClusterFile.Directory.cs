@@ -87,7 +87,7 @@ public sealed partial class ClusterFile
     }
 
     /// <summary>
-    /// D2: tells whether a topic falls under its entry only because a closer one was voided. That must delete no
+    /// D2: tells whether a topic falls under its entry only because a closer or later one was voided. That must delete no
     /// message.
     /// </summary>
     internal bool HasLostItsEntry(Topic topic) =>

@@ -205,6 +205,28 @@ public sealed class DirectoryRulesTests
         Assert.False(Cluster.HasLostItsEntry(ledger));
     }
 
+    [Theory]
+    [InlineData(3UL, 100L, true)]
+    [InlineData(1UL << 61, 100L, true)]
+    [InlineData(3UL, null, true)]
+    [InlineData(3UL, 1L, false)]
+    [InlineData(1UL, 100L, false)]
+    public void D2_a_voided_entry_keeps_an_earlier_retention_away_until_it_is_changed(ulong version, long? bytes, bool isKept)
+    {
+        DirectoryTopic small = new("acme/ledger", [], []) { RetainBytes = 1 };
+        ClusterFile file = ClusterFile.Parse(_yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal), "cluster.yaml");
+        DirectoryState state = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
+        Add(Acme, new(small, 2));
+        Add(Second, new(bytes is null ? new Removal(EntryKind.Topic, small.Name) : small with { RetainBytes = bytes }, version));
+        state.Use(file.Ownership);
+        Assert.Equal(isKept, file.With(state.Evaluate()).HasLostItsEntry(new(small.Name)));
+
+        Add(Acme, new(small with { RetainBytes = 2 }, 4));
+        Assert.False(file.With(state.Evaluate()).HasLostItsEntry(new(small.Name)));
+
+        void Add(PublicKey admin, DirectoryRecord record) => state.TryRestore(new AdminPart(admin, "acme", 0, 0, [], [record]).Encode());
+    }
+
     [Fact]
     public void A_member_that_leaves_a_group_loses_its_topic_that_has_an_entry_of_its_own()
     {

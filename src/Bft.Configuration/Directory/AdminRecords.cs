@@ -72,13 +72,15 @@ internal sealed class AdminRecords(string organisation)
     public IEnumerable<DirectoryRecord> Allowed(Ownership ownership, Organisation own) =>
         _records.Values.Where(one => one.IsAllowed ??= ownership.WhyNot(own, one.Record.Entry) is null).Select(one => one.Record);
 
-    /// <summary>D2: returns what is kept of a former admin.</summary>
-    public AdminRecords OnlyTopics()
+    /// <summary>D2: returns what is kept of a former admin. A thief's versions are lowered, so that any later change beats them.</summary>
+    public AdminRecords OnlyTopics(ulong versionMax)
     {
         AdminRecords kept = new(organisation);
-        kept.Add(
-            new AdminPart(default, organisation, 0, 0, [],
-                [.. _records.Values.Select(one => one.Record).Where(one => one.Entry is DirectoryTopic)]));
+        foreach (DirectoryRecord record in All.Where(one => one.Entry.Id.Kind == EntryKind.Topic))
+        {
+            kept.Add(record with { Version = Math.Min(record.Version, versionMax) });
+        }
+
         return kept;
     }
 

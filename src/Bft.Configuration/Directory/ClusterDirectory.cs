@@ -32,7 +32,7 @@ public sealed class ClusterDirectory
     internal Ownership Ownership { get; }
 
     /// <summary>
-    /// D2: the entries for topics that former admins have signed, and that no present admin has set or removed.
+    /// D2: the entries whose retention a former admin has set, and that no present admin has changed since.
     /// </summary>
     internal Dictionary<string, OrganisationEntries> Voided { get; init; } = [];
 

@@ -66,7 +66,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             if (ownership.ManagedBy(key)?.Name != admin.Organisation)
             {
                 _admins.Remove(key);
-                _ = ownership.Admins.ContainsKey(key) || _former.TryAdd(key, admin.OnlyTopics());
+                _ = ownership.Admins.ContainsKey(key) || _former.TryAdd(key, admin.OnlyTopics(LastTopicVersionOf(admin.Organisation)));
             }
         }
     }
@@ -153,8 +153,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             };
             _voided[one.Name] = new OrganisationEntries(one, _former.Values
                 .Where(former => former.Organisation == one.Name).SelectMany(former => former.Allowed(Ownership, one))
-                .Where(record => !_entries[one.Name].Records.ContainsKey(record.Entry.Id))
-                .Select(record => new SignedRecord(record, default)));
+                .Where(record => HasSetRetention(record, _entries[one.Name].Records.GetValueOrDefault(record.Entry.Id).Record))
+                .Select(record => new SignedRecord(new(new DirectoryTopic(record.Entry.Name, [], []), 0), default)));
         }
 
         _changed.Clear();
@@ -164,6 +164,17 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             Voided = new(_voided, StringComparer.Ordinal),
         };
     }
+
+    /// <summary>D2: tells whether an entry's retention came from a voided record, and not from the one that counts now.</summary>
+    private static bool HasSetRetention(DirectoryRecord voided, DirectoryRecord? present) =>
+        voided.Version >= (present?.Version ?? 0) && RetentionOf(voided.Entry) != RetentionOf(present?.Entry);
+
+    private static (long?, TimeSpan?, TimeSpan?)? RetentionOf(DirectoryEntry? entry) =>
+        entry is DirectoryTopic topic ? (topic.RetainBytes, topic.RetainAge, topic.RetainHistoryAge) : null;
+
+    private ulong LastTopicVersionOf(string organisation) => _admins
+        .Where(admin => Ownership.ManagedBy(admin.Key)?.Name == organisation).SelectMany(admin => admin.Value.All)
+        .Where(record => record.Entry.Id.Kind == EntryKind.Topic).Select(record => record.Version).DefaultIfEmpty().Max();
 
     private Digest DigestOf(IEnumerable<Slot> tips)
     {
