@@ -22,6 +22,7 @@ internal sealed class FreshAcks : Checker
     private readonly SortedDictionary<int, WitnessMemory> _memories = [];
     private readonly HashSet<(int Witness, BatchRef Batch)> _acked = [];
     private readonly HashSet<(int Witness, BatchRef Batch)> _kept = [];
+    private readonly HashSet<(int Witness, StreamId Stream)> _mayRejoin = [];
     private readonly Dictionary<(object Stream, uint Epoch, BatchRef Batch), HashSet<int>> _counted = [];
     private (int Witness, BatchRef Batch) _overruled;
     private (int Witness, VerifiedStatement? Batch) _offered;
@@ -49,6 +50,12 @@ internal sealed class FreshAcks : Checker
             && stream.AckedAt(previous.Sequence)?.Reference == previous && stream.Contradicts(previous);
         _offered = (witness, batch.Statement);
         _overruled = isOverruled ? (witness, batch.Reference) : default;
+
+        // W11: the incarnation joins with this batch, even if a certificate then stores it without an ack.
+        if (MemoryOf(witness).IsRetired(batch.Reference.Stream) && HasSupport(witness, batch.Reference))
+        {
+            _mayRejoin.Add((witness, batch.Reference.Stream));
+        }
     }
 
     public override void OnRecord(int witness, WitnessRecord record)
@@ -196,6 +203,7 @@ internal sealed class FreshAcks : Checker
         if (_memories.TryGetValue(party, out WitnessMemory? memory))
         {
             memory.Crash();
+            _mayRejoin.RemoveWhere(stream => stream.Witness == party);
             _overruled = default;
         }
     }
@@ -243,7 +251,7 @@ internal sealed class FreshAcks : Checker
         if (memory.IsRetired(reference.Stream))
         {
             memory.NoteAgain(FactKind.ListedAgain, reference.Stream);
-            if (Facts.IsCorrect(witness) && !HasSupport(witness, reference.Stream))
+            if (Facts.IsCorrect(witness) && !MayRejoin(witness, reference.Stream))
             {
                 Fail($"{NameOf(witness)} acks {reference} in an incarnation that it retired (W11).", witness);
             }
@@ -273,10 +281,13 @@ internal sealed class FreshAcks : Checker
         }
     }
 
-    /// <summary>Tells whether the witness keeps a batch of a stream, or f + 1 others may have acked one that it had not.</summary>
-    private bool HasSupport(int witness, StreamId stream) => _kept.Any(kept => kept.Witness == witness && kept.Batch.Stream == stream)
-        || _acked.Any(acked => acked.Batch.Stream == stream && acked.Batch.Sequence.Value >= MemoryOf(witness).StreamOf(stream).End
-            && AckersBeside(witness, acked.Batch) > Facts.MembersFor(witness).FaultyMax);
+    private bool MayRejoin(int witness, StreamId stream) =>
+        _mayRejoin.Contains((witness, stream)) || _kept.Any(kept => kept.Witness == witness && kept.Batch.Stream == stream)
+        || _acked.Any(acked => acked.Batch.Stream == stream && HasSupport(witness, acked.Batch));
+
+    /// <summary>Tells whether f + 1 others may have acked a batch that the witness does not store.</summary>
+    private bool HasSupport(int witness, BatchRef batch) => !(batch.Sequence <= MemoryOf(witness).StreamOf(batch.Stream).Tip?.Sequence)
+        && AckersBeside(witness, batch) > Facts.MembersFor(witness).FaultyMax;
 
     private int AckersBeside(int witness, BatchRef batch) =>
         Facts.MembersFor(witness).Members.Count(other => other != witness && (!Facts.IsCorrect(other) || _acked.Contains((other, batch))));
@@ -307,6 +318,7 @@ internal sealed class FreshAcks : Checker
     {
         StreamMemory stream = memory.StreamOf(header.Id);
         memory.NoteAgain(FactKind.Retired, header.Id);
+        _mayRejoin.Remove((witness, header.Id));
         memory.Headers.TryAdd(header.Id, header);
         if (Facts.IsCorrect(witness) && !Facts.Plan.HasClockJumps && stream.LastAck is var (sequence, at)
             && sequence >= stream.End && Facts.Now - at < (FreshMilliseconds - (Facts.Plan.PausePpm > 0 ? PauseMilliseconds : 0) - Facts.Plan.TickMilliseconds) * Millisecond)

@@ -81,16 +81,23 @@ internal sealed class Order : Checker
 
     public override void OnBroadcast(int publisher, VerifiedBatch batch)
     {
-        if (batch.Sequence.IsFirst && _ownTips.TryGetValue(publisher, out BatchRef own) && !Facts.Purges.IsPurged(own.Stream))
+        if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is not { Batch.Sequence.IsFirst: true } first)
         {
-            if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span)?.Link is not { } target
-                || target.Stream != own.Stream || target.Sequence < own.Sequence)
-            {
-                Fail($"{NameOf(publisher)} begins a new incarnation that does not follow its own {own} (P9).", publisher);
-            }
+            return;
         }
-        else if (Facts.Sightings.Statement(batch.Statement.Statement.Bytes.Span) is { Batch.Sequence.IsFirst: true } first
-            && Facts.IsCorrect(publisher) && Known(publisher) is { } known
+
+        // P9: a run follows its own stream for as long as it has not heard that the stream is purged.
+        bool hasOwn = _ownTips.TryGetValue(publisher, out BatchRef own);
+        if (hasOwn && first.Link is { } target && target.Stream == own.Stream && target.Sequence >= own.Sequence)
+        {
+            return;
+        }
+
+        if (hasOwn && !Facts.Purges.IsPurged(own.Stream))
+        {
+            Fail($"{NameOf(publisher)} begins a new incarnation that does not follow its own {own} (P9).", publisher);
+        }
+        else if (Facts.IsCorrect(publisher) && Known(publisher) is { } known
             && !(LinkOf(publisher, first) is { } link && (link.Incarnation, link.Slot).CompareTo(known) >= 0))
         {
             Fail($"{NameOf(publisher)} begins a new incarnation with {first.Batch}, linked {(first.Link is { } to ? $"to {to}" : "to nothing")}, though n − f witnesses could not hide slot {known.Slot} of a later one (P7).", publisher);

@@ -109,6 +109,14 @@ public sealed class SliceTests(ITestOutputHelper output)
         Assert.Null(Run.Perform(new RunRequest(1045, Sim.Profiles.Draw(Sim.Profiles.Directory, 1045))).Violation);
 
     [Fact]
+    public void W11_an_incarnation_may_rejoin_with_a_batch_that_is_stored_without_an_ack() =>
+        Assert.Null(Run.Perform(new RunRequest(356336730, Sim.Profiles.Draw("swarm", 356336730))).Violation);
+
+    [Fact]
+    public void P9_a_run_links_to_its_own_stream_until_it_hears_of_the_purge() =>
+        Assert.Null(Run.Perform(new RunRequest(296251647, Sim.Profiles.Draw(Sim.Profiles.Directory, 296251647))).Violation);
+
+    [Fact]
     public void W1_a_link_may_lead_to_a_tip_whose_commit_has_outlasted_a_power_cut() =>
         Assert.Null(Run.Perform(new RunRequest(20052566, Sim.Profiles.Draw("swarm", 20052566))).Violation);
 
