@@ -25,6 +25,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(12426).Run().Checkers.Violation);
 
     [Fact]
+    public void A_job_that_was_lent_to_a_member_as_it_left_counts_no_delivery() =>
+        Assert.Null(new GroupRun(306644635).Run().Checkers.Violation);
+
+    [Fact]
     public void Progress_counts_after_a_lost_reset_of_a_topic_without_jobs() =>
         Assert.Null(new GroupRun(21210989).Run().Checkers.Violation);
 

@@ -40,7 +40,9 @@ internal sealed class ClaimReview(TopicProgress progress, ProgressChanges change
             else
             {
                 Abandoned |= partition & ~owned;
-                if ((owned & partition) != 0 && job?.Delivery is null)
+
+                // Retention may delete the record of a clean end before the owner reads it, so every member acts on that.
+                if ((isClean || (owned & partition) != 0) && job?.Delivery is null)
                 {
                     changes.Mark(id, TakenBack(mark, isClean));
                 }
