@@ -91,9 +91,9 @@ public sealed partial class ClusterFile
     /// message.
     /// </summary>
     internal bool HasLostItsEntry(Topic topic) =>
-        Directory.Voided.GetValueOrDefault(Directory.OwnerOf(topic)?.Name ?? "")?.TopicFor(topic.Name) is { } voided
+        Directory.EntriesOf(Directory.OwnerOf(topic)?.Name)?.HoldFor(topic.Name) is { } held
         && EntryFor(topic, out PolicySource source) is { } present && (source != PolicySource.File || present.Name == "*")
-        && TopicPatterns.Covers(present.Name, voided.Name);
+        && TopicPatterns.Covers(present.Name, held);
 
     internal DirectoryTopic EntryOf(TopicPolicy listed) =>
         new(listed.Pattern, listed.PublisherNames ?? [.. NamesOf(listed.Publishers)],

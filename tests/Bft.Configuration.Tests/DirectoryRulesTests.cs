@@ -35,7 +35,7 @@ public sealed class DirectoryRulesTests
             Assert.All(_records, one => Assert.True(
                 state.TryRestore(
                     new AdminPart(one.Admin, one.Admin == Globex ? "globex" : "acme", 0, 0, [], [one.Record]).Encode())));
-            state.Use(file.Ownership);
+            Assert.All(state.Use(file.Ownership), saved => Assert.NotNull(AdminPart.Parse(saved)));
             return file.With(state.Evaluate());
         }
     }
@@ -209,22 +209,46 @@ public sealed class DirectoryRulesTests
     [InlineData(3UL, 100L, true)]
     [InlineData(1UL << 61, 100L, true)]
     [InlineData(3UL, null, true)]
+    [InlineData(3UL, 10L, false)]
     [InlineData(3UL, 1L, false)]
     [InlineData(1UL, 100L, false)]
     public void D2_a_voided_entry_keeps_an_earlier_retention_away_until_it_is_changed(ulong version, long? bytes, bool isKept)
     {
-        DirectoryTopic small = new("acme/ledger", [], []) { RetainBytes = 1 };
+        List<byte[]> journal = [];
+        DirectoryTopic small = new("acme/ledger", [], []) { RetainBytes = 10 };
         ClusterFile file = ClusterFile.Parse(_yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal), "cluster.yaml");
         DirectoryState state = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
         Add(Acme, new(small, 2));
         Add(Second, new(bytes is null ? new Removal(EntryKind.Topic, small.Name) : small with { RetainBytes = bytes }, version));
-        state.Use(file.Ownership);
-        Assert.Equal(isKept, file.With(state.Evaluate()).HasLostItsEntry(new(small.Name)));
+        journal.AddRange(state.Use(file.Ownership));
+        AssertHeld(isKept);
 
-        Add(Acme, new(small with { RetainBytes = 2 }, 4));
-        Assert.False(file.With(state.Evaluate()).HasLostItsEntry(new(small.Name)));
+        Add(Acme, new(small with { Readers = ["*"] }, 4));
+        AssertHeld(isKept);
 
-        void Add(PublicKey admin, DirectoryRecord record) => state.TryRestore(new AdminPart(admin, "acme", 0, 0, [], [record]).Encode());
+        Add(Acme, new(small with { RetainBytes = 20 }, 5));
+        AssertHeld(false);
+
+        Add(Acme, new(small, 6));
+        AssertHeld(false);
+
+        void Add(PublicKey admin, DirectoryRecord record)
+        {
+            journal.Add(new AdminPart(admin, "acme", 0, 0, [], [record]).Encode());
+            Assert.True(state.TryRestore(journal[^1]));
+        }
+
+        void AssertHeld(bool expected) => Assert.All(
+            [state, Restored(journal), Restored(state.Save())],
+            one => Assert.Equal(expected, file.With(one.Evaluate()).HasLostItsEntry(new(small.Name))));
+
+        DirectoryState Restored(IEnumerable<byte[]> parts)
+        {
+            DirectoryState restored = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
+            Assert.All(parts, part => Assert.True(restored.TryRestore(part)));
+            restored.Use(file.Ownership);
+            return restored;
+        }
     }
 
     [Fact]

@@ -72,18 +72,6 @@ internal sealed class AdminRecords(string organisation)
     public IEnumerable<DirectoryRecord> Allowed(Ownership ownership, Organisation own) =>
         _records.Values.Where(one => one.IsAllowed ??= ownership.WhyNot(own, one.Record.Entry) is null).Select(one => one.Record);
 
-    /// <summary>D2: returns what is kept of a former admin. A thief's versions are lowered, so that any later change beats them.</summary>
-    public AdminRecords OnlyTopics(ulong versionMax)
-    {
-        AdminRecords kept = new(organisation);
-        foreach (DirectoryRecord record in All.Where(one => one.Entry.Id.Kind == EntryKind.Topic))
-        {
-            kept.Add(record with { Version = Math.Min(record.Version, versionMax) });
-        }
-
-        return kept;
-    }
-
     public void ForgetJudgements()
     {
         foreach (Judged one in _records.Values)
@@ -96,7 +84,7 @@ internal sealed class AdminRecords(string organisation)
     {
         AdminPart empty = new(admin, organisation, Bytes, Ignored, [], []);
         AdminPart outdated = empty with { Ignored = 1, Format = AdminPart.FirstFormat };
-        return All.Chunk(16).Select(records => empty with { Records = records })
+        return All.Chunk(AdminPart.RecordsMax).Select(records => empty with { Records = records })
             .Concat(SlotsOf(_tips).Chunk(1024).Select(tips => empty with { Tips = tips }))
             .Concat(SlotsOf(_outdatedTips).Chunk(1024).Select(tips => outdated with { Tips = tips }));
     }
@@ -158,12 +146,24 @@ internal sealed record AdminPart(
     IReadOnlyList<DirectoryRecord> Records)
 {
     public const byte FirstFormat = 1;
+    public const int RecordsMax = 16;
+
+    private const byte RemovalFormat = 0;
 
     /// <summary>The directory format that the party understood when it read the records.</summary>
     public byte Format { get; init; } = DirectoryCodec.Format;
 
     /// <summary>D6: whether an earlier release has ignored something, which may be a kind of record that it did not know.</summary>
     public bool IsOutdated => Ignored > 0 && Format < DirectoryCodec.Format;
+
+    /// <summary>D2: whether it drops the admin's records. Its own records are then <see cref="RetentionHolds"/>.</summary>
+    public bool IsRemoval => Format == RemovalFormat;
+
+    public static AdminPart OfRemoval(string organisation, PublicKey admin) =>
+        new(admin, organisation, 0, 0, [], []) { Format = RemovalFormat };
+
+    public static IEnumerable<AdminPart> OfHolds(string organisation, IEnumerable<DirectoryRecord> holds) =>
+        holds.Chunk(RecordsMax).Select(records => OfRemoval(organisation, admin: default) with { Records = records });
 
     public static AdminPart? Parse(ReadOnlySpan<byte> bytes)
     {
@@ -187,7 +187,7 @@ internal sealed record AdminPart(
         writer.Write(Ignored);
         writer.List(Tips, writer.Slot);
         writer.List(Records, writer.Record);
-        if (Ignored > 0 && Format != FirstFormat)
+        if (IsRemoval || (Ignored > 0 && Format != FirstFormat))
         {
             writer.Write(Format);
         }

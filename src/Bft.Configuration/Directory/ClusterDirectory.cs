@@ -31,11 +31,6 @@ public sealed class ClusterDirectory
 
     internal Ownership Ownership { get; }
 
-    /// <summary>
-    /// D2: the entries whose retention a former admin has set, and that no present admin has changed since.
-    /// </summary>
-    internal Dictionary<string, OrganisationEntries> Voided { get; init; } = [];
-
     /// <summary>Whether it was read from an export which proves that there are earlier batches.</summary>
     internal bool LacksHistory { get; set; }
 

@@ -21,8 +21,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 {
     private readonly Dictionary<PublicKey, AdminRecords> _admins = []; // bound: the admins, and the bytes that D7 allows each
     private readonly Dictionary<string, OrganisationEntries> _entries = new(StringComparer.Ordinal);
-    private readonly Dictionary<PublicKey, AdminRecords> _former = []; // bound: the keys that cluster.yaml has listed
-    private readonly Dictionary<string, OrganisationEntries> _voided = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, RetentionHolds> _holds = new(StringComparer.Ordinal); // by organisation
     private readonly HashSet<string> _changed = new(StringComparer.Ordinal);
 
     public Ownership Ownership { get; private set; } = Ownership.None;
@@ -53,22 +52,26 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     /// <summary>
     /// D2: drops the records of keys that are no longer admins. Those of new admins must be read from the beginning.
     /// </summary>
-    public void Use(Ownership ownership)
+    /// <returns>What <see cref="TryRestore"/> needs to drop them too.</returns>
+    public List<byte[]> Use(Ownership ownership)
     {
         (Ownership, HasChanged) = (ownership, true);
         _entries.Clear();
-        _voided.Clear();
-        _former.Keys.Where(ownership.Admins.ContainsKey).ToList().ForEach(key => _former.Remove(key));
         _changed.UnionWith(ownership.Organisations.Select(one => one.Name));
-        foreach ((PublicKey key, AdminRecords admin) in _admins)
+        foreach (AdminRecords admin in _admins.Values)
         {
             admin.ForgetJudgements();
-            if (ownership.ManagedBy(key)?.Name != admin.Organisation)
-            {
-                _admins.Remove(key);
-                _ = ownership.Admins.ContainsKey(key) || _former.TryAdd(key, admin.OnlyTopics(LastTopicVersionOf(admin.Organisation)));
-            }
         }
+
+        List<byte[]> saved = [];
+        foreach (AdminPart part in _admins.GroupBy(pair => pair.Value.Organisation, pair => pair.Key, StringComparer.Ordinal)
+            .SelectMany(RemovalsAmong).ToArray())
+        {
+            Add(part);
+            saved.Add(part.Encode());
+        }
+
+        return saved;
     }
 
     /// <summary>Takes a certified batch, and returns what it says.</summary>
@@ -114,7 +117,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             AdminPart part =
                 new(signer, managed.Name, admin.Bytes + AdminRecords.CostOf(statement), ignored,
                     [statement.Reference.Slot], proven);
-            admin.Add(part);
+            Add(part);
             saved = part.Encode();
         }
 
@@ -123,7 +126,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
     public IEnumerable<byte[]> Save() =>
-        _admins.Concat(_former).SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
+        _admins.SelectMany(pair => pair.Value.Parts(pair.Key))
+            .Concat(_holds.SelectMany(pair => AdminPart.OfHolds(pair.Key, pair.Value.All))).Select(part => part.Encode());
 
     /// <summary>
     /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
@@ -135,7 +139,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             return false;
         }
 
-        RecordsOf(part.Admin, part.Organisation).Add(part);
+        Add(part);
         return true;
     }
 
@@ -150,31 +154,50 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             _entries[one.Name] = new OrganisationEntries(one, allowed, admins.SelectMany(pair => pair.Value.All))
             {
                 Digest = DigestOf(TipsOf(one.Name)),
+                Held = HoldsOf(one.Name).All.Where(hold => Ownership.WhyNot(one, hold.Entry) is null)
+                    .Select(hold => hold.Entry.Name).ToHashSet(StringComparer.Ordinal),
             };
-            _voided[one.Name] = new OrganisationEntries(one, _former.Values
-                .Where(former => former.Organisation == one.Name).SelectMany(former => former.Allowed(Ownership, one))
-                .Where(record => HasSetRetention(record, _entries[one.Name].Records.GetValueOrDefault(record.Entry.Id).Record))
-                .Select(record => new SignedRecord(new(new DirectoryTopic(record.Entry.Name, [], []), 0), default)));
         }
 
         _changed.Clear();
         HasChanged = false;
-        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default)
-        {
-            Voided = new(_voided, StringComparer.Ordinal),
-        };
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default);
     }
 
-    /// <summary>D2: tells whether an entry's retention came from a voided record, and not from the one that counts now.</summary>
-    private static bool HasSetRetention(DirectoryRecord voided, DirectoryRecord? present) =>
-        voided.Version >= (present?.Version ?? 0) && RetentionOf(voided.Entry) != RetentionOf(present?.Entry);
+    private IEnumerable<AdminPart> RemovalsAmong(IGrouping<string, PublicKey> admins)
+    {
+        PublicKey[] removed = [.. admins.Where(key => Ownership.ManagedBy(key)?.Name != admins.Key)];
+        if (removed.Length == 0)
+        {
+            return [];
+        }
 
-    private static (long?, TimeSpan?, TimeSpan?)? RetentionOf(DirectoryEntry? entry) =>
-        entry is DirectoryTopic topic ? (topic.RetainBytes, topic.RetainAge, topic.RetainHistoryAge) : null;
+        IEnumerable<DirectoryRecord> holds = HoldsOf(admins.Key).NeededFor(
+            removed.SelectMany(key => _admins[key].All), admins.Except(removed).SelectMany(key => _admins[key].All));
+        return AdminPart.OfHolds(admins.Key, holds).Concat(removed.Select(key => AdminPart.OfRemoval(admins.Key, key)));
+    }
 
-    private ulong LastTopicVersionOf(string organisation) => _admins
-        .Where(admin => Ownership.ManagedBy(admin.Key)?.Name == organisation).SelectMany(admin => admin.Value.All)
-        .Where(record => record.Entry.Id.Kind == EntryKind.Topic).Select(record => record.Version).DefaultIfEmpty().Max();
+    private void Add(AdminPart part)
+    {
+        RetentionHolds holds = HoldsOf(part.Organisation);
+        if (part.IsRemoval)
+        {
+            _admins.Remove(part.Admin);
+        }
+        else
+        {
+            RecordsOf(part.Admin, part.Organisation).Add(part);
+        }
+
+        Action<DirectoryRecord> take = part.IsRemoval ? holds.Add : holds.OnRecord;
+        foreach (DirectoryRecord record in part.Records)
+        {
+            take(record);
+        }
+    }
+
+    private RetentionHolds HoldsOf(string organisation) =>
+        _holds.GetValueOrDefault(organisation) ?? (_holds[organisation] = new RetentionHolds());
 
     private Digest DigestOf(IEnumerable<Slot> tips)
     {

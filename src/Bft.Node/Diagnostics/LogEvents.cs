@@ -256,4 +256,9 @@ internal static partial class LogEvents
 
     [LoggerMessage(803, LogLevel.Information, "The topic {Topic} is purged up to the incarnation counter {Counter}.")]
     public static partial void TopicPurged(this ILogger log, string topic, ulong counter);
+
+    [LoggerMessage(804, LogLevel.Warning,
+        "A removed admin of {Organisation} had set the retention of {Count} entries, among them {Entries}. "
+        + "Their retention is suspended until an admin gives them a new one. Do that before a witness is replaced.")]
+    public static partial void RetentionSuspended(this ILogger log, string organisation, int count, string entries);
 }

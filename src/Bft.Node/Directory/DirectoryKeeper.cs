@@ -247,7 +247,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// </summary>
     private void Use(Ownership ownership)
     {
-        _state.Use(ownership);
+        foreach (byte[] removal in _state.Use(ownership))
+        {
+            _journal.AppendDirectory(removal);
+        }
+
         OwnerOf = Organisations > 1 ? topic => ownership.OwnerOf(topic.Name)?.Name : null;
         _streams.Clear();
         _backlogs.Clear();
@@ -274,6 +278,14 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (_strangers.Count > 0)
         {
             _log.DirectoryStrangers(_strangers.Count);
+        }
+
+        foreach (Organisation one in ownership.Organisations)
+        {
+            if (_cluster().Directory.EntriesOf(one.Name)?.Held is { Count: > 0 } held)
+            {
+                _log.RetentionSuspended(one.Name, held.Count, string.Join(", ", held.Order(StringComparer.Ordinal).Take(10)));
+            }
         }
     }
 
