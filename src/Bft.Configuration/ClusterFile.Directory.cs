@@ -86,15 +86,6 @@ public sealed partial class ClusterFile
         return entry;
     }
 
-    /// <summary>
-    /// D2: tells whether a topic falls under its entry only because a closer or later one was voided. That must delete no
-    /// message.
-    /// </summary>
-    internal bool HasLostItsEntry(Topic topic) =>
-        Directory.EntriesOf(Directory.OwnerOf(topic)?.Name)?.HoldFor(topic.Name) is { } held
-        && EntryFor(topic, out PolicySource source) is { } present && (source != PolicySource.File || present.Name == "*")
-        && TopicPatterns.Covers(present.Name, held);
-
     internal DirectoryTopic EntryOf(TopicPolicy listed) =>
         new(listed.Pattern, listed.PublisherNames ?? [.. NamesOf(listed.Publishers)],
             listed.ReaderNames ?? [.. NamesOf(listed.Readers)])

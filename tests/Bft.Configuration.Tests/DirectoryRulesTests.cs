@@ -35,7 +35,7 @@ public sealed class DirectoryRulesTests
             Assert.All(_records, one => Assert.True(
                 state.TryRestore(
                     new AdminPart(one.Admin, one.Admin == Globex ? "globex" : "acme", 0, 0, [], [one.Record]).Encode())));
-            Assert.All(state.Use(file.Ownership), saved => Assert.NotNull(AdminPart.Parse(saved)));
+            state.Use(file.Ownership);
             return file.With(state.Evaluate());
         }
     }
@@ -191,64 +191,61 @@ public sealed class DirectoryRulesTests
         Assert.Contains(message, Assert.Throws<ClusterFileException>(() => Cluster).Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void D2_a_voided_entry_grants_nothing_and_keeps_a_wider_retention_away_until_it_is_replaced()
+    [Theory]
+    [InlineData("acme/*", 3UL, 100L, 100L)]
+    [InlineData("acme/ledger", 3UL, 100L, 100L)]
+    [InlineData("acme/ledger", 1UL << 61, null, null)]
+    [InlineData("acme/ledger", 3UL, 1L, 10L)]
+    [InlineData("acme/ledger", 1UL, 100L, 10L)]
+    public void D2_a_voided_entry_grants_nothing_and_its_retention_holds_until_an_admin_sets_another(
+        string fallback, ulong version, long? bytes, long? kept)
     {
         Topic ledger = new("acme/ledger");
-        Raw(Acme, 1, new DirectoryTopic("acme/*", [], []) { RetainBytes = 1 });
-        Raw(Second, 2, new DirectoryTopic(ledger.Name, ["*"], ["*"]));
+        DirectoryTopic small = new(fallback, [], []) { RetainBytes = 10 };
+        Raw(Acme, 2, small);
+        Raw(Second, version, new DirectoryTopic(ledger.Name, ["*"], ["*"]) { RetainBytes = bytes });
+        ClusterFile before = Cluster;
         _yaml = _yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal);
-        Assert.Equal((false, true, false),
-            (Cluster.MayRead(ledger, Listed), Cluster.HasLostItsEntry(ledger), Cluster.HasLostItsEntry(new("acme/x"))));
+        RetentionHolds holds = new();
+        List<AdminPart> journal = holds.OnAdminsChanged(before, Cluster, [ledger]);
+        Assert.False(Cluster.MayRead(ledger, Listed));
 
-        Change(edit => edit.SetTopic(new(ledger.Name, [], [])));
-        Assert.False(Cluster.HasLostItsEntry(ledger));
-    }
+        AssertKeptAfter(small, kept);
+        AssertKeptAfter(small with { Readers = ["*"] }, kept);
+        AssertKeptAfter(small with { RetainBytes = 20 }, 20);
+        AssertKeptAfter(small, 10);
 
-    [Theory]
-    [InlineData(3UL, 100L, true)]
-    [InlineData(1UL << 61, 100L, true)]
-    [InlineData(3UL, null, true)]
-    [InlineData(3UL, 10L, false)]
-    [InlineData(3UL, 1L, false)]
-    [InlineData(1UL, 100L, false)]
-    public void D2_a_voided_entry_keeps_an_earlier_retention_away_until_it_is_changed(ulong version, long? bytes, bool isKept)
-    {
-        List<byte[]> journal = [];
-        DirectoryTopic small = new("acme/ledger", [], []) { RetainBytes = 10 };
-        ClusterFile file = ClusterFile.Parse(_yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal), "cluster.yaml");
-        DirectoryState state = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
-        Add(Acme, new(small, 2));
-        Add(Second, new(bytes is null ? new Removal(EntryKind.Topic, small.Name) : small with { RetainBytes = bytes }, version));
-        journal.AddRange(state.Use(file.Ownership));
-        AssertHeld(isKept);
-
-        Add(Acme, new(small with { Readers = ["*"] }, 4));
-        AssertHeld(isKept);
-
-        Add(Acme, new(small with { RetainBytes = 20 }, 5));
-        AssertHeld(false);
-
-        Add(Acme, new(small, 6));
-        AssertHeld(false);
-
-        void Add(PublicKey admin, DirectoryRecord record)
+        void AssertKeptAfter(DirectoryTopic entry, long? expected)
         {
-            journal.Add(new AdminPart(admin, "acme", 0, 0, [], [record]).Encode());
-            Assert.True(state.TryRestore(journal[^1]));
+            Change(edit => edit.SetTopic(entry));
+            journal.AddRange(holds.OnChanged(Cluster));
+            Assert.All(
+                [holds, Restored(journal), Restored([.. holds.Save()])],
+                one => Assert.Equal(expected, one.RetentionOf(Cluster, ledger)!.RetainBytes));
         }
 
-        void AssertHeld(bool expected) => Assert.All(
-            [state, Restored(journal), Restored(state.Save())],
-            one => Assert.Equal(expected, file.With(one.Evaluate()).HasLostItsEntry(new(small.Name))));
-
-        DirectoryState Restored(IEnumerable<byte[]> parts)
+        static RetentionHolds Restored(List<AdminPart> parts)
         {
-            DirectoryState restored = new(file.Committee.Cluster, file.Limits, Ed25519.Instance);
-            Assert.All(parts, part => Assert.True(restored.TryRestore(part)));
-            restored.Use(file.Ownership);
+            RetentionHolds restored = new();
+            parts.ForEach(part => restored.Restore(AdminPart.Parse(part.Encode())!));
             return restored;
         }
+    }
+
+    [Fact]
+    public void D2_an_admin_that_is_listed_again_ends_no_hold_with_its_old_records()
+    {
+        Topic ledger = new("acme/ledger");
+        ClusterFile none = Cluster;
+        Raw(Acme, 1, new DirectoryTopic(ledger.Name, [], []) { RetainBytes = 10 });
+        ClusterFile first = Cluster;
+        Raw(Second, 2, new DirectoryTopic(ledger.Name, [], []) { RetainBytes = 100 });
+        RetentionHolds holds = new();
+
+        holds.OnAdminsChanged(Cluster, none, [ledger]);
+        holds.OnAdminsChanged(none, first, []);
+
+        Assert.NotEqual(10, holds.RetentionOf(first, ledger)?.RetainBytes);
     }
 
     [Fact]

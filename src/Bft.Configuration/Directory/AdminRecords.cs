@@ -148,7 +148,9 @@ internal sealed record AdminPart(
     public const byte FirstFormat = 1;
     public const int RecordsMax = 16;
 
-    private const byte RemovalFormat = 0;
+    // With these numbers in place of a format, a part is a note of the party's own.
+    public const byte RemovalNote = 128;
+    public const byte HoldNote = 129;
 
     /// <summary>The directory format that the party understood when it read the records.</summary>
     public byte Format { get; init; } = DirectoryCodec.Format;
@@ -156,14 +158,7 @@ internal sealed record AdminPart(
     /// <summary>D6: whether an earlier release has ignored something, which may be a kind of record that it did not know.</summary>
     public bool IsOutdated => Ignored > 0 && Format < DirectoryCodec.Format;
 
-    /// <summary>D2: whether it drops the admin's records. Its own records are then <see cref="RetentionHolds"/>.</summary>
-    public bool IsRemoval => Format == RemovalFormat;
-
-    public static AdminPart OfRemoval(string organisation, PublicKey admin) =>
-        new(admin, organisation, 0, 0, [], []) { Format = RemovalFormat };
-
-    public static IEnumerable<AdminPart> OfHolds(string organisation, IEnumerable<DirectoryRecord> holds) =>
-        holds.Chunk(RecordsMax).Select(records => OfRemoval(organisation, admin: default) with { Records = records });
+    public static AdminPart OfNote(byte note) => new(default, "*", 0, 0, [], []) { Format = note };
 
     public static AdminPart? Parse(ReadOnlySpan<byte> bytes)
     {
@@ -187,7 +182,7 @@ internal sealed record AdminPart(
         writer.Write(Ignored);
         writer.List(Tips, writer.Slot);
         writer.List(Records, writer.Record);
-        if (IsRemoval || (Ignored > 0 && Format != FirstFormat))
+        if (Format >= RemovalNote || (Ignored > 0 && Format != FirstFormat))
         {
             writer.Write(Format);
         }

@@ -21,7 +21,6 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 {
     private readonly Dictionary<PublicKey, AdminRecords> _admins = []; // bound: the admins, and the bytes that D7 allows each
     private readonly Dictionary<string, OrganisationEntries> _entries = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, RetentionHolds> _holds = new(StringComparer.Ordinal); // by organisation
     private readonly HashSet<string> _changed = new(StringComparer.Ordinal);
 
     public Ownership Ownership { get; private set; } = Ownership.None;
@@ -53,7 +52,21 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     /// D2: drops the records of keys that are no longer admins. Those of new admins must be read from the beginning.
     /// </summary>
     /// <returns>What <see cref="TryRestore"/> needs to drop them too.</returns>
-    public List<byte[]> Use(Ownership ownership)
+    public AdminPart[] Use(Ownership ownership)
+    {
+        UseWithFormerAdmins(ownership);
+        AdminPart[] removals = [.. _admins.Where(pair => ownership.ManagedBy(pair.Key)?.Name != pair.Value.Organisation)
+            .Select(pair => AdminPart.OfNote(AdminPart.RemovalNote) with { Admin = pair.Key })];
+        foreach (AdminPart removal in removals)
+        {
+            Add(removal);
+        }
+
+        return removals;
+    }
+
+    /// <summary>Takes other organisations, but keeps all records, so that an evaluation shows what a removal changes.</summary>
+    public void UseWithFormerAdmins(Ownership ownership)
     {
         (Ownership, HasChanged) = (ownership, true);
         _entries.Clear();
@@ -62,16 +75,6 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         {
             admin.ForgetJudgements();
         }
-
-        List<byte[]> saved = [];
-        foreach (AdminPart part in _admins.GroupBy(pair => pair.Value.Organisation, pair => pair.Key, StringComparer.Ordinal)
-            .SelectMany(RemovalsAmong).ToArray())
-        {
-            Add(part);
-            saved.Add(part.Encode());
-        }
-
-        return saved;
     }
 
     /// <summary>Takes a certified batch, and returns what it says.</summary>
@@ -126,8 +129,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
     public IEnumerable<byte[]> Save() =>
-        _admins.SelectMany(pair => pair.Value.Parts(pair.Key))
-            .Concat(_holds.SelectMany(pair => AdminPart.OfHolds(pair.Key, pair.Value.All))).Select(part => part.Encode());
+        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
 
     /// <summary>
     /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
@@ -154,8 +156,6 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             _entries[one.Name] = new OrganisationEntries(one, allowed, admins.SelectMany(pair => pair.Value.All))
             {
                 Digest = DigestOf(TipsOf(one.Name)),
-                Held = HoldsOf(one.Name).All.Where(hold => Ownership.WhyNot(one, hold.Entry) is null)
-                    .Select(hold => hold.Entry.Name).ToHashSet(StringComparer.Ordinal),
             };
         }
 
@@ -164,23 +164,9 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default);
     }
 
-    private IEnumerable<AdminPart> RemovalsAmong(IGrouping<string, PublicKey> admins)
+    public void Add(AdminPart part)
     {
-        PublicKey[] removed = [.. admins.Where(key => Ownership.ManagedBy(key)?.Name != admins.Key)];
-        if (removed.Length == 0)
-        {
-            return [];
-        }
-
-        IEnumerable<DirectoryRecord> holds = HoldsOf(admins.Key).NeededFor(
-            removed.SelectMany(key => _admins[key].All), admins.Except(removed).SelectMany(key => _admins[key].All));
-        return AdminPart.OfHolds(admins.Key, holds).Concat(removed.Select(key => AdminPart.OfRemoval(admins.Key, key)));
-    }
-
-    private void Add(AdminPart part)
-    {
-        RetentionHolds holds = HoldsOf(part.Organisation);
-        if (part.IsRemoval)
+        if (part.Format == AdminPart.RemovalNote)
         {
             _admins.Remove(part.Admin);
         }
@@ -188,16 +174,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         {
             RecordsOf(part.Admin, part.Organisation).Add(part);
         }
-
-        Action<DirectoryRecord> take = part.IsRemoval ? holds.Add : holds.OnRecord;
-        foreach (DirectoryRecord record in part.Records)
-        {
-            take(record);
-        }
     }
-
-    private RetentionHolds HoldsOf(string organisation) =>
-        _holds.GetValueOrDefault(organisation) ?? (_holds[organisation] = new RetentionHolds());
 
     private Digest DigestOf(IEnumerable<Slot> tips)
     {

@@ -66,9 +66,6 @@ internal sealed class OrganisationEntries
     /// <summary>Like <see cref="ClusterDirectory.Digest"/>, but only over the streams of this organisation's admins.</summary>
     public Digest Digest { get; init; }
 
-    /// <summary>D2: the names and patterns of this party's <see cref="RetentionHolds"/>.</summary>
-    public HashSet<string> Held { get; init; } = [];
-
     public IEnumerable<DirectoryEntry> Entries =>
         _records.Where(pair => _excess.Count == 0 || !_excess.Contains(pair.Key)).Select(pair => pair.Value.Record.Entry);
 
@@ -112,13 +109,9 @@ internal sealed class OrganisationEntries
         (BuiltInTopics.Split(topic) is var (prefix, name)
             ? Find(prefix is BuiltInTopics.Progress or BuiltInTopics.Dead ? EntryKind.Group : EntryKind.Client, name)
             : null)
-        ?? PatternsOf(topic).Select(name => Find(EntryKind.Topic, name)).FirstOrDefault(entry => entry is not null);
-
-    public string? HoldFor(string topic) => Held.Count == 0 ? null : PatternsOf(topic).FirstOrDefault(Held.Contains);
-
-    /// <summary>Returns all that match a topic, the closest first.</summary>
-    private static IEnumerable<string> PatternsOf(string topic) =>
-        Enumerable.Range(0, topic.Length + 1).Select(cut => topic[..^cut] + '*').Prepend(topic);
+        ?? Find(EntryKind.Topic, topic)
+        ?? Enumerable.Range(0, topic.Length + 1).Select(cut => Find(EntryKind.Topic, topic[..^cut] + '*'))
+            .FirstOrDefault(entry => entry is not null);
 
     private IEnumerable<EntryId> Beyond(int max, Func<DirectoryEntry, bool> isCounted)
     {

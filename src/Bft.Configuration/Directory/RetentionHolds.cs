@@ -1,56 +1,105 @@
+using Bft.Protocol.Model;
+
 namespace Bft.Configuration;
 
-/// <summary>
-/// D2: one organisation's entries whose retention is suspended, because removing an admin would have shortened it.
-/// </summary>
+/// <summary>D2: the topics that keep the retention which they had before an admin's records were voided.</summary>
 /// <remarks>
-/// A hold is the record that came back into force, or a removal if none did. Only a later record with another retention
-/// ends it. An admin that adopts the entry or changes a list has not chosen to delete anything.
+/// Voiding can bring a topic under another retention in many ways, so only the results are compared. A hold ends when a later
+/// change gives its topic another retention. An admin that adopts an entry or changes a list has not chosen to delete anything.
 /// </remarks>
 internal sealed class RetentionHolds
 {
-    private readonly Dictionary<EntryId, DirectoryRecord> _holds = []; // bound: the topics of former admins
+    private const ulong Ended = 1;
 
-    public IEnumerable<DirectoryRecord> All => _holds.Values;
+    private readonly Dictionary<Topic, (DirectoryTopic Kept, DirectoryEntry Listed)> _holds = []; // bound: the topics at each removal
 
-    /// <summary>Returns the holds that are needed when only some of the records remain.</summary>
-    public IEnumerable<DirectoryRecord> NeededFor(IEnumerable<DirectoryRecord> voided, IEnumerable<DirectoryRecord> remaining)
+    /// <summary>The topics that keep more than the directory says.</summary>
+    public IEnumerable<Topic> Topics =>
+        _holds.Where(hold => hold.Value.Listed is DirectoryTopic listed && listed != hold.Value.Kept).Select(hold => hold.Key);
+
+    /// <summary>Returns an entry with the retention that applies to a topic, or null if it keeps everything.</summary>
+    public DirectoryTopic? RetentionOf(ClusterFile cluster, Topic topic) =>
+        ListedFor(cluster, topic) is not DirectoryTopic listed ? null
+        : _holds.TryGetValue(topic, out (DirectoryTopic Kept, DirectoryEntry Listed) hold) && hold.Listed == listed ? hold.Kept
+        : listed;
+
+    /// <summary>Takes a change of the admins, which ends no hold, and returns what must be recorded.</summary>
+    /// <param name="before">The settings with the records of the earlier admins.</param>
+    /// <param name="after">The present settings.</param>
+    /// <param name="affected">The topics whose entries may have been voided.</param>
+    public List<AdminPart> OnAdminsChanged(ClusterFile before, ClusterFile after, IEnumerable<Topic> affected)
     {
-        Dictionary<EntryId, DirectoryRecord> present = WinningTopics(remaining);
-        foreach ((EntryId id, DirectoryRecord before) in WinningTopics(voided))
+        List<AdminPart> parts = [];
+        foreach (Topic topic in _holds.Keys.Union(affected).ToArray())
         {
-            DirectoryRecord after = present.GetValueOrDefault(id) ?? new DirectoryRecord(new Removal(id.Kind, id.Name), 0);
-            if (before.Beats(present.GetValueOrDefault(id)) && (_holds.ContainsKey(id) || MayKeepLess(after.Entry, before.Entry)))
+            DirectoryEntry earlier = ListedFor(before, topic), listed = ListedFor(after, topic);
+            (DirectoryTopic Kept, DirectoryEntry Listed) hold = _holds.GetValueOrDefault(topic);
+            if (listed != earlier)
             {
-                yield return after;
+                DirectoryTopic kept = (hold.Listed == earlier ? hold.Kept : earlier as DirectoryTopic) ?? Unlimited(topic.Name);
+                parts.Add(PartOf(Longer(kept, listed), listed));
             }
         }
+
+        parts.ForEach(Restore);
+        return parts;
     }
 
-    public void Add(DirectoryRecord hold) => _holds[hold.Entry.Id] = hold;
-
-    /// <summary>Takes a record of a present admin, which may end a hold.</summary>
-    public void OnRecord(DirectoryRecord record)
+    /// <summary>Ends the holds of the topics whose retention has changed, and returns what must be recorded.</summary>
+    public List<AdminPart> OnChanged(ClusterFile cluster)
     {
-        if (_holds.TryGetValue(record.Entry.Id, out DirectoryRecord? hold) && record.Version >= hold.Version
-            && (MayKeepLess(record.Entry, hold.Entry) || MayKeepLess(hold.Entry, record.Entry)))
+        List<AdminPart> parts = [.. _holds.Where(hold => hold.Value.Listed != ListedFor(cluster, hold.Key))
+            .Select(hold => PartOf(hold.Value.Kept, hold.Value.Listed, Ended))];
+        parts.ForEach(Restore);
+        return parts;
+    }
+
+    public IEnumerable<AdminPart> Save() => _holds.Values.Select(hold => PartOf(hold.Kept, hold.Listed));
+
+    public void Restore(AdminPart part)
+    {
+        DirectoryEntry kept = OnlyRetention(part.Records[0].Entry), listed = OnlyRetention(part.Records[1].Entry);
+        if (part.Records[0].Version == Ended)
         {
-            _holds.Remove(record.Entry.Id);
+            _holds.Remove(new Topic(kept.Name));
+        }
+        else
+        {
+            _holds[new Topic(kept.Name)] = ((DirectoryTopic)kept, listed);
         }
     }
 
-    private static Dictionary<EntryId, DirectoryRecord> WinningTopics(IEnumerable<DirectoryRecord> records) => records
-        .Where(record => record.Entry.Id.Kind == EntryKind.Topic)
-        .GroupBy(record => record.Entry.Id)
-        .ToDictionary(same => same.Key, same => same.Aggregate((best, next) => next.Beats(best) ? next : best));
+    private static AdminPart PartOf(DirectoryTopic kept, DirectoryEntry listed, ulong version = 0) =>
+        AdminPart.OfNote(AdminPart.HoldNote) with { Records = [new(kept, version), new(listed, 0)] };
 
-    /// <summary>A removed entry leaves its topics to a wider one, which may have any retention.</summary>
-    private static bool MayKeepLess(DirectoryEntry entry, DirectoryEntry than) => (entry, than) switch
+    /// <summary>The empty lists are one object, so two such entries are equal if their limits are.</summary>
+    private static DirectoryTopic Unlimited(string name) => new(name, [], []);
+
+    private static DirectoryEntry OnlyRetention(DirectoryEntry entry) =>
+        entry is DirectoryTopic topic ? topic with { Publishers = [], Readers = [] } : entry;
+
+    private static DirectoryEntry ListedFor(ClusterFile cluster, Topic topic)
     {
-        (DirectoryTopic one, DirectoryTopic other) => one.RetainBytes < (other.RetainBytes ?? long.MaxValue)
-            || one.RetainAge < (other.RetainAge ?? TimeSpan.MaxValue)
-            || one.RetainHistoryAge < (other.RetainHistoryAge ?? TimeSpan.MaxValue),
-        (Removal, Removal) => false,
-        _ => true,
+        if (cluster.PolicyFor(topic) is not { } policy)
+        {
+            return new Removal(EntryKind.Topic, topic.Name);
+        }
+
+        return new DirectoryTopic(topic.Name, [], [])
+        {
+            RetainBytes = policy.RetainBytes,
+            RetainAge = policy.RetainAge,
+            RetainHistoryAge = policy.RetainHistoryAge,
+        };
+    }
+
+    private static DirectoryTopic Longer(DirectoryTopic one, DirectoryEntry entry) => entry is not DirectoryTopic other ? one : one with
+    {
+        RetainBytes = Higher(one.RetainBytes, other.RetainBytes),
+        RetainAge = Higher(one.RetainAge, other.RetainAge),
+        RetainHistoryAge = Higher(one.RetainHistoryAge, other.RetainHistoryAge),
     };
+
+    private static T? Higher<T>(T? one, T? other)
+        where T : struct => one is null || other is null ? null : new[] { one, other }.Max();
 }

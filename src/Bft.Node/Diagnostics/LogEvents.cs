@@ -258,7 +258,7 @@ internal static partial class LogEvents
     public static partial void TopicPurged(this ILogger log, string topic, ulong counter);
 
     [LoggerMessage(804, LogLevel.Warning,
-        "A removed admin of {Organisation} had set the retention of {Count} entries, among them {Entries}. "
-        + "Their retention is suspended until an admin gives them a new one. Do that before a witness is replaced.")]
-    public static partial void RetentionSuspended(this ILogger log, string organisation, int count, string entries);
+        "Removing an admin would have shortened the retention of {Count} topics, among them {Topics}. "
+        + "They keep the earlier one until an admin gives them another. Do that before a witness is replaced.")]
+    public static partial void RetentionHeld(this ILogger log, int count, string topics);
 }

@@ -35,6 +35,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private const int AdminStreamsMax = 1024;
 
     private readonly DirectoryState _state;
+    private readonly RetentionHolds _holds = new();
     private readonly PurgeOrders _orders;
     private readonly BatchStore _store;
     private readonly WitnessJournal _journal;
@@ -63,12 +64,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
         _orders = new PurgeOrders(store, scheme);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
-        if (!journal.Directory().All(part => _state.TryRestore(part)))
+        foreach (byte[] saved in journal.Directory())
         {
-            throw new ForeignJournalException("The journal has a record of the directory that this version cannot read.");
+            Restore(AdminPart.Parse(saved)
+                ?? throw new ForeignJournalException("The journal has a record of the directory that this version cannot read."));
         }
 
-        journal.Directory = _state.Save;
+        journal.Directory = () => _state.Save().Concat(_holds.Save().Select(part => part.Encode()));
         journal.SharedRetention = mayCut => Shares?.CutToShares(cluster(), mayCut) ?? [];
     }
 
@@ -164,6 +166,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public void Start(long nowMs)
     {
         Volatile.Write(ref _nowMs, nowMs);
+        Shares?.Holds = _holds;
         Use(_cluster().Ownership);
     }
 
@@ -231,6 +234,20 @@ internal sealed class DirectoryKeeper : IDirectoryView
         return due;
     }
 
+    private void Restore(AdminPart part)
+    {
+        Action<AdminPart> restore = part.Format == AdminPart.HoldNote ? _holds.Restore : _state.Add;
+        restore(part);
+    }
+
+    private void Record(IEnumerable<AdminPart> notes)
+    {
+        foreach (AdminPart note in notes)
+        {
+            _journal.AppendDirectory(note.Encode());
+        }
+    }
+
     private bool BeginsStreamTooMany(BatchStatement statement, int max) =>
         statement.Sequence.IsFirst && !_store.IsStored(statement.Reference.Slot)
         && _store.StoredIn(ClusterDirectory.Topic).Count(log => log.Header.Publisher == statement.Header.Publisher) >= max;
@@ -247,11 +264,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// </summary>
     private void Use(Ownership ownership)
     {
-        foreach (byte[] removal in _state.Use(ownership))
-        {
-            _journal.AppendDirectory(removal);
-        }
-
+        _state.UseWithFormerAdmins(ownership);
+        ClusterFile before = _cluster().With(_state.Evaluate());
+        AdminPart[] removals = _state.Use(ownership);
+        Record(removals);
         OwnerOf = Organisations > 1 ? topic => ownership.OwnerOf(topic.Name)?.Name : null;
         _streams.Clear();
         _backlogs.Clear();
@@ -280,12 +296,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _log.DirectoryStrangers(_strangers.Count);
         }
 
-        foreach (Organisation one in ownership.Organisations)
+        IEnumerable<Topic> named = before.Directory.Topics.Where(one => !one.Name.EndsWith('*')).Select(one => new Topic(one.Name));
+        Record(_holds.OnAdminsChanged(before, _cluster(), removals is [] ? [] : _store.TopicNames.Concat(named).Order()));
+        if (_holds.Topics.Any())
         {
-            if (_cluster().Directory.EntriesOf(one.Name)?.Held is { Count: > 0 } held)
-            {
-                _log.RetentionSuspended(one.Name, held.Count, string.Join(", ", held.Order(StringComparer.Ordinal).Take(10)));
-            }
+            _log.RetentionHeld(_holds.Topics.Count(), string.Join(", ", _holds.Topics.Order().Take(10)));
         }
     }
 
@@ -314,6 +329,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (hasRead)
         {
             Evaluate();
+            Record(_holds.OnChanged(_cluster()));
         }
     }
 

@@ -31,6 +31,8 @@ internal sealed class StorageShares(BatchStore store)
         UnknownKeys,
     }
 
+    public RetentionHolds Holds { get; set; } = new();
+
     /// <inheritdoc cref="SharedRetention"/>
     public List<Cutting> CutToShares(ClusterFile cluster, Func<Cutting, bool> mayCut)
     {
@@ -83,8 +85,8 @@ internal sealed class StorageShares(BatchStore store)
     }
 
     // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
-    private static RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic) =>
-        topic == ClusterDirectory.Topic || cluster.HasLostItsEntry(topic) || cluster.PolicyFor(topic) is not { } policy
+    private RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic) =>
+        topic == ClusterDirectory.Topic || Holds.RetentionOf(cluster, topic) is not { } policy
             ? RetentionPolicy.KeepAll
             : new RetentionPolicy
             {
@@ -96,7 +98,7 @@ internal sealed class StorageShares(BatchStore store)
     /// <summary>The retention of a group's or gateway's state is meant to delete only what a snapshot has replaced.</summary>
     private static bool IsState(Topic topic) => BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress or BuiltInTopics.Gateway, _);
 
-    private static bool AsksForRetention(ClusterFile cluster, Topic topic) =>
+    private bool AsksForRetention(ClusterFile cluster, Topic topic) =>
         !IsState(topic) && OwnPolicyOf(cluster, topic) != RetentionPolicy.KeepAll;
 
     private static long BytesOf(IEnumerable<StreamLog> streams) => streams.Sum(log => log.BodyBytes);
@@ -148,7 +150,7 @@ internal sealed class StorageShares(BatchStore store)
         return long.MaxValue;
     }
 
-    private static void FitShare(Cutting[] streams, Organisation owner, ClusterFile cluster, Func<Cutting, bool> mayCut)
+    private void FitShare(Cutting[] streams, Organisation owner, ClusterFile cluster, Func<Cutting, bool> mayCut)
     {
         long share = owner.RetainBytes!.Value;
 #if PLANTED
@@ -204,7 +206,7 @@ internal sealed class StorageShares(BatchStore store)
         }
     }
 
-    private static CutOrder[] RanksOf(IEnumerable<Cutting> streams, Organisation owner, ClusterFile cluster)
+    private CutOrder[] RanksOf(IEnumerable<Cutting> streams, Organisation owner, ClusterFile cluster)
     {
         ClusterDirectory directory = cluster.Directory;
         Func<StreamHeader, object?>[] levels =
