@@ -74,6 +74,9 @@ public sealed partial class BftClient : IBftClient
     /// <summary>The unfinished messages that this client's publishers have left in its data directory.</summary>
     public SavedJournals Journals => new(this);
 
+    /// <summary>Gets the receipts of stored messages, and adds timestamps to receipts.</summary>
+    public ClientReceipts Receipts => new(this);
+
     /// <summary>Reads the cluster's directory, and changes it if this client's key is an admin.</summary>
     public ClientDirectory Directory => new(this);
 

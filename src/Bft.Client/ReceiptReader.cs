@@ -29,6 +29,11 @@ public sealed class ReceiptReader
     /// <summary>The number of different batches that the receipts so far belong to.</summary>
     public int Batches => _proven.Count;
 
+    /// <summary>Tells whether the receipts so far prove a message. A file may prove each only once.</summary>
+    public bool Proves(MessagePosition position) =>
+        _proven.TryGetValue(new Slot(position.Stream, position.Sequence), out BitArray? proven)
+        && position.Index < proven.Length && proven[position.Index];
+
     /// <summary>Returns the next receipt, which is valid until the next call, or null at the end of the file.</summary>
     /// <exception cref="InvalidDataException">The file is damaged, or the receipt is invalid or repeats a message.</exception>
     public VerifiedReceipt? ReadNext()

@@ -111,6 +111,7 @@ internal static class ClusterFileWriter
 
     private static string Fields(WitnessEntry witness) =>
         $"address: {witness.Address.GetLeftPart(UriPartial.Authority)}\n    key: \"{witness.Key}\"\n    pin: \"{witness.Pin}\"\n"
+        + Line("operator", witness.Operator is { } name ? Quoted(name) : null)
         + Line("unix", witness.Socket is { } socket ? Quoted(socket) : null)
         + Line("nextPin", witness.NextPin is { } next ? $"\"{next}\"" : null);
 

@@ -16,7 +16,7 @@ internal sealed class EntryReader(StrictYaml yaml)
 
     public WitnessEntry Witness(YamlNode node, int index)
     {
-        YamlFields fields = yaml.Fields(node, ["address", "unix", "key", "pin", "nextPin"], "a witness");
+        YamlFields fields = yaml.Fields(node, ["address", "unix", "key", "pin", "nextPin", "operator"], "a witness");
         if (index >= CommitteeSize.Max)
         {
             throw yaml.Fault(node, $"a cluster can have at most {CommitteeSize.Max} witnesses.");
@@ -27,7 +27,7 @@ internal sealed class EntryReader(StrictYaml yaml)
 
     public WitnessEntry Follower(YamlNode node)
     {
-        YamlFields fields = yaml.Fields(node, ["index", "address", "unix", "key", "pin", "nextPin"], "a follower");
+        YamlFields fields = yaml.Fields(node, ["index", "address", "unix", "key", "pin", "nextPin", "operator"], "a follower");
         _ = fields.Required("index");
         return Witness(fields, (int)fields.Count("index", min: 0, max: CommitteeSize.Max - 1)!.Value);
     }
@@ -83,7 +83,12 @@ internal sealed class EntryReader(StrictYaml yaml)
         {
             Socket = fields["unix"] is { } socket ? SocketPath(socket) : null,
             NextPin = fields["nextPin"] is { } next ? Pin(next) : null,
+            Operator = fields["operator"] is { } name ? OperatorName(name) : null,
         };
+
+    private string OperatorName(YamlNode node) => Topic.WhyIllegal(yaml.Text(node).Trim()) is null
+        ? yaml.Text(node).Trim()
+        : throw yaml.Fault(node, $"an operator's name must have 1 to {Topic.LengthMax} bytes, and no control characters.");
 
     private Uri Address(YamlNode node)
     {

@@ -20,6 +20,9 @@ public sealed record WitnessEntry(WitnessIndex Index, Uri Address, PublicKey Key
     /// <summary>A second accepted pin while the TLS key is being replaced, or null.</summary>
     public Digest? NextPin { get; init; }
 
+    /// <summary>Who runs the witness according to this file, or null. No signature covers it.</summary>
+    public string? Operator { get; init; }
+
     /// <summary>Whether a TLS key with this pin is the witness's.</summary>
     public bool Accepts(Digest pin) => pin == Pin || pin == NextPin;
 

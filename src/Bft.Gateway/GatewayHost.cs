@@ -45,6 +45,7 @@ internal static class GatewayHost
         using CancellationTokenSource stopped = new(), saved = new();
         using Hub hub = new(bus, options, monitoring, folder) { Stopping = stopping.Token, Stopped = stopped.Token };
         (Broker broker, HttpApi api) = Load(hub);
+        using Proofs proofs = api.Proofs;
         AmqpBroker? amqp = options.Amqp is null ? null : new AmqpBroker(hub);
         Task saving = hub.Run(() => hub.State.RunAsync(saved.Token));
         Task[] loops =

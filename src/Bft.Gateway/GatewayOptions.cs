@@ -31,6 +31,12 @@ internal sealed record GatewayOptions
     /// <summary>The topic that takes all other MQTT names as subjects.</summary>
     public Topic? Root { get; init; }
 
+    /// <summary>The topics whose proofs anybody may read.</summary>
+    public IReadOnlyList<Topic> PublicTopics { get; init; } = [];
+
+    /// <summary>Such a gateway signs nothing for its clients, so it needs neither users nor TLS.</summary>
+    public bool IsOnlyPublic => PublicTopics.Count > 0 && !AllTopics.Any() && Mqtt is null;
+
     /// <summary>Null lets every client of this machine do all that the gateway's key may do.</summary>
     public UserFile? Users { get; init; }
 
@@ -86,6 +92,9 @@ internal sealed record GatewayOptions
         : VirtualHosts.DistinctBy(host => host.Name, StringComparer.Ordinal).Count() != VirtualHosts.Count
             ? "a name appears twice in --vhost."
         : VirtualHosts.DistinctBy(host => host.Topic).Count() != VirtualHosts.Count ? "each --vhost needs a topic of its own."
+        : PublicTopics.Count > 0 && Http is null ? "--public needs --http."
+        : PublicTopics.Any(NameMap.IsPattern) ? "--public takes the name of one topic, and no pattern."
+        : IsOnlyPublic ? null
         : !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."
         : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."

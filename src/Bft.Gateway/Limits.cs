@@ -42,6 +42,8 @@ internal sealed record Limits
         new("session-subscriptions", (limits, value) => limits with { SessionSubscriptions = (int)value }),
         new("cursors", (limits, value) => limits with { Cursors = (int)value }),
         new("queues", (limits, value) => limits with { Queues = (int)value }),
+        new("public-readers", (limits, value) => limits with { PublicReaders = (int)value }),
+        new("public-per-address", (limits, value) => limits with { PublicPerAddress = (int)value }),
         new("packet-bytes", (limits, value) => limits with { PacketBytes = (int)value }, KiB, 64 * MiB),
         new("queued-bytes", (limits, value) => limits with { QueuedBytes = value }, KiB, 1L << 40),
         new("unacked", (limits, value) => limits with { Unacked = (int)value }),
@@ -69,6 +71,12 @@ internal sealed record Limits
 
     /// <summary>The work queues that are open at one time. Each takes several of the key's calls at a witness.</summary>
     public int Queues { get; init; } = 8;
+
+    /// <summary>The open requests for the proofs of public topics.</summary>
+    public int PublicReaders { get; init; } = 1000;
+
+    /// <summary>Those of one address, which may also begin so many a second.</summary>
+    public int PublicPerAddress { get; init; } = 16;
 
     public int PacketBytes { get; init; } = 2 * MiB;
 

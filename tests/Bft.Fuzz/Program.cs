@@ -29,6 +29,10 @@ internal static class Program
             command.Options.Add(option);
         }
 
+        Argument<string> cluster = new("CLUSTER_YAML");
+        Command verdicts = new("verdicts", "Judge the receipts and exports on standard input, each after its length.") { cluster };
+        verdicts.SetAction(parse => Verdicts.Run(parse.GetValue(cluster)!));
+        command.Subcommands.Add(verdicts);
         command.SetAction(Run);
         return command.Parse(args).Invoke() is var code && code is Exit.Ok or Exit.Found ? code : Exit.Usage;
     }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
+using Bft.Cli.Proofs;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -37,6 +38,11 @@ internal static class CheckCommand
     {
         ClusterFolder folder = FolderOf(session);
         ClusterFile cluster = folder.Load();
+        foreach (string warning in Signers.Warnings(cluster))
+        {
+            Session.Warn($"warning: {warning}");
+        }
+
         session.Event("check", fields => Write(fields, folder, cluster));
         session.Answer(TerminalText.Lines(session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster)));
         string suspect = string.Join(", ", cluster.SuspectPatterns.Select(pattern => $"'{pattern}'"));
@@ -66,6 +72,7 @@ internal static class CheckCommand
             [
                 $"  {(cluster.StandingOf(entry.Index) == WitnessStanding.Member ? $"witness {entry.Index} " : $"follower {entry.Index}")} "
                     + $"{entry.Key}  {entry.Address.GetLeftPart(UriPartial.Authority)}{(entry.Socket is null ? "" : $"  unix:{entry.Socket}")}",
+                .. entry.Operator is { } name ? [$"   operator  {name}"] : Array.Empty<string>(),
                 $"        pin  {entry.Pin}",
                 .. entry.NextPin is { } next ? [$"    nextPin  {next}"] : Array.Empty<string>(),
             ]),
@@ -93,7 +100,7 @@ internal static class CheckCommand
         fields.WriteStrings("clients", cluster.Clients.Select(client => client.Name));
         fields.WriteStrings("topics", cluster.Topics.Select(topic => topic.Pattern));
         fields.WriteStrings("organisations", cluster.Directory.Organisations.Select(one => one.Name));
-        fields.WriteStrings("warnings", cluster.Warnings);
+        fields.WriteStrings("warnings", cluster.Warnings.Concat(Signers.Warnings(cluster)));
         fields.WriteStrings("notes", EntryNotes.Of(cluster).Select(note => note.Text));
         fields.WriteObjects("entries", Reached(cluster), entry =>
         {
@@ -103,6 +110,7 @@ internal static class CheckCommand
             fields.WriteString("pin", entry.Pin.ToString());
             fields.WriteString("nextPin", entry.NextPin?.ToString());
             fields.WriteString("unix", entry.Socket);
+            fields.WriteString("operator", entry.Operator);
         });
     }
 }

@@ -23,10 +23,15 @@ internal static class ExportCommand
     private static readonly Option<TimeSpan?> Timeout = Options.Timeout(
         "Give up when no batch arrives for this long. Default: 60s, or 10s if no witness has been reached yet.");
 
+    private static readonly Option<bool> NoHeads = new("--no-heads")
+    {
+        Description = "Leave out the witnesses' signed heads, which prove that the file is complete. Verifiers before 0.4.0 need that.",
+    };
+
     public static Command Create() => new Subcommand(
         "export", "Save a topic's messages with their proofs, for an audit with `bft verify`.", RunAsync)
     {
-        Takes = [TopicName, Out, Options.Cluster, Options.Identity, Timeout, .. StartOptions.All, .. HostOptions.OfClient],
+        Takes = [TopicName, Out, Options.Cluster, Options.Identity, Timeout, NoHeads, .. StartOptions.All, .. HostOptions.OfClient],
         Examples = """
             Examples:
               bft export orders --out orders.bft
@@ -35,6 +40,7 @@ internal static class ExportCommand
 
             The export ends at the topic's present end. It holds whole batches, so it can start a few messages early.
             It warns if a witness claims to have more and does not deliver it. Encrypted messages stay encrypted.
+            Only an export of the whole topic has heads.
             """,
     };
 
@@ -51,7 +57,7 @@ internal static class ExportCommand
         await using Connection connection = Connection.OpenToRead(session);
         Topic topic = connection.ReadableTopic(session.Get(TopicName));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
-        TopicExport run = new(connection.Client);
+        TopicExport run = new(connection.Client) { IncludesHeads = !session.Get(NoHeads) };
         try
         {
             // Opening a named pipe waits for its reader, and cannot be cancelled.
@@ -62,6 +68,11 @@ internal static class ExportCommand
         catch (Exception error) when (error is not ClosedOutputException && FileProblem.Is(error))
         {
             throw FileProblem.Of("write the export", path, error);
+        }
+
+        if (run.WhyNoHeads is { } why)
+        {
+            Session.Warn($"warning: the export has no heads, so it cannot prove that it is complete. {why}");
         }
 
         string done = $"Exported {Counted.Messages(run.Messages)} in {Counted.Batches(run.Batches)} ({Amounts.Size(run.Bytes)})";
@@ -82,6 +93,7 @@ internal static class ExportCommand
             fields.WriteNumber("batches", run.Batches);
             fields.WriteNumber("bytes", run.Bytes);
             fields.WriteBoolean("complete", run.Unconfirmed.Count == 0);
+            fields.WriteBoolean("completenessProven", run.CompleteAsOf is not null);
         });
     }
 

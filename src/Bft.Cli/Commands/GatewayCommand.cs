@@ -36,6 +36,12 @@ internal static class GatewayCommand
             + "topic rates. Can be repeated.",
     };
 
+    private static readonly Option<string[]> Public = new("--public")
+    {
+        HelpName = "TOPIC",
+        Description = "Let anybody read this topic with its proofs over HTTP, without a login. Can be repeated.",
+    };
+
     private static readonly Option<string[]> Limit = new("--limit")
     {
         HelpName = "NAME=VALUE",
@@ -60,7 +66,7 @@ internal static class GatewayCommand
     {
         Takes =
         [
-            Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, VirtualHostOption.Option, Users,
+            Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
             Certificate, Key, Origins, Limit, NoPublisher,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
@@ -78,11 +84,13 @@ internal static class GatewayCommand
               bft gateway --topic rates --root misc
               bft gateway --topic 'site-*' --limit connections=100000
               bft gateway --amqp 127.0.0.1:5672 --vhost /=jobs --vhost trade=orders,shared
+              bft gateway --public releases --http 0.0.0.0:8080
               mosquitto_pub -q 1 -t rates/fx/eur -m 1.08
               curl -N localhost:8080/topics/rates
 
             The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
-            message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users.
+            message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users,
+            unless the gateway has only --public topics.
             The gateway reads these three files again when they change, and on SIGHUP. It also follows cluster.yaml.
             """,
     };
@@ -114,7 +122,8 @@ internal static class GatewayCommand
         string? FullPathOf(Option<string?> option) => session.Get(option) is { } path ? Path.GetFullPath(path) : null;
         GatewayOptions options = new()
         {
-            Mqtt = isDefault ? new IPEndPoint(IPAddress.Loopback, 1883) : AddressOf(session, Mqtt),
+            PublicTopics = [.. session.Get(Public).Select(name => name.EndsWith('*') ? connection.Topic(name) : connection.ReadableTopic(name))],
+            Mqtt = isDefault && (topics.Length + hosts.Length > 0 || root is not null) ? new IPEndPoint(IPAddress.Loopback, 1883) : AddressOf(session, Mqtt),
             Http = isDefault ? new IPEndPoint(IPAddress.Loopback, 8080) : AddressOf(session, Http),
             Metrics = AddressOf(session, NodeCommand.Metrics),
             Amqp = AddressOf(session, Amqp) ?? (hosts.Length > 0 ? new IPEndPoint(IPAddress.Loopback, 5672) : null),

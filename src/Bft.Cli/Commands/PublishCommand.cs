@@ -4,6 +4,7 @@ using System.Threading.Channels;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
+using Bft.Cli.Proofs;
 using Bft.Cli.Publishing;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -25,7 +26,7 @@ internal static class PublishCommand
         Takes =
         [
             PublishOptions.Topic, PublishOptions.Text, Options.Cluster, Options.Identity, PublishOptions.Lines,
-            PublishOptions.Encoding, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt,
+            PublishOptions.Encoding, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, Timestamps.Option,
             PublishOptions.Compress, PublishOptions.NoJournal, PublishOptions.Timeout, MessageOptions.Id,
             .. MessageOptions.All, .. PatternOptions.All, .. HostOptions.OfClient,
         ],
@@ -51,6 +52,7 @@ internal static class PublishCommand
     {
         PublishSource source = new(session);
         source.Check();
+        Timestamps.Check(session, PublishOptions.Receipt);
         if (Wildcards.NoteFor(session.Get(PublishOptions.Topic)) is { } wildcard)
         {
             session.Note(wildcard);
@@ -99,6 +101,7 @@ internal static class PublishCommand
             session.Interrupted);
         await using PublishRoute route = new(publisher, source.Template, PatternOptions.SendOptionsOf(session));
         await route.OpenAsync(session, connection);
+        Timestamps timestamps = new(session, connection.Client);
         Patience? patience = null;
         await using PublishRun run = new(publisher, route, receipts, batch =>
         {
@@ -106,6 +109,7 @@ internal static class PublishCommand
             Show(session, batch);
         })
         {
+            Stamp = timestamps.AddAsync,
             IsWithoutJournal = session.Get(PublishOptions.NoJournal),
         };
         await using Patience waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting, "nothing was certified", session.Interrupted);
@@ -123,6 +127,7 @@ internal static class PublishCommand
 
         receipts?.Complete();
         Summarize(session, connection, publisher, run, session.Get(PublishOptions.Receipt));
+        timestamps.ThrowIfFailed();
     }
 
     private static async Task SendAsync(Session session, Connection connection, PublishSource source, PublishRun run, Patience patience)

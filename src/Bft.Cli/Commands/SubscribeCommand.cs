@@ -22,7 +22,7 @@ internal static class SubscribeCommand
             SubscribeOptions.Topic, Options.Cluster, Options.Identity, .. StartOptions.All, SubscribeOptions.UntilEnd,
             SubscribeOptions.Cursor, MessageLoop.Count, SubscribeOptions.Subject, SubscribeOptions.Raw,
             SubscribeOptions.Output, MessageLoop.Timeout, SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
-            .. HostOptions.OfClient,
+            SubscribeOptions.Receipt, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -51,6 +51,7 @@ internal static class SubscribeCommand
         string? problem = session.Get(StartOptions.From) is StartOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
             : cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
             : session.Get(SubscribeOptions.Dedupe) is < 1 or > ReadOptions.DuplicateWindowMax ? "--dedupe must be from 1 to 10,000,000."
+            : session.Get(SubscribeOptions.LastPerKey) && session.Has(SubscribeOptions.Receipt) ? "--last-per-key saves no receipts."
             : LastValues.ConflictIn(session) is { } other ? $"--last-per-key cannot be used with {other.Name}."
             : null;
         SubscriptionOptions options = StartOptions.Of(session) with
@@ -79,6 +80,9 @@ internal static class SubscribeCommand
             return;
         }
 
+        SavedReceipts? receipts = session.Get(SubscribeOptions.Receipt) is { } path
+            ? await SavedReceipts.OpenAsync(path, connection.Cluster.Committee, session.Interrupted)
+            : null;
         using IRecordOutput output = await MessageOutput.OpenAsync(session, format);
         using MessageWriter writer = new(output, format, connection.Cluster) { Cluster = () => connection.Cluster };
         connection.Watch.OnSkipped = writer.Skip;
@@ -92,7 +96,7 @@ internal static class SubscribeCommand
         bool hasAll;
         try
         {
-            hasAll = await new SubscribeRun(session, writer, patience).ReadAsync(connection, topic, options, count ?? long.MaxValue);
+            hasAll = await new SubscribeRun(session, writer, patience, receipts).ReadAsync(connection, topic, options, count ?? long.MaxValue);
             if (hasAll && output is ReplacedFile { IsWritten: false })
             {
                 output.Write([]); // All payloads were empty.

@@ -33,6 +33,11 @@ internal static class VerifyCommand
     private static readonly Option<bool> Show = new("--show") { Description = "Print the messages as `bft subscribe` does, each after it is verified." };
     private static readonly Option<bool> Raw = new("--raw") { Description = "With --show, write only the payloads, byte for byte." };
 
+    private static readonly Option<bool> RequireHeads = new("--require-heads")
+    {
+        Description = "Reject anything but an export that the witnesses' signed heads prove to be complete.",
+    };
+
     private static readonly Option<string?> DirectoryExport = new("--directory")
     {
         HelpName = "FILE",
@@ -43,7 +48,7 @@ internal static class VerifyCommand
     public static Command Create() => new Subcommand(
         "verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.", RunAsync)
     {
-        Takes = [Proof, Options.Cluster, DirectoryExport, Payload, Show, Raw],
+        Takes = [Proof, Options.Cluster, DirectoryExport, Payload, Show, Raw, RequireHeads],
         Examples = """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
@@ -53,8 +58,8 @@ internal static class VerifyCommand
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
             A receipt proves that a quorum of witnesses certified the messages. It does not prove that any subscriber read
-            them. An export also proves that each stream is complete and in order between its first and last batch, and
-            that linked streams are in order. The report names every epoch, and each link that leads outside the file. The exit
+            them. An export also proves the order within each stream and between linked ones. With the witnesses' heads, it
+            proves that it is the whole topic as of a time, and names what a purge or retention has deleted. The exit
             code is 0 for a valid file, and 10 for an invalid one, also if --show has printed some of its messages.
             """,
     };
@@ -78,6 +83,7 @@ internal static class VerifyCommand
         Evidence? evidence = EvidenceIn(begin, cluster);
         bool isExport = IsExport(begin);
         file.AdvanceTo(begin.Start);
+        CommandException.ThrowIf(session.Get(RequireHeads) && !isExport, $"{path}: the file is no export.", ExitCode.Invalid);
         using StandardRecords output = new(flushesEachWrite: false);
         using MessageWriter? shown = session.Get(Show) ? new MessageWriter(output, MessagePrinter.FormatOf(session, session.Get(Raw)), cluster) : null;
         try
@@ -85,7 +91,8 @@ internal static class VerifyCommand
             if (isExport)
             {
                 using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
-                await new ExportCheck(session, cluster).RunAsync(receipts, File.Exists(path) ? new FileInfo(path).Length : 0, shown, comparison);
+                ExportCheck check = new(session, cluster) { RequiresHeads = session.Get(RequireHeads) };
+                await check.RunAsync(receipts, File.Exists(path) ? new FileInfo(path).Length : 0, shown, comparison);
             }
             else if (evidence is null)
             {

@@ -18,6 +18,8 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
     private readonly Certifiers _certifiers = new();
     private readonly Dictionary<StreamId, Certifiers> _certifiersOf = []; // bound: the certified streams
 
+    public bool RequiresHeads { get; init; }
+
     /// <param name="file">The export.</param>
     /// <param name="length">Its length for the progress bar, or 0 if it is unknown.</param>
     /// <param name="shown">Prints the messages, if that was asked for.</param>
@@ -41,6 +43,8 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             throw Rejection(reader.Problems);
         }
 
+        CommandException.ThrowIf(
+            RequiresHeads && reader.Completeness is null, "the export has no heads, so it may lack streams or their ends.", ExitCode.Invalid);
         comparison?.Complete();
         Report(reader, shown is null ? session.Say : session.Note);
     }
@@ -130,9 +134,10 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         _authors.Explain(spans.Take(StreamsShown).Select(span => span.Header.Publisher), say);
         if (spans.Length > 0)
         {
-            say($"  Each stream is complete and in order between these batches, and certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses.");
+            say($"  Each stream has no gap and is in order between these batches, and certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses.");
         }
 
+        _certifiers.SayWho(cluster, say);
         if (epochs is not null)
         {
             say($"  {epochs}");
@@ -146,7 +151,16 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         }
 
         ReportMissing(spans, outside, say);
-        say($"  An export cannot prove that the topic has no other streams or later batches, or how unlinked streams were ordered.");
+        if (reader.Completeness is not { } heads)
+        {
+            say("  The file has no heads, so its completeness is not proven: the topic may have other streams or later batches.");
+            return;
+        }
+
+        foreach (string sentence in new HeadReport(heads, spans, cluster).Describe(_certifiers.LastEpoch))
+        {
+            say($"  {sentence}");
+        }
     }
 
     private void WriteJson(Topic topic, ExportedSpan[] spans, ExportReader reader) => session.Event("verified", fields =>
@@ -157,6 +171,13 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         fields.WriteNumber("batches", _batches);
         fields.WriteNumber("epoch", _certifiers.LastEpoch);
         _certifiers.WriteEpochs(fields);
+        _certifiers.WriteWho(fields, cluster);
+        fields.WriteBoolean("completenessProven", reader.Completeness is not null);
+        if (reader.Completeness is { } heads)
+        {
+            new HeadReport(heads, spans, cluster).Write(fields);
+        }
+
         fields.WriteObjects("streams", spans, span =>
         {
             fields.WriteString("stream", span.Header.Id.ToString());
@@ -165,6 +186,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             fields.WriteNumber("first", span.First.Value);
             fields.WriteNumber("last", span.Last.Value);
             fields.WriteNumber("messages", span.Messages);
+            fields.WriteBoolean("appendOnly", reader.Completeness?.Promise?.Covers(span.Header.Incarnation) == true);
             _certifiersOf[span.Header.Id].WriteEpochs(fields);
         });
         fields.WriteObjects("outsideLinks", reader.OutsideLinks, WriteLink);

@@ -20,6 +20,13 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
     private readonly Certifiers _certifiers = new();
     private bool _isCompared;
     private bool _hasLarge;
+    private long _existedByMs;
+    private uint _timestampEpoch = uint.MaxValue;
+    private long _receipts;
+    private long _timestamps;
+
+    /// <summary>The time by which all messages existed, or null unless each receipt has a timestamp.</summary>
+    public DateTimeOffset? ExistedBy => _timestamps == _receipts ? DateTimeOffset.FromUnixTimeMilliseconds(_existedByMs) : null;
 
     /// <summary>Counts what a receipt proves.</summary>
     /// <param name="receipt">The next one of the file.</param>
@@ -29,6 +36,14 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
         _isCompared = comparison is not null;
         _streams.TryAdd(receipt.Header.Id, receipt.Header);
         _certifiers.Add(receipt.Certificate);
+        _receipts++;
+        if (receipt is { ExistedByMs: { } time, TimestampEpoch: { } epoch })
+        {
+            _timestamps++;
+            _existedByMs = Math.Max(_existedByMs, time);
+            _timestampEpoch = Math.Min(_timestampEpoch, epoch.Value);
+        }
+
         foreach (ProvenMessage message in receipt.Messages)
         {
             if (message.Content.Error != DecodeError.None)
@@ -72,6 +87,13 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
                 fields.WriteNumber("quorum", quorum);
                 fields.WriteNumber("epoch", _certifiers.LastEpoch);
                 _certifiers.WriteEpochs(fields);
+                _certifiers.WriteWho(fields, cluster);
+                if (ExistedBy is { } time)
+                {
+                    fields.WriteString("existedBy", time.UtcDateTime);
+                    fields.WriteNumber("timestampEpoch", _timestampEpoch);
+                }
+
                 fields.WriteBoolean("payloadMatches", _isCompared);
                 fields.WriteObjects("streams", _streams.Values, stream =>
                 {
@@ -93,6 +115,17 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
 
         authors.Explain(_streams.Values.Select(stream => stream.Publisher), say);
         say($"  Certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses (a quorum is {quorum}).");
+        _certifiers.SayWho(cluster, say);
+        if (ExistedBy is { } existedBy)
+        {
+            string retired = _timestampEpoch < cluster.Committee.Epoch.Value ? $", unless retired keys of epoch {_timestampEpoch} were stolen" : "";
+            say($"  The messages existed by {HeadReport.TimeOf(existedBy)}{retired}.");
+        }
+        else if (_timestamps > 0)
+        {
+            say($"  Only {_timestamps:N0} of the {_receipts:N0} receipts have a timestamp, so the file as a whole proves no time.");
+        }
+
         if (_certifiers.DescribeEpochs(cluster.Committee) is { } epochs)
         {
             say($"  {epochs}");

@@ -4,6 +4,7 @@ using System.Text;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
+using Bft.Cli.Proofs;
 using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
@@ -53,9 +54,11 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
             throw new CommandException(ExitCode.Invalid, tooLarge.Message.Split(" (Parameter")[0]);
         }
 
-        receipt?.Write(manifest.ToReceipt().Encode());
+        Timestamps timestamps = new(session, connection.Client);
+        receipt?.Write((await timestamps.AddAsync(manifest.ToReceipt())).Encode());
         receipt?.Complete();
         Summarize(topic, manifest);
+        timestamps.ThrowIfFailed();
     }
 
     public void Report(long value)

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Threading.Channels;
 using Bft.Cli.Files;
 using Bft.Client;
+using Bft.Protocol.Receipts;
 
 namespace Bft.Cli.Publishing;
 
@@ -64,6 +65,9 @@ internal sealed class PublishRun : IAsyncDisposable
 
     /// <summary>After the end: of how many of the first messages the journal takes care, in the next run. Null when all is certified, or it is not known.</summary>
     public long? Kept { get; private set; }
+
+    /// <summary>Adds a timestamp to a receipt, if the user has asked for that.</summary>
+    public Func<Receipt, Task<Receipt>> Stamp { get; init; } = Task.FromResult;
 
     /// <summary>Whether the user has turned the journal off.</summary>
     public bool IsWithoutJournal { get; init; }
@@ -138,7 +142,7 @@ internal sealed class PublishRun : IAsyncDisposable
             {
                 first = begin;
                 List<CertifiedBatch> group = [await certifying];
-                SaveReceipts(group);
+                await SaveReceiptsAsync(group);
                 foreach (CertifiedBatch batch in group)
                 {
                     Batches++;
@@ -177,7 +181,7 @@ internal sealed class PublishRun : IAsyncDisposable
     }
 
     /// <summary>Writes the receipt of the group's first batch, and adds the following batches that are already certified.</summary>
-    private void SaveReceipts(List<CertifiedBatch> group)
+    private async Task SaveReceiptsAsync(List<CertifiedBatch> group)
     {
         if (_receipts is null)
         {
@@ -185,14 +189,14 @@ internal sealed class PublishRun : IAsyncDisposable
         }
 
         _encoded.ResetWrittenCount();
-        _encoded.Write(group[0].ToReceipt().Encode());
-        while (_encoded.WrittenCount < ReceiptBytesMax
+        _encoded.Write((await Stamp(group[0].ToReceipt())).Encode());
+        while (_encoded.WrittenCount < ReceiptBytesMax && group.Count <= BatchesMax
             && _batches.Reader.TryPeek(out (long First, Task<CertifiedBatch> Certifying) next)
             && next.Certifying.IsCompletedSuccessfully)
         {
             _batches.Reader.TryRead(out _);
             group.Add(next.Certifying.Result);
-            _encoded.Write(group[^1].ToReceipt().Encode());
+            _encoded.Write((await Stamp(group[^1].ToReceipt())).Encode());
         }
 
         WithoutReceipt = group.Sum(batch => (long)batch.MessageCount);

@@ -43,6 +43,12 @@ internal static class SubscribeOptions
             + "characters are escaped.",
     };
 
+    public static Option<string?> Receipt { get; } = new("--receipt")
+    {
+        HelpName = "FILE",
+        Description = "Add the messages' receipts to this file, for `bft verify`. Give each running reader a file of its own.",
+    };
+
     public static Option<string?> Output { get; } = new("--output", "-o")
     {
         HelpName = "FILE",

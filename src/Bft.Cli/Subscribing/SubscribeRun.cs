@@ -7,7 +7,7 @@ using Bft.Protocol.Model;
 namespace Bft.Cli.Subscribing;
 
 /// <summary>Passes a topic's messages to the writer, and moves the cursor past those that are written.</summary>
-internal sealed class SubscribeRun(Session session, MessageWriter writer, Patience patience)
+internal sealed class SubscribeRun(Session session, MessageWriter writer, Patience patience, SavedReceipts? receipts)
 {
     private bool _hasNotedEscapes;
 
@@ -43,6 +43,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
                 if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
                 {
                     writer.Write(ShownMessage.Of(delivery), decoded);
+                    receipts?.Add(delivery);
                 }
 
                 if (writer.Count >= count || delivery.Position == delivery.Batch.LastPosition)
@@ -97,6 +98,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
     {
         patience.OnProgress();
         writer.Flush();
+        await (receipts?.SaveAsync() ?? Task.CompletedTask);
         await reader.CommitAsync();
         if (writer.HasEscapedRaw && !_hasNotedEscapes)
         {

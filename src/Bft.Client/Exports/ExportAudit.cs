@@ -37,6 +37,11 @@ internal sealed class ExportAudit
 
     public static string NameOf(Slot slot) => $"batch {slot.Sequence} of stream {slot.Stream}";
 
+    public SlotRange RangeOf(StreamId stream) =>
+        _streams.TryGetValue(stream, out Part? part) ? new SlotRange(part.First, part.Last.Following) : default;
+
+    public Digest? LastDigestOf(StreamId stream) => _streams.GetValueOrDefault(stream)?.Digest;
+
     public void Report(ExportProblemKind kind, Slot? slot, long offset, string sentence) =>
         _problems.Add(new ExportProblem(kind, slot, offset, sentence));
 
@@ -192,9 +197,9 @@ internal sealed class ExportAudit
         }
     }
 
-    private void AddGap(StreamId stream, Sequence first, Sequence above, long offset)
+    public void AddGap(StreamId stream, Sequence first, Sequence above, long offset)
     {
-        if (first < above && !IsHopeless)
+        if (first < above && !IsHopeless && !_gaps.Exists(gap => gap.First == new Slot(stream, first)))
         {
             _gaps.Add((new Slot(stream, first), above.Value - first.Value, offset));
         }

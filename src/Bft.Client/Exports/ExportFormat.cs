@@ -23,6 +23,17 @@ internal static class ExportFormat
     /// <summary>A link's target that the export's start left out, although it has an earlier stream of that publisher.</summary>
     public const byte Omitted = 6;
 
+    /// <summary>Changes of the list of streams that the next head stands for.</summary>
+    public const byte Entries = 7;
+
+    public const byte Head = 8;
+
+    /// <summary>Ends a round of heads, and says whether the batches before it are complete by that round.</summary>
+    public const byte Round = 9;
+
+    /// <summary>Each head costs the hashes of its whole list, so a small file must not have many.</summary>
+    public const int RoundsMax = 8;
+
     /// <summary>The kind and the length that start each record.</summary>
     public const int RecordHeadLength = 1 + 4;
 

@@ -19,6 +19,7 @@ public sealed class ExportReader
     private readonly Stream _input;
     private readonly BatchVerifier _batches;
     private readonly ExportAudit _audit = new();
+    private readonly HeadRecords _heads;
     private readonly ISignatureScheme _scheme;
     private Committee _committee;
     private AckVerifier _acks;
@@ -38,6 +39,7 @@ public sealed class ExportReader
         ArgumentNullException.ThrowIfNull(committee);
         (_input, _committee) = (input, committee);
         _scheme = scheme;
+        _heads = new HeadRecords(_audit, scheme);
         _acks = new AckVerifier(committee, _scheme, NodeLimits.Default.RememberedRootsMax);
         _batches = new BatchVerifier(committee.Cluster, committee.Limits, _scheme);
     }
@@ -60,6 +62,9 @@ public sealed class ExportReader
     /// <summary>The links that name a wrong digest. Their publishers are faulty, and the export is still valid.</summary>
     /// <remarks>A link is compared only if it comes before the batch that follows its target.</remarks>
     public IReadOnlyList<ExportedLink> FalseLinks => _audit.FalseLinks;
+
+    /// <summary>What the export's heads prove. It is null until the end, and for a file that is invalid or has no heads.</summary>
+    public ExportCompleteness? Completeness => _isOver && Problems.Count == 0 ? _heads.Completeness : null;
 
     /// <summary>Tells whether a file that starts with these bytes is an export.</summary>
     public static bool IsExport(ReadOnlySpan<byte> start) => start.StartsWith(ExportFormat.Magic);
@@ -115,6 +120,12 @@ public sealed class ExportReader
         ReadOnlySpan<byte> head = Read(ExportFormat.RecordHeadLength).Span;
         (byte kind, uint length) = (head[0], BinaryPrimitives.ReadUInt32LittleEndian(head[1..]));
         ReadOnlyMemory<byte> content = length <= FrameLimits.MessageBytesMax(_committee.Limits) ? Read((int)length) : throw Malformed();
+        if (kind >= ExportFormat.Entries || _heads.IsInRound)
+        {
+            OnHeadRecord(kind, content.Span);
+            return;
+        }
+
         switch (kind)
         {
             case ExportFormat.Range:
@@ -138,12 +149,27 @@ public sealed class ExportReader
             case ExportFormat.Chain:
                 OnChain(content.Span);
                 break;
-            case ExportFormat.End when length == 0:
+            case ExportFormat.End when length == 0 && _heads.MayEnd:
                 _audit.OnEnd(_recordAt);
                 _isOver = _input.ReadByte() < 0 ? true : throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
                 break;
             default:
                 throw Malformed();
+        }
+    }
+
+    private void OnHeadRecord(byte kind, ReadOnlySpan<byte> content)
+    {
+        bool isValid = kind switch
+        {
+            ExportFormat.Entries => _heads.TryAddEntries(content, _committee.Cluster, Topic!.Value),
+            ExportFormat.Head => _heads.TryAddHead(content, _committee, Topic!.Value),
+            ExportFormat.Round when content is [0 or 1] => _heads.TryEndRound(content[0] == 1, _committee, _recordAt),
+            _ => throw Malformed(),
+        };
+        if (!isValid)
+        {
+            throw new InvalidDataException($"The witnesses' heads at byte {_recordAt} were altered, or some of them are missing.");
         }
     }
 
@@ -182,6 +208,7 @@ public sealed class ExportReader
 
     private void OnBatch(Slot slot, ulong number, ReadOnlyMemory<byte> body)
     {
+        _heads.OnBatch();
         if (!_audit.OnBatch(slot, number, _recordAt))
         {
             return;

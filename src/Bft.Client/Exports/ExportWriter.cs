@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 
 namespace Bft.Client;
@@ -13,6 +15,7 @@ public sealed class ExportWriter
     private readonly Topic _topic;
     private readonly Dictionary<StreamId, (Sequence First, Sequence Last)> _streams = []; // bound: the topic's streams
     private readonly ExportLinks _links = new();
+    private HeadEntry[] _list = [];
     private ulong _batches;
     private uint _epoch;
 
@@ -28,27 +31,21 @@ public sealed class ExportWriter
 
     internal WaitingProofs Proofs { get; init; } = new();
 
+    /// <summary>The streams that end below a batch to which another one links. A reader rejects such a file.</summary>
+    internal IEnumerable<StreamId> ShortTargets => _links.All
+        .Where(link => RangeOf(link.Target.Id) is { IsEmpty: false } range && range.End <= link.Sequence).Select(link => link.Target.Id);
+
     /// <summary>Writes a whole batch. Pass the batches of one subscription without subjects, in the order of delivery.</summary>
     /// <exception cref="ArgumentException">The batch belongs to another topic, or only some of its messages were received.</exception>
     public void Write(DeliveredBatch batch)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        (VerifiedBatch whole, CertifiedRange range) = batch.Covered;
-        if (batch.Header.Topic != _topic || whole.Body.Length != batch.BodyLength)
+        if (batch.Header.Topic != _topic || batch.Covered.Batch.Body.Length != batch.BodyLength)
         {
             throw new ArgumentException("An export takes whole batches of its own topic. Subscribe without subjects.", nameof(batch));
         }
 
-        if (Proofs.Take(whole.Reference.Slot) is null)
-        {
-            WriteRange(range, batch.Sequence);
-            Proofs.Take(whole.Reference.Slot);
-        }
-
-        bool isKnown = _streams.TryGetValue(batch.Header.Id, out (Sequence First, Sequence Last) stream);
-        _links.Add(whole.Statement.Statement);
-        WriteSlot(ExportFormat.Batch, batch.Header.Id, batch.Sequence.Value, _batches++, whole.Body.Span);
-        _streams[batch.Header.Id] = (isKnown ? stream.First : batch.Sequence, batch.Sequence);
+        Write(batch.Covered);
     }
 
     /// <summary>Writes the table of contents. A file without it counts as truncated.</summary>
@@ -64,26 +61,97 @@ public sealed class ExportWriter
             WriteSlot(ExportFormat.Omitted, link.Target.Id, 0, link.Sequence.Value, []);
         }
 
-        WriteHead(ExportFormat.End, 0);
+        BeginRecord(ExportFormat.End, 0);
         _output.Flush();
+    }
+
+    internal SlotRange RangeOf(StreamId stream) =>
+        _streams.TryGetValue(stream, out (Sequence First, Sequence Last) span) ? new SlotRange(span.First, span.Last.Following) : default;
+
+    internal void Write(ReceivedBatch covered)
+    {
+        Slot slot = covered.Batch.Reference.Slot;
+        if (Proofs.Take(slot) is null)
+        {
+            WriteRange(covered.Range, slot.Sequence);
+            Proofs.Take(slot);
+        }
+
+        bool isKnown = _streams.TryGetValue(slot.Stream, out (Sequence First, Sequence Last) stream);
+        _links.Add(covered.Batch.Statement.Statement);
+        WriteSlot(ExportFormat.Batch, slot.Stream, slot.Sequence.Value, _batches++, covered.Batch.Body.Span);
+        _streams[slot.Stream] = (isKnown ? stream.First : slot.Sequence, slot.Sequence);
+    }
+
+    /// <summary>The witnesses' lists are nearly equal, so each head comes with only the changes since the one before.</summary>
+    internal void Write(HeadRound round, bool isComplete)
+    {
+        WriteChain(round.Committee);
+        foreach ((SignedHead head, HeadEntry[] entries) in round.Heads)
+        {
+            foreach (HeadEntry[] part in ChangesTo(entries).Chunk(HeadEntry.PartMax))
+            {
+                WriteRecord(ExportFormat.Entries, HeadEntry.Encode(part));
+            }
+
+            _list = entries;
+            WriteRecord(ExportFormat.Head, head.Encode());
+        }
+
+        WriteRecord(ExportFormat.Round, [(byte)(isComplete ? 1 : 0)]);
+    }
+
+    /// <summary>Both lists are sorted. Removals come first, so that the reader's list stays within its bound.</summary>
+    private List<HeadEntry> ChangesTo(HeadEntry[] entries)
+    {
+        List<HeadEntry> removed = [], changed = [];
+        int next = 0;
+        foreach (HeadEntry old in _list)
+        {
+            bool isKept = false;
+            for (; next < entries.Length && entries[next].Id <= old.Id; next++)
+            {
+                isKept = entries[next].Id == old.Id;
+                if (entries[next] != old)
+                {
+                    changed.Add(entries[next]);
+                }
+            }
+
+            if (!isKept)
+            {
+                removed.Add(new HeadEntry(old.Header, default, default, default));
+            }
+        }
+
+        return [.. removed, .. changed, .. entries.AsSpan(next)];
+    }
+
+    private void WriteChain(Committee? committee)
+    {
+        if (committee?.Epoch.Value > _epoch)
+        {
+            _epoch = committee.Epoch.Value;
+            WriteRecord(ExportFormat.Chain, committee.Chain.Span);
+        }
+    }
+
+    private void WriteRecord(byte kind, ReadOnlySpan<byte> content)
+    {
+        BeginRecord(kind, content.Length);
+        _output.Write(content);
     }
 
     private void WriteRange(CertifiedRange range, Sequence from)
     {
-        if (range.Certificate.Committee is { } committee && committee.Epoch.Value > _epoch)
-        {
-            _epoch = committee.Epoch.Value;
-            WriteHead(ExportFormat.Chain, committee.Chain.Length);
-            _output.Write(committee.Chain.Span);
-        }
-
+        WriteChain(range.Certificate.Committee);
         ReadOnlyMemory<byte>[] parts =
         [
             range.Certificate.Certificate.Bytes,
             .. range.Statements.Where(statement => statement.Sequence >= from).Select(statement => statement.Statement.Bytes),
         ];
         Proofs.Add(range, statements: parts.Length - 1);
-        WriteHead(ExportFormat.Range, parts.Sum(part => 4 + part.Length));
+        BeginRecord(ExportFormat.Range, parts.Sum(part => 4 + part.Length));
         Span<byte> length = stackalloc byte[4];
         foreach (ReadOnlyMemory<byte> part in parts)
         {
@@ -99,12 +167,12 @@ public sealed class ExportWriter
         stream.Digest.CopyTo(fields);
         BinaryPrimitives.WriteUInt64LittleEndian(fields[^16..], first);
         BinaryPrimitives.WriteUInt64LittleEndian(fields[^8..], second);
-        WriteHead(kind, fields.Length + rest.Length);
+        BeginRecord(kind, fields.Length + rest.Length);
         _output.Write(fields);
         _output.Write(rest);
     }
 
-    private void WriteHead(byte kind, int length)
+    private void BeginRecord(byte kind, int length)
     {
         Span<byte> head = stackalloc byte[ExportFormat.RecordHeadLength];
         head[0] = kind;

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -10,12 +9,20 @@ namespace Bft.Client;
 public sealed class TopicExport(BftClient client)
 {
     private readonly BftClient _client = client ?? throw new ArgumentNullException(nameof(client));
-    private readonly Dictionary<StreamId, Sequence> _next = []; // bound: the topic's streams
-    private readonly ConcurrentQueue<SlotsSkipped> _gaps = new(); // bound: the topic's streams, and retention's passes
     private long _total;
     private long _skipped;
     private volatile bool _isWriting;
     private bool _isUsed;
+
+    /// <summary>Whether an export of a whole topic ends with the witnesses' signed heads, which prove that it is complete.</summary>
+    /// <value>The default is true. Verifiers before 0.4.0 reject such a file.</value>
+    public bool IncludesHeads { get; init; } = true;
+
+    /// <summary>The time as of which the heads prove the finished export complete, or null if it has none.</summary>
+    public DateTimeOffset? CompleteAsOf { get; private set; }
+
+    /// <summary>Sentences that say why an export of a whole topic could get no heads, or null.</summary>
+    public string? WhyNoHeads { get; private set; }
 
     /// <summary>The number of messages that are written.</summary>
     public long Messages { get; private set; }
@@ -45,59 +52,76 @@ public sealed class TopicExport(BftClient client)
     {
         start = start?.Subjects is null ? start ?? new() : throw new ArgumentException("An export holds all subjects of its topic.", nameof(start));
         _isUsed = _isUsed ? throw new InvalidOperationException("Each export needs a new TopicExport.") : true;
-        Subscription subscription = await _client.SubscribeAsync(
-            topic, start with { UntilEnd = start.Until is null, OnSkipped = OnSkipped + start.OnSkipped }, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        Topic name = new(topic);
+        await _client.RequireReadableAsync(name, cancellationToken).ConfigureAwait(false);
+        bool withHeads = IncludesHeads
+            && start is { From: StartFrom.Earliest, StartAt: null, Tail: null, Since: null, Until: null, CursorName: null };
+        Host host = new(this, name, output, cancellationToken);
+        ExportRun run = new(host, new ExportWriter(output, _client.Cluster.Committee.Cluster, name), name);
+        SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = OnSkipped + start.OnSkipped };
+        if (await run.RunAsync(options, withHeads).ConfigureAwait(false) is { } heads)
         {
-            Cursor end = subscription.End!;
-            _total = end.Positions.Sum(at => Math.Max(0, (long)at.Value.Next.Value - (long)subscription.Start.PositionOf(at.Key).Next.Value));
-            Unconfirmed = subscription.UnconfirmedTips;
-            ExportWriter writer = new(output, _client.Cluster.Committee.Cluster, subscription.Topic);
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
-            {
-                _isWriting = true;
-                Write(writer, batch);
-                if (!subscription.HasBatchWaiting)
-                {
-                    // The next batch may take long, and the reader of a pipe should have this one meanwhile.
-                    await output.FlushAsync(cancellationToken).ConfigureAwait(false);
-                }
-
-                _isWriting = false;
-            }
-
-            // A gap at the end of a stream is followed by no batch that would show it.
-            foreach (SlotsSkipped gap in _gaps)
-            {
-                if (_next.TryGetValue(gap.Stream, out Sequence next) && next == gap.First && next < end.PositionOf(gap.Stream).Next)
-                {
-                    throw new ExportGapException(gap.Stream, next);
-                }
-            }
-
-            writer.Complete();
+            CompleteAsOf = DateTimeOffset.FromUnixTimeMilliseconds(heads.Heads.Min(one => one.Head.TimeMs));
+        }
+        else if (withHeads)
+        {
+            WhyNoHeads = host.Failure ?? "The heads name batches that the witnesses neither serve nor show as deleted.";
         }
     }
 
-    private void OnSkipped(SlotsSkipped gap)
-    {
-        Interlocked.Add(ref _skipped, (long)(gap.Floor.Value - gap.First.Value));
-        _gaps.Enqueue(gap);
-    }
+    private void OnSkipped(SlotsSkipped gap) => Interlocked.Add(ref _skipped, (long)(gap.Floor.Value - gap.First.Value));
 
-    private void Write(ExportWriter writer, DeliveredBatch batch)
+    private sealed class Host(TopicExport export, Topic topic, Stream output, CancellationToken cancellationToken) : IExportHost
     {
-        if (_next.TryGetValue(batch.Header.Id, out Sequence expected) && batch.Sequence != expected)
+        /// <summary>Each further reading waits this much longer, so that the witnesses can catch up with each other.</summary>
+        private const int PauseMs = 250;
+
+        private int _readings;
+
+        public string? Failure { get; private set; }
+
+        public async Task<HeadRound?> TryGetHeadsAsync()
         {
-            throw new ExportGapException(batch.Header.Id, expected);
+            try
+            {
+                Failure = null;
+                return await new HeadCalls(export._client.Committees).GetRoundAsync(topic, cancellationToken).ConfigureAwait(false);
+            }
+            catch (TooFewAnswersException failure)
+            {
+                Failure = failure.Message;
+                return null;
+            }
         }
 
-        _next[batch.Header.Id] = batch.Sequence.Following;
-        writer.Write(batch);
-        (Messages, Batches, Bytes) = (Messages + batch.Count, Batches + 1, Bytes + batch.BodyLength);
+        public async Task<Cursor> ReadAsync(SubscriptionOptions options, Action<DeliveredBatch> onBatch)
+        {
+            await Task.Delay(_readings++ * PauseMs, cancellationToken).ConfigureAwait(false);
+            Subscription subscription = await export._client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
+            await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+            {
+                Cursor end = subscription.End!;
+                export._total += end.Positions.Sum(
+                    at => Math.Max(0, (long)at.Value.Next.Value - (long)subscription.Start.PositionOf(at.Key).Next.Value));
+                export.Unconfirmed = subscription.UnconfirmedTips;
+                await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+                {
+                    export._isWriting = true;
+                    onBatch(batch);
+                    export.Messages += batch.Count;
+                    export.Batches++;
+                    export.Bytes += batch.BodyLength;
+                    if (!subscription.HasBatchWaiting)
+                    {
+                        // The next batch may take long, and the reader of a pipe should have this one meanwhile.
+                        await output.FlushAsync(cancellationToken).ConfigureAwait(false);
+                    }
+
+                    export._isWriting = false;
+                }
+
+                return end;
+            }
+        }
     }
 }
-
-internal sealed class ExportGapException(StreamId stream, Sequence batch) : SubscriptionException(
-    $"retention deleted batch {batch} of stream {stream} during the export, so it would have a gap. "
-    + "Export again with a later start, such as --since or --tail.");

@@ -23,13 +23,30 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
 
     public Queues Queues { get; } = new(hub);
 
+    public Proofs Proofs { get; } = new(hub);
+
     public async Task ServeAsync(HttpContext http)
     {
         (http.Response.Headers.CacheControl, http.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
         try
         {
+            string[] path = (http.Request.Path.Value ?? "").Split('/', 3);
+            string route = path.ElementAtOrDefault(1) ?? "";
+            string? name = path.ElementAtOrDefault(2)?.Replace("%2F", "/", StringComparison.OrdinalIgnoreCase);
+            ProofRequest? proof = Proofs.Match(http.Request.Method, route, name);
+            if (proof is not null && hub.Options.PublicTopics.Contains(proof.Topic))
+            {
+                await Proofs.ServePublicAsync(http, proof);
+                return;
+            }
+
+            if (hub.Options.IsOnlyPublic)
+            {
+                throw new Problem(404, "This gateway serves only /topics/T/proofs and /topics/T/receipts/POSITION of its public topics.");
+            }
+
             _guard.CheckSite(http);
-            await (http.WebSockets.IsWebSocketRequest ? ServeMqttAsync(http) : RouteAsync(http));
+            await (http.WebSockets.IsWebSocketRequest ? ServeMqttAsync(http) : RouteAsync(http, route, name, proof));
         }
         catch (Exception error) when (!http.RequestAborted.IsCancellationRequested && !http.Response.HasStarted)
         {
@@ -77,7 +94,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         _ => (500, "Internal error. The gateway's log has the details."),
     };
 
-    private async Task RouteAsync(HttpContext http)
+    private async Task RouteAsync(HttpContext http, string route, string? name, ProofRequest? proof)
     {
         if (HttpMethods.IsOptions(http.Request.Method))
         {
@@ -86,8 +103,13 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         }
 
         User user = await _guard.AuthenticateAsync(http);
-        string[] path = (http.Request.Path.Value ?? "").Split('/', 3);
-        (string route, string? name) = (path.ElementAtOrDefault(1) ?? "", path.ElementAtOrDefault(2)?.Replace("%2F", "/", StringComparison.OrdinalIgnoreCase));
+        if (proof is not null)
+        {
+            await LearnRightAsync(http, user, proof.Topic, isPublishing: false);
+            await Proofs.ServeAsync(http, proof with { Topic = Readable(proof.Topic.Name, user) }, user);
+            return;
+        }
+
         if (hub.Directory.IsUsed && route is "topics" or "queues" && name is not null)
         {
             await LearnRightAsync(http, user, new Topic(name), isPublishing: route is "topics"
@@ -110,7 +132,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
             ("GET", "inbox", null) => CallAsync(http, (_, token) => _mailboxes.ReadAsync(http, user, token)),
             ("POST", "inbox", { }) => CallAsync(http, (body, token) => _mailboxes.AckAsync(http, user, name, body, token)),
             ("POST", "verify", null) => VerifyAsync(http),
-            (_, "topics", { }) => throw NotAllowed("GET, POST"),
+            (_, "topics" or "proofs", { }) => throw NotAllowed("GET, POST"),
             (_, "cursors", { }) => throw NotAllowed("POST, DELETE"),
             (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs", { }) or (_, "verify", null) =>
                 throw NotAllowed("POST"),

@@ -72,13 +72,18 @@ internal static class Requests
     /// answer.
     /// </summary>
     /// <remarks>The server refuses a body above its limit, by the declared length if there is one.</remarks>
-    public static async Task<byte[]> BodyAsync(this HttpRequest request, Hub hub)
+    public static Task<byte[]> BodyAsync(this HttpRequest request, Hub hub)
+    {
+        UploadBudget.Upload upload = new(hub.Uploads);
+        request.HttpContext.Response.RegisterForDispose(upload);
+        return request.BodyAsync(hub, upload);
+    }
+
+    public static async Task<byte[]> BodyAsync(this HttpRequest request, Hub hub, UploadBudget.Upload upload)
     {
         HttpContext http = request.HttpContext;
         using CancellationTokenSource stall = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
         using MemoryStream body = new();
-        UploadBudget.Upload upload = new(hub.Uploads);
-        http.Response.RegisterForDispose(upload);
         byte[] part = new byte[Math.Clamp(request.ContentLength ?? int.MaxValue, 1, Limits.GuaranteedBytes)];
         try
         {

@@ -158,7 +158,7 @@ public static class NodeHost
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
-        ListCall listings = new(new Catalog(store, clock), options.Edge.MessagePatience);
+        ListCall listings = new(new Catalog(store, clock), store, mailbox, options.Edge.MessagePatience);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,

@@ -1,4 +1,7 @@
+using System.Collections.Concurrent;
+using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Storage;
 using Bft.Wire.Frames;
 using Grpc.Core;
 
@@ -6,10 +9,11 @@ namespace Bft.Node;
 
 /// <summary>Serves list calls. Answers are computed one frame at a time, so all callers together use at most one core.</summary>
 #pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
-internal sealed class ListCall(Catalog catalog, TimeSpan queryTimeout)
+internal sealed class ListCall(Catalog catalog, BatchStore store, CoreMailbox core, TimeSpan queryTimeout)
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _turn = new(1);
+    private readonly ConcurrentDictionary<object, SemaphoreSlim> _askers = new(); // bound: the keys that have had a right
 
     /// <exception cref="RpcException">The query is malformed or late, or the caller may not read its topic.</exception>
     public async Task RunAsync(
@@ -18,18 +22,47 @@ internal sealed class ListCall(Catalog catalog, TimeSpan queryTimeout)
     {
         QueryFrame query = await QueryAsync(requests, cancellationToken);
         bool MayRead(Topic topic) => session.Peer is not null || identity.Cluster.MayList(topic, session.Client);
-        if (query.Topic is { } asked && !MayRead(asked))
+        if (query.Topic is { } asked && !MayRead(asked) && !IsForOwnStream(query, session.Client, identity))
         {
             throw new RpcException(new Status(StatusCode.PermissionDenied, "The topic's policy does not allow this client to read."));
         }
 
+        if (query is not { Topic: not null, HeadNonce: not null })
+        {
+            await WriteAsync(() => catalog.Answer(query, MayRead), writer, cancellationToken);
+            return;
+        }
+
+        // H1: a head costs time and memory for each stream, so each party gets one at a time.
+        SemaphoreSlim own = _askers.GetOrAdd((object?)identity.Parties.Of(session.Client) ?? session.Client, static _ => new(1));
+        await own.WaitAsync(cancellationToken);
+        try
+        {
+            HeadInput head = new(query, store, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            core.Post(head);
+            await head.Copied.WaitAsync(cancellationToken);
+            await WriteAsync(head.Sign, writer, cancellationToken);
+        }
+        finally
+        {
+            own.Release();
+        }
+    }
+
+    private bool IsForOwnStream(QueryFrame query, PublicKey asker, NodeIdentity identity) =>
+        query is { Topic: { } topic, HeadNonce: not null, HeadStream: { } stream } && identity.Cluster.MayPublish(topic, asker)
+        && store.TryFind(stream, out StreamLog? log) && log.Header.Publisher == asker;
+
+    private async Task WriteAsync(
+        Func<IEnumerable<ListingFrame>> answer, RangeWriter<IListReply> writer, CancellationToken cancellationToken)
+    {
         IEnumerator<ListingFrame>? frames = null;
         for (bool isLast = false; !isLast;)
         {
             await _turn.WaitAsync(cancellationToken);
             try
             {
-                frames ??= catalog.Answer(query, MayRead).GetEnumerator();
+                frames ??= answer().GetEnumerator();
                 isLast = !frames.MoveNext() || frames.Current.IsLast;
             }
             finally

@@ -44,6 +44,7 @@ public sealed record Receipt(
 
     private const byte Version = 1;
     private const byte VersionWithChanges = 2;
+    private const byte VersionWithTimestamp = 3;
     private const int ChainMax = 4096;
     private const int ChunkFixedLength = 4 + 4 + 1;
 
@@ -55,6 +56,9 @@ public sealed record Receipt(
     /// It is empty in epoch 0.
     /// </summary>
     public ReadOnlyMemory<byte> Changes { get; init; }
+
+    /// <summary>H3: the heads that prove by when the batch existed, if there are any.</summary>
+    internal IReadOnlyList<StreamHead> Timestamp { get; init; } = [];
 
     /// <summary>Creates a receipt for some or all messages of a batch.</summary>
     /// <param name="batch">The batch, with its body.</param>
@@ -100,15 +104,17 @@ public sealed record Receipt(
     /// <summary>Encodes the receipt in the format that <see cref="TryParse"/> and <c>bft verify</c> read.</summary>
     public byte[] Encode()
     {
-        int length = PrefixLength + 1 + (Changes.IsEmpty ? 0 : 4 + Changes.Length) + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
+        byte[] timestamp = Timestamp is [] ? [] : [(byte)Timestamp.Count, .. Timestamp.SelectMany(head => head.Encode())];
+        byte version = timestamp.Length > 0 ? VersionWithTimestamp : Changes.IsEmpty ? Version : VersionWithChanges;
+        int length = PrefixLength + 1 + (version == Version ? 0 : 4 + Changes.Length) + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
             + 2 + Chain.Sum(statement => 2 + statement.Length)
             + LengthOf(Table) + 4 + Chunks.Sum(LengthOf)
-            + 4 + (Positions.Count * 4);
+            + 4 + (Positions.Count * 4) + timestamp.Length;
         byte[] bytes = new byte[length];
         StatementWriter writer = new(bytes);
         writer.U32((uint)(length - PrefixLength));
-        writer.U8(Changes.IsEmpty ? Version : VersionWithChanges);
-        if (!Changes.IsEmpty)
+        writer.U8(version);
+        if (version != Version)
         {
             writer.U32((uint)Changes.Length);
             writer.Bytes(Changes.Span);
@@ -139,6 +145,7 @@ public sealed record Receipt(
             writer.U32((uint)position);
         }
 
+        writer.Bytes(timestamp);
         return bytes;
     }
 
@@ -161,8 +168,8 @@ public sealed record Receipt(
         ReadOnlyMemory<byte> own = bytes.Slice(PrefixLength, rest);
         StatementReader reader = new(own.Span);
         int version = reader.U8();
-        ReadOnlyMemory<byte> changes = version == VersionWithChanges ? Last(ref reader, own, reader.Bytes(reader.Count(Committee.ChainLengthMax)).Length) : default;
-        reader.Require(version == Version || !changes.IsEmpty);
+        ReadOnlyMemory<byte> changes = version > Version ? Last(ref reader, own, reader.Bytes(reader.Count(Committee.ChainLengthMax)).Length) : default;
+        reader.Require(version is Version or VersionWithTimestamp || (version == VersionWithChanges && !changes.IsEmpty));
         SignedStatement statement = new(TakeStatement(ref reader, own), reader.Signature());
         reader.Require(QuorumCertificate.TryParse(reader.Bytes(reader.Count(QuorumCertificate.LengthMax)), out QuorumCertificate? certificate));
         List<ReadOnlyMemory<byte>> chain = [];
@@ -185,8 +192,25 @@ public sealed record Receipt(
             reader.Require(i == 0 || positions[i - 1] < positions[i]);
         }
 
-        receipt = reader.IsComplete ? new Receipt(statement, certificate!, chain, table, chunks, positions) { Changes = changes } : null;
+        List<StreamHead> timestamp = version == VersionWithTimestamp ? ReadTimestamp(ref reader) : [];
+        receipt = reader.IsComplete
+            ? new Receipt(statement, certificate!, chain, table, chunks, positions) { Changes = changes, Timestamp = timestamp }
+            : null;
         return receipt is not null;
+    }
+
+    private static List<StreamHead> ReadTimestamp(ref StatementReader reader)
+    {
+        List<StreamHead> heads = [];
+        int count = reader.U8();
+        reader.Require(count > 0);
+        while (heads.Count < count && StreamHead.Read(ref reader) is { } head)
+        {
+            reader.Require(heads is [] || (heads[^1].Head.Witness < head.Head.Witness && heads[^1].Head.Epoch == head.Head.Epoch));
+            heads.Add(head);
+        }
+
+        return heads;
     }
 
     private static (ReceiptChunk Table, ReceiptChunk[] Chunks) ChunksOf(VerifiedBatch batch, ClusterLimits limits, SortedSet<int> positions)

@@ -58,8 +58,34 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             return false;
         }
 
-        verified = new VerifiedReceipt(statement, certificate, messages);
+        reason = WhyNoTimestamp(receipt.Timestamp, statement);
+        if (reason != RejectReason.None)
+        {
+            return false;
+        }
+
+        verified = new VerifiedReceipt(statement, certificate, messages)
+        {
+            ExistedByMs = receipt.Timestamp.Max(one => (long?)one.Head.TimeMs),
+            TimestampEpoch = receipt.Timestamp is [var first, ..] ? first.Head.Epoch : null,
+        };
         return true;
+    }
+
+    /// <summary>H3: one of f + 1 witnesses is correct, and had the batch at the time of its head.</summary>
+    private RejectReason WhyNoTimestamp(IReadOnlyList<StreamHead> heads, VerifiedStatement batch)
+    {
+        if (!heads.All(one => one.Head.IsSigned(_newest, scheme)))
+        {
+            return RejectReason.BadSignature;
+        }
+
+        if (heads is [var first, ..] && heads.Count < _newest.At(first.Head.Epoch)!.Size.OneCorrect)
+        {
+            return RejectReason.UnderQuorum;
+        }
+
+        return heads.All(one => one.Names(batch.Reference)) ? RejectReason.None : RejectReason.BadPath;
     }
 
     /// <summary>From the certificate over the chain to the batch's own statement, each named by the one above (S1).</summary>

@@ -38,6 +38,12 @@ public sealed class VerifiedReceipt
     /// <summary>The batch's number within its stream.</summary>
     public Sequence Sequence => Statement.Sequence;
 
+    /// <summary>The time by which the messages existed, in milliseconds since 1970, or null if the receipt has no timestamp.</summary>
+    public long? ExistedByMs { get; internal init; }
+
+    /// <summary>The epoch whose witnesses have signed that time.</summary>
+    public Epoch? TimestampEpoch { get; internal init; }
+
     /// <summary>The proven messages, in position order. There is at least one.</summary>
     public IReadOnlyList<ProvenMessage> Messages { get; }
 }

@@ -33,6 +33,10 @@ public sealed partial class WitnessRole
     /// </summary>
     internal Signature? SignConsent(byte[] statement) => HasTakenOver ? _roster.Signer?.Sign(statement) : null;
 
+    /// <summary>H1: the key with which a member signs heads once it has taken over.</summary>
+    internal (WitnessIndex Index, ISigner Key)? HeadSigner =>
+        HasTakenOver && _roster.Signer is { } key && Committee.IndexOf(key.PublicKey) is { } index ? (index, key) : null;
+
     /// <summary>X3: returns the highest counter that a single member has named in a topic, or 0.</summary>
     internal ulong PurgeClaimedIn(Topic topic) =>
 #if PLANTED

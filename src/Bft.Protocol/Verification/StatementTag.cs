@@ -32,5 +32,7 @@ public static class StatementTag
 
     internal static ReadOnlySpan<byte> Purge => "bft.purge\0\0\0\0\0\0\u0001"u8;
 
+    internal static ReadOnlySpan<byte> Head => "bft.head\0\0\0\0\0\0\0\u0001"u8;
+
     internal static ReadOnlySpan<byte> Name => "bft.name\0\0\0\0\0\0\0\u0001"u8;
 }

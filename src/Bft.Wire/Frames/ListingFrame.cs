@@ -1,7 +1,9 @@
 using System.Buffers;
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Wire.Encoding;
+using Google.Protobuf;
 
 namespace Bft.Wire.Frames;
 
@@ -44,6 +46,11 @@ public sealed record ListingFrame(
     private const int TopicBytesMin = 3;
     private const int StreamBytesMin = 2 + Digest.Length + 2 + PublicKey.Length;
 
+    /// <summary>H1: the signed head that the query has asked for. It is in the last frame.</summary>
+    internal ReadOnlyMemory<byte> Head { get; init; }
+
+    internal ReadOnlyMemory<byte> HeadEntries { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Listing;
 
     void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Listing
@@ -52,21 +59,26 @@ public sealed record ListingFrame(
         Streams = { Streams.Select(ToMessage) },
         Last = IsLast,
         MoreTopics = HasMoreTopics,
+        Head = UnsafeByteOperations.UnsafeWrap(Head),
+        HeadEntries = UnsafeByteOperations.UnsafeWrap(HeadEntries),
     });
 
     internal static ListingFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         bool last = false, more = false;
+        ReadOnlySequence<byte> head = default, entries = default;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Flag(3, ref last) || reader.Flag(4, ref more);
+            _ = reader.Flag(3, ref last) || reader.Flag(4, ref more) || reader.Bytes(5, ref head) || reader.Bytes(6, ref entries);
         }
 
         return reader.IsWhole
             && bytes.TryList(1, FrameLimits.ListingTopicsMax, TopicBytesMin, TryTopic, out TopicFigures[] topics)
             && bytes.TryList(2, FrameLimits.ListingEntriesMax, StreamBytesMin, TryStream, out StreamFigures[] streams)
-                ? new ListingFrame(topics, streams, last, more)
+            && head.TryOptional(1, StreamHead.LengthMax, out ReadOnlyMemory<byte> signed)
+            && entries.TryOptional(HeadEntry.Length, HeadEntry.PartMax * HeadEntry.Length, out ReadOnlyMemory<byte> listed)
+                ? new ListingFrame(topics, streams, last, more) { Head = signed, HeadEntries = listed }
                 : null;
     }
 

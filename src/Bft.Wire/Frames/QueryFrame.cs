@@ -1,4 +1,5 @@
 using System.Buffers;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Wire.Encoding;
 
@@ -29,6 +30,12 @@ public sealed record QueryFrame : IListRequest
     /// <summary>Starts the streams so that they hold the topic's last so many certified ranges.</summary>
     public int? LastRanges { get; init; }
 
+    /// <summary>H1: asks for a signed head with this nonce, in place of the figures.</summary>
+    internal Digest? HeadNonce { get; init; }
+
+    /// <summary>The only stream whose entry is wanted with the head.</summary>
+    internal StreamId? HeadStream { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Query;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -51,24 +58,36 @@ public sealed record QueryFrame : IListRequest
         {
             writer.PresentNumber(7, (ulong)ranges);
         }
+
+        if (HeadNonce is { } nonce)
+        {
+            writer.Digest(8, nonce);
+        }
+
+        if (HeadStream is { } stream)
+        {
+            writer.Digest(9, stream.Digest);
+        }
     }
 
     internal static QueryFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> topic = default, prefix = default, after = default;
+        ReadOnlySequence<byte> topic = default, prefix = default, after = default, nonce = default, stream = default;
         int limit = 0;
         ulong? since = null, ranges = null;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
             _ = reader.Bytes(1, ref topic) || reader.Bytes(2, ref prefix) || reader.Bytes(3, ref after)
-                || reader.Number(4, ref limit) || reader.Number(6, ref since) || reader.Number(7, ref ranges);
+                || reader.Number(4, ref limit) || reader.Number(6, ref since) || reader.Number(7, ref ranges)
+                || reader.Bytes(8, ref nonce) || reader.Bytes(9, ref stream);
         }
 
         Topic name = default;
         return reader.IsWhole
             && (topic.IsEmpty || topic.TryTopic(out name))
             && prefix.TryText(out string start) && after.TryText(out string last)
+            && nonce.TryOptionalDigest(out Digest? headNonce) && stream.TryOptionalDigest(out Digest? headStream)
             && limit <= FrameLimits.ListingEntriesMax && since is null or <= long.MaxValue
             && ranges is null or <= FrameLimits.LastRangesMax
             && bytes.TryList(5, FrameLimits.CursorsMax, StartFrame.CursorBytesMin, StartFrame.TryCursor, out Slot[] cursors)
@@ -81,6 +100,8 @@ public sealed record QueryFrame : IListRequest
                     Cursors = cursors,
                     SinceMs = (long?)since,
                     LastRanges = (int?)ranges,
+                    HeadNonce = headNonce,
+                    HeadStream = headStream is { } id ? new StreamId(id) : null,
                 }
                 : null;
     }

@@ -19,6 +19,27 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
         return [.. answers.Select(answer => answer.Value!)];
     }
 
+    /// <summary>H1: collects heads. An answer counts only if <paramref name="verify"/> returns one for it.</summary>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses sent a valid head.</exception>
+    public async Task<T[]> AskForHeadsAsync<T>(
+        QueryFrame query, Func<WitnessIndex, ListingFrame, T?> verify, TimeSpan grace, CancellationToken cancellationToken)
+        where T : class
+    {
+        List<WitnessAnswer<T>> answers =
+            await QuorumCalls.AskAsync(connections, size, AskOneAsync, grace, cancellationToken).ConfigureAwait(false);
+        return [.. answers.Select(answer => answer.Value!)];
+
+        async Task<WitnessAnswer<T>> AskOneAsync(WitnessConnection connection, CancellationToken enough)
+        {
+            WitnessAnswer<ListingFrame> answer = await AskAsync(connection, query, enough).ConfigureAwait(false);
+            string problem = answer.Problem ?? (answer.Value!.Head.IsEmpty
+                ? "It sent no head. Witnesses sign heads from version 0.4.0 on."
+                : "Its head is invalid or out of date.");
+            T? head = answer.Value is null ? null : verify(answer.Witness, answer.Value);
+            return new WitnessAnswer<T>(answer.Witness, head, problem, answer.IsRefusal);
+        }
+    }
+
     private async Task<WitnessAnswer<ListingFrame>> AskAsync(
         WitnessConnection connection, QueryFrame query, CancellationToken cancellationToken)
     {

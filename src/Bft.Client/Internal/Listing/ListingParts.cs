@@ -1,4 +1,6 @@
+using System.Buffers;
 using Bft.Protocol.Receiving;
+using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
 
 namespace Bft.Client;
@@ -8,6 +10,7 @@ internal sealed class ListingParts(QueryFrame query)
 {
     private readonly List<TopicFigures> _topics = []; // bound: the limit of the query
     private readonly List<StreamFigures> _streams = []; // bound: the streams that a subscription follows
+    private readonly ArrayBufferWriter<byte> _entries = new(); // bound: the streams of a head
 
     /// <summary>The whole answer, once its last frame has come.</summary>
     public ListingFrame? Whole { get; private set; }
@@ -18,14 +21,16 @@ internal sealed class ListingParts(QueryFrame query)
         if (reply is not ListingFrame part
             || _streams.Count + part.Streams.Count > ReceiverOptions.Default.StreamsMax
             || _topics.Count + part.Topics.Count > query.Limit
-            || (!part.IsLast && part.Streams.Count + part.Topics.Count == 0))
+            || _entries.WrittenCount + part.HeadEntries.Length > SignedHead.StreamsMax * HeadEntry.Length
+            || (!part.IsLast && part.Streams.Count + part.Topics.Count + part.HeadEntries.Length == 0))
         {
             return false;
         }
 
         _topics.AddRange(part.Topics);
         _streams.AddRange(part.Streams);
-        Whole = part.IsLast ? part with { Topics = _topics, Streams = _streams } : null;
+        _entries.Write(part.HeadEntries.Span);
+        Whole = part.IsLast ? part with { Topics = _topics, Streams = _streams, HeadEntries = _entries.WrittenMemory } : null;
         return true;
     }
 }

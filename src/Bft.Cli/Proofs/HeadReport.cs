@@ -1,0 +1,102 @@
+using System.Text.Json;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Proofs;
+
+/// <summary>Says what the witnesses' heads prove about a valid export.</summary>
+internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans, ClusterFile known)
+{
+    private const int RangesShown = 20;
+
+    private readonly ClusterFile _cluster = heads.Committee.Epoch.Value > known.Committee.Epoch.Value ? known.With(heads.Committee) : known;
+
+    public static string TimeOf(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
+
+    /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
+    public static string TimeOf(ulong counter) =>
+        TimeOf(DateTimeOffset.FromUnixTimeMilliseconds((long)Math.Min(counter, (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())));
+
+    public static string TermOf(AppendOnlyPromise promise) =>
+        promise.Age is null ? "for ever" : $"for {ClusterFileWriter.Duration(promise.Age)} after each message";
+
+    /// <summary>Returns the sentences of the report, for a file whose certificates reach up to an epoch.</summary>
+    public IEnumerable<string> Describe(uint lastEpoch)
+    {
+        string what = heads is { PurgedUpTo: 0, Deleted: [] } ? "the whole topic" : "all that was left of the topic";
+        yield return $"The file is {what} as of {TimeOf(heads.AsOf)}.";
+        yield return $"That is signed by {Signers.Describe(_cluster, heads.Witnesses)}.";
+        if (heads.Committee.Epoch.Value < Math.Max(lastEpoch, known.Committee.Epoch.Value))
+        {
+            yield return $"Their heads are of epoch {heads.Committee.Epoch.Value}, and prove nothing if its retired keys were stolen.";
+        }
+
+        if (spans.Length > 0)
+        {
+            string later = heads.UnnamedBatches == 0 ? "" : $", apart from {Counted.Batches(heads.UnnamedBatches)} that the heads do not name";
+            yield return $"Its messages existed by {TimeOf(heads.ExistedBy)}{later}.";
+        }
+
+        if (heads.PurgedUpTo > 0)
+        {
+            yield return $"The topic's owner has purged it. That deleted all streams that began until {TimeOf(heads.PurgedUpTo)}.";
+        }
+
+        foreach (SlotsSkipped gap in heads.Deleted.Take(RangesShown))
+        {
+            yield return $"Retention has deleted batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream.ToString()[..8]}.";
+        }
+
+        if (heads.Deleted.Count > RangesShown)
+        {
+            yield return $"… and {heads.Deleted.Count - RangesShown:N0} more such ranges; --json lists them.";
+        }
+
+        if (heads.Dissenters.Count > 0)
+        {
+            yield return "Some heads name more batches than the file has, or a deletion that the others do not: "
+                + $"{Signers.Describe(_cluster, heads.Dissenters)}. They may be ahead, or lie. A new export shows which.";
+        }
+
+        if (heads.Promise is { } promise)
+        {
+            int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
+            yield return promise.FirstCounter == 0 ? $"The topic is append-only {TermOf(promise)}."
+                : $"The topic is append-only {TermOf(promise)}, in the streams that began from {TimeOf(promise.FirstCounter)}."
+                    + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
+        }
+    }
+
+    public void Write(Utf8JsonWriter fields)
+    {
+        fields.WriteBoolean("purged", heads.PurgedUpTo > 0);
+        fields.WriteBoolean("appendOnly", heads.Promise is { } all && spans.All(span => all.Covers(span.Header.Incarnation)));
+        fields.WriteStartObject("heads");
+        fields.WriteString("asOf", heads.AsOf.UtcDateTime);
+        fields.WriteString("existedBy", heads.ExistedBy.UtcDateTime);
+        fields.WriteNumber("epoch", heads.Committee.Epoch.Value);
+        Signers.Write(fields, "signers", _cluster, heads.Witnesses);
+        Signers.Write(fields, "dissenters", _cluster, heads.Dissenters);
+        fields.WriteNumber("unnamedBatches", heads.UnnamedBatches);
+        fields.WriteNumber("purgedUpTo", heads.PurgedUpTo);
+        fields.WriteObjects("deleted", heads.Deleted, gap =>
+        {
+            fields.WriteString("stream", gap.Stream.ToString());
+            fields.WriteNumber("first", gap.First.Value);
+            fields.WriteNumber("last", gap.Floor.Preceding.Value);
+        });
+        if (heads.Promise is { } promise)
+        {
+            fields.WriteNumber("appendOnlyFrom", promise.FirstCounter);
+        }
+
+        if (heads.Promise?.Age is { } age)
+        {
+            fields.WriteNumber("appendOnlySeconds", age.TotalSeconds);
+        }
+
+        fields.WriteEndObject();
+    }
+}

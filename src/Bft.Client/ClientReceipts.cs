@@ -1,0 +1,72 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Verification;
+using Polly;
+using Polly.Retry;
+
+namespace Bft.Client;
+
+/// <summary>Gets receipts and their timestamps from the witnesses.</summary>
+public sealed class ClientReceipts
+{
+    /// <summary>A batch that has just been certified needs a moment until the witnesses have stored its certificate.</summary>
+    private static readonly ResiliencePipeline UntilStored = new ResiliencePipelineBuilder()
+        .AddRetry(new RetryStrategyOptions
+        {
+            MaxRetryAttempts = 9,
+            BackoffType = DelayBackoffType.Exponential,
+            Delay = TimeSpan.FromMilliseconds(20),
+            ShouldHandle = new PredicateBuilder().Handle<TooFewAnswersException>(failure => !failure.IsRefusal),
+        })
+        .Build();
+
+    private readonly BftClient _client;
+
+    internal ClientReceipts(BftClient client) => _client = client;
+
+    /// <summary>Returns a message's receipt, or null if the topic has no such message, or no longer has it.</summary>
+    /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
+    public async Task<Receipt?> GetAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken = default)
+    {
+        Cursor start = await _client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
+        if (start.PositionOf(position.Stream).Next <= position.Sequence)
+        {
+            return null;
+        }
+
+        Cursor end = new(topic);
+        end.Set(position.Stream, new CursorPosition(position.Sequence.Following));
+        start.Set(position.Stream, new CursorPosition(position.Sequence));
+        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, ExpectsGaps = true, QueueBytesMax = 1 };
+        Subscription subscription = await _client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        {
+            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+            {
+                return position.Index < batch.Count ? batch.ToReceipt(position.Index) : null;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns a receipt that also proves that its messages exist by now. Verifiers before 0.4.0 cannot read it.</summary>
+    /// <remarks>The client must be their publisher, or a reader of their topic.</remarks>
+    /// <exception cref="ArgumentException">The receipt belongs to another cluster.</exception>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses confirm that they store the batch.</exception>
+    public async Task<Receipt> AddTimestampAsync(Receipt receipt, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(receipt);
+        if (!BatchStatement.TryParse(_client.Cluster.Committee.Cluster, receipt.Statement.Bytes.Span, out BatchStatement? batch, out _))
+        {
+            throw new ArgumentException("The receipt is not of this cluster.", nameof(receipt));
+        }
+
+        HeadCalls calls = new(_client.Committees);
+        (StreamHead[] heads, Committee committee) = await UntilStored.ExecuteAsync(
+            async token => await calls.GetTimestampAsync(batch, token).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        return receipt with { Timestamp = heads, Changes = committee.Chain };
+    }
+}

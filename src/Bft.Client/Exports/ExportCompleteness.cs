@@ -1,0 +1,58 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>What the witnesses' signed heads prove about an export.</summary>
+public sealed class ExportCompleteness
+{
+    internal ExportCompleteness(HeadRound round, Deletions deletions, ExportAudit file)
+    {
+        AsOf = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Min(one => one.Head.TimeMs));
+        ExistedBy = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Max(one => one.Head.TimeMs));
+        Committee = round.Committee;
+        Witnesses = [.. round.Heads.Select(one => one.Head.Witness)];
+        PurgedUpTo = deletions.PurgedUpTo;
+        Promise = round.Promise;
+        Deleted = [.. round.Streams.Where(stream => !deletions.IsPurged(stream.Header)).SelectMany(
+            stream => new SlotRange(Sequence.Zero, deletions.FloorOf(stream.Header)).Without(file.RangeOf(stream.Header.Id)),
+            (stream, slots) => new SlotsSkipped(stream.Header.Id, slots.First, slots.End))];
+        Dissenters = [.. round.Heads.Where(one => one.Head.PurgedUpTo > PurgedUpTo || Array.Exists(one.Entries, NamesMore))
+            .Select(one => one.Head.Witness)];
+
+        Dictionary<StreamId, Sequence> ends = round.Streams.ToDictionary(stream => stream.Header.Id, stream => stream.End);
+        UnnamedBatches = file.Spans.Select(span => span.Header.Id)
+            .SelectMany(id => file.RangeOf(id).Without(new SlotRange(Sequence.Zero, ends.GetValueOrDefault(id))))
+            .Sum(slots => (long)(slots.End.Value - slots.First.Value));
+
+        bool NamesMore(HeadEntry entry) => entry.End > file.RangeOf(entry.Id).End && entry.End > deletions.FloorOf(entry.Header);
+    }
+
+    /// <summary>The file has every batch that all correct witnesses stored at this time, unless it is purged or deleted.</summary>
+    public DateTimeOffset AsOf { get; }
+
+    /// <summary>The time by which the file's batches existed, apart from the <see cref="UnnamedBatches"/>.</summary>
+    public DateTimeOffset ExistedBy { get; }
+
+    /// <summary>The committee whose members have signed the heads.</summary>
+    public Committee Committee { get; }
+
+    /// <summary>Those members.</summary>
+    public IReadOnlyList<WitnessIndex> Witnesses { get; }
+
+    /// <summary>The owner has purged the streams whose incarnation counter is at most this one. It is 0 without a purge.</summary>
+    public ulong PurgedUpTo { get; }
+
+    /// <summary>The batches that the file lacks because retention has deleted them.</summary>
+    public IReadOnlyList<SlotsSkipped> Deleted { get; }
+
+    /// <summary>The promise of an append-only topic, or null.</summary>
+    public AppendOnlyPromise? Promise { get; }
+
+    /// <summary>The witnesses whose heads name more batches than the file has, or a later purge. They may be ahead, or lie.</summary>
+    public IReadOnlyList<WitnessIndex> Dissenters { get; }
+
+    /// <summary>The number of the file's batches that too few heads name, usually because they came later.</summary>
+    public long UnnamedBatches { get; }
+}

@@ -1,0 +1,109 @@
+using System.Collections.Concurrent;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Client;
+
+/// <summary>The calls of one <see cref="ExportRun"/>. The client and the simulator each provide them.</summary>
+internal interface IExportHost
+{
+    /// <summary>Returns the witnesses' present heads, or null if too few give one.</summary>
+    Task<HeadRound?> TryGetHeadsAsync();
+
+    /// <summary>Runs a subscription to its end, and returns that end.</summary>
+    Task<Cursor> ReadAsync(SubscriptionOptions options, Action<DeliveredBatch> onBatch);
+}
+
+/// <summary>H2: the steps of an export. All waiting is the host's, so the simulator runs this code too.</summary>
+/// <remarks>
+/// The heads come first and say what the file must reach. One reading nearly always does. Otherwise later heads show what
+/// was deleted meanwhile, and another reading brings what too few witnesses had stored.
+/// </remarks>
+internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic topic)
+{
+    private const int ReadingsMax = 6;
+
+    private readonly Cursor _next = new(topic);
+    private readonly ConcurrentQueue<SlotsSkipped> _gaps = new(); // bound: the topic's streams, and retention's passes
+
+    /// <summary>Writes the export, and returns the round that proves it complete, if there is one.</summary>
+    /// <exception cref="ExportGapException">Batches were deleted behind others that are written.</exception>
+    public async Task<HeadRound?> RunAsync(SubscriptionOptions options, bool withHeads)
+    {
+        HeadRound? heads = withHeads ? await host.TryGetHeadsAsync().ConfigureAwait(false) : null;
+        await ReadAsync(options).ConfigureAwait(false);
+        if (withHeads)
+        {
+            // A reading waits for witnesses that are down, so they may answer now.
+            heads ??= await host.TryGetHeadsAsync().ConfigureAwait(false);
+        }
+
+        bool isProven = heads is not null && await TryProveAsync(heads, options).ConfigureAwait(false);
+        writer.Complete();
+        return isProven ? heads : null;
+    }
+
+    private async Task<bool> TryProveAsync(HeadRound heads, SubscriptionOptions options)
+    {
+        List<HeadRound> later = [];
+        for (int readings = 1; LacksAnything(); readings++)
+        {
+            if (readings == ReadingsMax)
+            {
+                return false;
+            }
+
+            await ReadAsync(options with { StartAt = _next.Copy() }).ConfigureAwait(false);
+            if (LacksAnything() && await host.TryGetHeadsAsync().ConfigureAwait(false) is { } round)
+            {
+                later.Add(round);
+            }
+        }
+
+        foreach (HeadRound round in later)
+        {
+            writer.Write(round, isComplete: false);
+        }
+
+        writer.Write(heads, isComplete: true);
+        return true;
+
+        bool LacksAnything() => Deletions.Of([heads, .. later]).MissingOf(heads, writer.RangeOf).Any();
+    }
+
+    private async Task ReadAsync(SubscriptionOptions options)
+    {
+        Cursor end = await host.ReadAsync(options with { OnSkipped = _gaps.Enqueue + options.OnSkipped }, Write).ConfigureAwait(false);
+
+        // A gap at the end of a stream is followed by no batch that would show it.
+        foreach (StreamId stream in end.Positions.Keys.Where(IsShort).Concat(writer.ShortTargets))
+        {
+            throw new ExportGapException(stream, writer.RangeOf(stream).End);
+        }
+
+        while (_gaps.TryDequeue(out SlotsSkipped? gap))
+        {
+            if (gap.Floor > _next.PositionOf(gap.Stream).Next)
+            {
+                _next.Set(gap.Stream, new CursorPosition(gap.Floor));
+            }
+        }
+
+        bool IsShort(StreamId stream) => writer.RangeOf(stream) is { IsEmpty: false } range && range.End < end.PositionOf(stream).Next;
+    }
+
+    private void Write(DeliveredBatch batch)
+    {
+        if (writer.RangeOf(batch.Header.Id) is { IsEmpty: false } range && batch.Sequence != range.End)
+        {
+            throw new ExportGapException(batch.Header.Id, range.End);
+        }
+
+        writer.Write(batch);
+        _next.Advance(batch.Covered.Batch.Reference);
+    }
+}
+
+internal sealed class ExportGapException(StreamId stream, Sequence batch) : SubscriptionException(
+    $"a purge or retention deleted batch {batch} of stream {stream} during the export, so it would have a gap. "
+    + "Export again, perhaps with a later start such as --since or --tail.");

@@ -1,0 +1,55 @@
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>The slots from the first up to the end, which is not one of them.</summary>
+internal readonly record struct SlotRange(Sequence First, Sequence End)
+{
+    public bool IsEmpty => First >= End;
+
+    /// <summary>Returns the parts of this range that another one lacks.</summary>
+    public IEnumerable<SlotRange> Without(SlotRange other)
+    {
+        SlotRange[] parts = [new(First, other.First < End ? other.First : End), new(other.End > First ? other.End : First, End)];
+        return parts.Where(part => !part.IsEmpty);
+    }
+}
+
+/// <summary>H2: what the rounds of one file show to be deleted. The writer and the reader judge by it alike.</summary>
+internal sealed class Deletions
+{
+    private readonly Dictionary<StreamId, Sequence> _floors = []; // bound: the streams that correct witnesses have listed
+
+    public ulong PurgedUpTo { get; private set; }
+
+    public static Deletions Of(params IEnumerable<HeadRound> rounds)
+    {
+        Deletions deletions = new();
+        foreach (HeadRound round in rounds)
+        {
+            deletions.Add(round);
+        }
+
+        return deletions;
+    }
+
+    public void Add(HeadRound round)
+    {
+        PurgedUpTo = Math.Max(PurgedUpTo, round.PurgedUpTo);
+        foreach (CredibleStream stream in round.Streams.Where(one => one.Floor > _floors.GetValueOrDefault(one.Header.Id)))
+        {
+            _floors[stream.Header.Id] = stream.Floor;
+        }
+    }
+
+    public bool IsPurged(StreamHeader stream) => HeadRound.IsPurged(stream.Incarnation, PurgedUpTo);
+
+    /// <summary>Returns the lowest slot that is not deleted.</summary>
+    public Sequence FloorOf(StreamHeader stream) => IsPurged(stream) ? new Sequence(Sequence.MaxValue) : _floors.GetValueOrDefault(stream.Id);
+
+    /// <summary>Returns the slots that a round calls for and a file lacks.</summary>
+    public IEnumerable<(StreamId Stream, SlotRange Slots)> MissingOf(HeadRound round, Func<StreamId, SlotRange> file) =>
+        round.Streams.SelectMany(
+            stream => new SlotRange(FloorOf(stream.Header), stream.Due).Without(file(stream.Header.Id)),
+            (stream, slots) => (stream.Header.Id, slots));
+}

@@ -1,0 +1,77 @@
+using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>What f + 1 heads of a round say about one stream.</summary>
+/// <param name="Header">The stream.</param>
+/// <param name="Floor">A correct witness has deleted the bodies below this slot.</param>
+/// <param name="End">A correct witness stores the slots below this one.</param>
+/// <param name="Due">A complete file has the slots below this one, unless they are deleted.</param>
+internal readonly record struct CredibleStream(StreamHeader Header, Sequence Floor, Sequence End, Sequence Due);
+
+/// <summary>H2: the heads of at least n − f members of one committee, and what they prove together. It never changes.</summary>
+internal sealed class HeadRound
+{
+    private const long SkewMaxMs = 5000;
+    private const int ExtraStreamsMax = 64;
+
+    public HeadRound(Committee committee, IEnumerable<ListedHead> heads)
+    {
+        Committee = committee;
+        Heads = [.. heads.OrderBy(one => one.Head.Witness)];
+        PurgedUpTo = Credible(head => head.PurgedUpTo);
+        Streams = [.. Heads.SelectMany(one => one.Entries, (one, entry) => (one.Head, Entry: entry))
+            .GroupBy(claim => claim.Entry.Id).Select(Merge).Where(stream => !stream.Due.IsFirst)];
+    }
+
+    public Committee Committee { get; }
+
+    public IReadOnlyList<ListedHead> Heads { get; }
+
+    public ulong PurgedUpTo { get; }
+
+    public IReadOnlyList<CredibleStream> Streams { get; }
+
+    public AppendOnlyPromise? Promise => AppendOnlyPromise.Of(
+        Committee.Size.LowestCredible(Heads.Where(one => one.Head.PromisedSeconds > 0).Select(one => one.Head.PromisedCounter)),
+        Credible(head => head.PromisedSeconds));
+
+    /// <summary>Whether a head is so far from the others that it weakens the round's times, or makes it much longer.</summary>
+    public bool HasOutlier => Heads.Any(IsOutlier);
+
+    public static bool IsPurged(Incarnation incarnation, ulong purgedUpTo) => purgedUpTo > 0 && incarnation.Counter <= purgedUpTo;
+
+    /// <summary>Leaves out as many outliers as the round can spare, the farthest in time first.</summary>
+    public HeadRound WithoutOutliers() => HasOutlier
+        ? new HeadRound(Committee, Heads.Except(Heads.Where(IsOutlier).OrderByDescending(SkewOf).Take(Heads.Count - Committee.Size.Responsive)))
+        : this;
+
+    private bool IsOutlier(ListedHead one) =>
+        SkewOf(one) > SkewMaxMs || one.Head.Streams > (2 * Credible(head => head.Streams)) + ExtraStreamsMax;
+
+    private long SkewOf(ListedHead one) => Math.Abs(one.Head.TimeMs - Credible(head => head.TimeMs));
+
+    private T Credible<T>(Func<SignedHead, T> field) => Committee.Size.HighestCredible(Heads.Select(one => field(one.Head)))!;
+
+    private CredibleStream Merge(IEnumerable<(SignedHead Head, HeadEntry Entry)> claims)
+    {
+        StreamHeader header = claims.First().Entry.Header;
+        CommitteeSize size = Committee.Size;
+        IEnumerable<Sequence> due = claims.Where(claim => !HasPurged(claim.Head)).Select(claim => claim.Entry.End)
+            .Concat(Heads.Where(one => HasPurged(one.Head)).Select(_ => new Sequence(Sequence.MaxValue)));
+        CredibleStream stream = new(
+            header,
+            size.HighestCredible(claims.Select(claim => claim.Entry.Floor)),
+            size.HighestCredible(claims.Select(claim => claim.Entry.End)),
+            size.HighestCredible(due));
+#if PLANTED
+        stream = Crypto.Planted.Is("head-of-one-liar-binds") ? stream with { Due = due.Max() } : stream;
+        stream = Crypto.Planted.Is("head-of-one-liar-excuses") ? stream with { Floor = claims.Max(claim => claim.Entry.Floor) } : stream;
+#endif
+        return stream;
+
+        bool HasPurged(SignedHead head) => IsPurged(header.Incarnation, head.PurgedUpTo);
+    }
+}

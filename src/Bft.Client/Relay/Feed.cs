@@ -1,0 +1,178 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Verification;
+
+namespace Bft.Client;
+
+/// <summary>Decides what one reader of a relay gets next.</summary>
+/// <remarks>
+/// The topic's newest batches go out as they come, if they are the reader's next. Each round of heads then shows whether
+/// the reader lacks anything. The feed reads that from the witnesses, and sends the round as complete afterwards.
+/// </remarks>
+internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput output)
+{
+    private const int RoundMs = 2000;
+
+    /// <summary>A witness's head is a moment ahead of the relay's own subscription.</summary>
+    private const int SettleMs = 200;
+    private const int UnknownStreamsMax = 1024;
+    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(3);
+
+    private readonly Cursor _next = new(topic.Name);
+    private ulong _purgedUpTo;
+    private long _recent;
+    private Task _writing = Task.CompletedTask;
+
+    public async Task RunAsync(Cursor from, CancellationToken cancellationToken)
+    {
+        HeadRound round = await topic.GetRoundAsync(RoundMs).WaitAsync(cancellationToken).ConfigureAwait(false);
+        Begin(from, round);
+        await SendAsync(round).ConfigureAwait(false);
+        while (true)
+        {
+            if (!HasReached(round))
+            {
+                await CatchUpAsync(round, cancellationToken).ConfigureAwait(false);
+
+                // If the turn was not enough, newer heads show what has been deleted since.
+                round = HasReached(round) ? round : await topic.GetRoundAsync(RoundMs).WaitAsync(cancellationToken).ConfigureAwait(false);
+            }
+            else
+            {
+                await FollowUntilAsync(Task.Delay(RoundMs, cancellationToken)).ConfigureAwait(false);
+                Task<HeadRound> asking = topic.GetRoundAsync(RoundMs / 2).WaitAsync(cancellationToken);
+                await FollowUntilAsync(asking).ConfigureAwait(false);
+                round = await asking.ConfigureAwait(false);
+                await FollowUntilAsync(Task.Delay(HasReached(round) ? 0 : SettleMs, cancellationToken)).ConfigureAwait(false);
+            }
+
+            await SendAsync(round).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A reader may be ahead of the heads, but cannot make the relay keep any number of invented streams.</summary>
+    private void Begin(Cursor from, HeadRound round)
+    {
+        StreamId[] listed = [.. round.Streams.Select(stream => stream.Header.Id).Where(from.Positions.ContainsKey)];
+        foreach (StreamId stream in listed.Concat(from.Positions.Keys.Except(listed).Take(UnknownStreamsMax)))
+        {
+            _next.Set(stream, new CursorPosition(from.PositionOf(stream).Next));
+        }
+    }
+
+    private Sequence NextOf(StreamHeader stream) =>
+        HeadRound.IsPurged(stream.Incarnation, _purgedUpTo) ? new Sequence(Sequence.MaxValue) : _next.PositionOf(stream.Id).Next;
+
+    private bool HasReached(HeadRound round) => round.Streams.All(stream => NextOf(stream.Header) >= stream.Due);
+
+    private bool IsNext(BatchStatement batch) => batch.Sequence == NextOf(batch.Header)
+        && (batch.Ancestor is not { Kind: AncestorKind.Link } link
+            || NextOf(new StreamHeader(batch.Header.Cluster, batch.Header.Publisher, topic.Name, link.Incarnation)) > link.Sequence);
+
+    private Task SendAsync(HeadRound round)
+    {
+        _purgedUpTo = Math.Max(_purgedUpTo, round.PurgedUpTo);
+        foreach (CredibleStream stream in round.Streams.Where(stream => stream.Floor > NextOf(stream.Header)))
+        {
+            _next.Set(stream.Header.Id, new CursorPosition(stream.Floor));
+        }
+
+        return output.WriteAsync(round, HasReached(round));
+    }
+
+    private Task SendAsync(ReceivedBatch batch)
+    {
+        _next.Advance(batch.Batch.Reference);
+        return output.WriteAsync(batch);
+    }
+
+    private async Task FollowUntilAsync(Task end)
+    {
+        while (!end.IsCompleted)
+        {
+            Task arrived = topic.NextBatch;
+            if (topic.TryTake(ref _recent) is not { } batch)
+            {
+                await Task.WhenAny(arrived, end).ConfigureAwait(false);
+            }
+            else if (IsNext(batch.Batch.Statement.Statement))
+            {
+                await SendAsync(batch).ConfigureAwait(false);
+            }
+        }
+
+        await end.ConfigureAwait(false);
+    }
+
+    /// <summary>Takes one turn at the witnesses. A write that outlasts the turn goes on without keeping others waiting.</summary>
+    private async Task CatchUpAsync(HeadRound round, CancellationToken cancellationToken)
+    {
+        await relay.Readings.WaitAsync(cancellationToken).ConfigureAwait(false);
+        using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        try
+        {
+            await ReadAsync(round, turn).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // The turn is over.
+        }
+        finally
+        {
+            relay.Readings.Release();
+            await _writing.ConfigureAwait(false);
+        }
+
+        // Recent batches that were not the next ones may be so now.
+        _recent = 0;
+    }
+
+    private async Task ReadAsync(HeadRound round, CancellationTokenSource turn)
+    {
+        Dictionary<StreamId, CredibleStream> behind =
+            round.Streams.Where(stream => NextOf(stream.Header) < stream.Due).ToDictionary(stream => stream.Header.Id);
+
+        // The first batch gets longer, because a silent witness may have to be replaced before it.
+        turn.CancelAfter(4 * Turn);
+        bool hasBegun = false;
+        SubscriptionOptions options = new() { StartAt = _next.Copy(), ExpectsGaps = true, QueueBytesMax = 4 * 1024 * 1024 };
+        Subscription subscription = await relay.Client.SubscribeAsync(topic.Name, options, turn.Token).ConfigureAwait(false);
+        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        {
+            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(turn.Token).ConfigureAwait(false))
+            {
+                if (!hasBegun)
+                {
+                    hasBegun = true;
+                    turn.CancelAfter(Turn);
+                }
+
+                await PassOnAsync(batch, turn.Token).ConfigureAwait(false);
+                if (behind.TryGetValue(batch.Header.Id, out CredibleStream stream) && NextOf(batch.Header) >= stream.Due
+                    && behind.Remove(batch.Header.Id) && behind.Count == 0)
+                {
+                    return;
+                }
+            }
+        }
+    }
+
+    private async Task PassOnAsync(DeliveredBatch batch, CancellationToken turn)
+    {
+        while (batch.Sequence >= NextOf(batch.Header))
+        {
+            if (IsNext(batch.Covered.Batch.Statement.Statement))
+            {
+                _writing = SendAsync(topic.CopyOf(batch));
+            }
+            else
+            {
+                // Something before it was deleted, and the reader believes that only from heads.
+                await Task.Delay(SettleMs, turn).ConfigureAwait(false);
+                _writing = SendAsync(await topic.GetRoundAsync(SettleMs).WaitAsync(turn).ConfigureAwait(false));
+            }
+
+            await _writing.WaitAsync(turn).ConfigureAwait(false);
+        }
+    }
+}

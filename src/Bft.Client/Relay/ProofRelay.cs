@@ -1,0 +1,104 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Client;
+
+/// <summary>Passes topics on with their proofs, to readers that verify them and need not trust this process. Thread-safe.</summary>
+/// <remarks>
+/// The gateway serves its proofs with this. All readers of a topic share its heads and its newest batches, and take turns
+/// for older ones, so that any number of them need at most 32 calls at a witness.
+/// </remarks>
+/// <param name="client">The client that reads.</param>
+public sealed class ProofRelay(BftClient client) : IDisposable
+{
+    private const int LiveTopicsMax = 8;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Topic, RelayedTopic> _topics = []; // bound: the open feeds
+
+    internal BftClient Client => client;
+
+    /// <summary>A feed needs one of these to read from the witnesses for itself.</summary>
+    internal SemaphoreSlim Readings { get; } = new(4);
+
+    internal SemaphoreSlim HeadRequests { get; } = new(4);
+
+    /// <summary>The topics without one of these get their new batches only with the next heads.</summary>
+    internal SemaphoreSlim LiveTopics { get; } = new(LiveTopicsMax);
+
+    /// <summary>A feed needs one of these while it holds a large record for its reader.</summary>
+    internal SemaphoreSlim LargeWrites { get; } = new(32);
+
+    /// <summary>Writes an export that does not end, with the witnesses' heads. docs/wire.md describes it.</summary>
+    /// <param name="from">The topic, and what the reader has of it.</param>
+    /// <param name="output">It gets nothing before the first heads have come. The caller closes it.</param>
+    /// <param name="cancellationToken">Ends the feed, which never ends without an exception.</param>
+    /// <exception cref="TooFewAnswersException">Too few witnesses give a head.</exception>
+    /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
+    /// <exception cref="TimeoutException">The reader has taken less than 64 KiB in 10 s.</exception>
+    public async Task WriteFeedAsync(Cursor from, Stream output, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(from);
+        await client.RequireReadableAsync(from.Topic, cancellationToken).ConfigureAwait(false);
+        RelayedTopic topic = Join(from.Topic);
+        try
+        {
+            using FeedOutput feed = new(this, from.Topic, output, cancellationToken);
+            await new Feed(this, topic, feed).RunAsync(from, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (Leave(topic))
+            {
+                await topic.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Returns a message's receipt, or null if the topic has no such message. It takes its turn with the feeds.</summary>
+    /// <exception cref="TooFewAnswersException">Too few witnesses give a timestamp.</exception>
+    /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
+    public async Task<Receipt?> GetReceiptAsync(Topic topic, MessagePosition position, bool withTimestamp, CancellationToken cancellationToken)
+    {
+        await Readings.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            Receipt? receipt = await client.Receipts.GetAsync(topic, position, cancellationToken).ConfigureAwait(false);
+            return receipt is not null && withTimestamp
+                ? await client.Receipts.AddTimestampAsync(receipt, cancellationToken).ConfigureAwait(false)
+                : receipt;
+        }
+        finally
+        {
+            Readings.Release();
+        }
+    }
+
+    /// <summary>Call it when all feeds have ended.</summary>
+    public void Dispose()
+    {
+        Readings.Dispose();
+        HeadRequests.Dispose();
+        LiveTopics.Dispose();
+        LargeWrites.Dispose();
+    }
+
+    private RelayedTopic Join(Topic name)
+    {
+        lock (_lock)
+        {
+            RelayedTopic topic = _topics.GetValueOrDefault(name) ?? (_topics[name] = new RelayedTopic(this, name));
+            topic.Readers++;
+            return topic;
+        }
+    }
+
+    private bool Leave(RelayedTopic topic)
+    {
+        lock (_lock)
+        {
+            return --topic.Readers == 0 && _topics.Remove(topic.Name);
+        }
+    }
+}
