@@ -38,6 +38,21 @@ public sealed partial class ClusterFile
     public string GroupNamed(string name, PublicKey asker) =>
         HomeOf(asker) is { } home && Directory.GroupOf($"{name}@{home}") is { } group ? group.Name : name;
 
+    /// <summary>Returns the promise of an append-only topic, or null for any other topic.</summary>
+    public AppendOnlyPromise? PromiseOf(Topic topic) =>
+        EnforcedPromiseOf(topic) is null ? null : Directory.Promises.Confirmed.GetValueOrDefault(topic);
+
+    /// <summary>A1: returns a promise even before its confirmation.</summary>
+    internal AppendOnlyPromise? EnforcedPromiseOf(Topic topic) =>
+        Directory.Promises.Made.TryGetValue(topic, out AppendOnlyPromise? promise) && !Overrules(topic, promise) ? promise : null;
+
+    /// <summary>Returns a sentence that says why these settings allow an owner no promise, or null if they do.</summary>
+    internal string? WhyNoPromise(Organisation owner, TopicPromise wanted) =>
+        Overrules(new Topic(wanted.Name), wanted.Promise) ? $"cluster.yaml gives '{wanted.Name}' a shorter retention, so it cannot be append-only."
+        : Directory.Organisations.Count > 1 && owner.RetainBytes is null
+            ? $"Nobody can free what an append-only topic holds, so the operators must first give {owner.Name} a retainBytes in cluster.yaml."
+        : null;
+
     internal ClusterFile With(ClusterDirectory directory)
     {
         ClusterFile later = (ClusterFile)MemberwiseClone();
@@ -102,6 +117,10 @@ public sealed partial class ClusterFile
             RetainAge = entry.RetainAge,
             RetainHistoryAge = entry.RetainHistoryAge,
         };
+
+    /// <summary>D5: an operator's own entry wins even over a promise.</summary>
+    private bool Overrules(Topic topic, AppendOnlyPromise promise) => ListedFor(topic) is { Pattern: not "*" } listed
+        && (listed.RetainBytes is not null || listed.RetainAge < (promise.Age ?? TimeSpan.MaxValue));
 
     private TopicPolicy? CombinedFor(Topic topic) => EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null;
 

@@ -38,6 +38,7 @@ internal static class Checkers
         new SameRules(),
         new Revocation(),
         new StaysPurged(),
+        new Proofs(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

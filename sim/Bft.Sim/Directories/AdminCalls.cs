@@ -12,6 +12,8 @@ internal sealed record DirectoryReply(WitnessIndex Witness, DirectoryFrame Frame
 /// <summary>Lets an admin's command await simulated events, one at a time. The command goes on within the event.</summary>
 internal sealed class AdminCalls(AdminParty admin)
 {
+    private const int GraceMs = 100;
+
     private readonly SortedDictionary<int, DirectoryReply> _replies = [];
     private (DirectoryFrame Frame, Predicate<DirectoryReply> Counts)? _question;
     private (Func<bool> IsOver, TaskCompletionSource Source)? _wait;
@@ -29,6 +31,16 @@ internal sealed class AdminCalls(AdminParty admin)
         _question = (frame, counts);
         Repeat();
         await UntilAsync(() => _replies.Count >= admin.Known.Size.Responsive || admin.SteadyMs >= untilMs).ConfigureAwait(false);
+        return [.. _replies.Values];
+    }
+
+    /// <summary>Asks until n − f replies count, and then gives the other members some time.</summary>
+    public async Task<DirectoryReply[]> AskAllAsync(DirectoryFrame frame, Predicate<DirectoryReply> counts)
+    {
+        await AskAsync(frame, counts).ConfigureAwait(false);
+        long untilMs = admin.SteadyMs + GraceMs;
+        _question = (frame, counts);
+        await UntilAsync(() => _replies.Count == admin.Known.Size.Count || admin.SteadyMs >= untilMs).ConfigureAwait(false);
         return [.. _replies.Values];
     }
 

@@ -12,7 +12,7 @@ namespace Bft.Sim;
 /// Some commands are interrupted at a random moment. One may fail when its change has reached a single witness, and that
 /// change is finished after a later command. The lease is not renewed, so slow commands lose it.
 /// </remarks>
-internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, bool isRemoved)
+internal sealed partial class AdminParty(SimulatedCluster cluster, int id, string name, bool isRemoved)
     : DirectoryParty(cluster, id, name), IAdminHost
 {
     private const int AskEveryMs = 300;
@@ -89,9 +89,9 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
             World.PauseReaders(topic, NextLot());
         }
 
-        DirectoryReply[] replies = await Calls.AskAsync(
-            new DirectoryFrame(default, question.Encode()),
-            reply => reply.Answer.HasApplied && reply.Answer.Allows(Key, records)).ConfigureAwait(false);
+        bool Counts(DirectoryReply reply) => reply.Answer.HasApplied && reply.Answer.Allows(Key, records);
+        DirectoryFrame frame = new(default, question.Encode());
+        DirectoryReply[] replies = await (question.Purges is [] ? Calls.AskAsync(frame, Counts) : Calls.AskAllAsync(frame, Counts)).ConfigureAwait(false);
         ReportComplete([.. _unconfirmed.Intersect(question.Tips)]);
         return replies.ToDictionary(reply => reply.Witness, reply => reply.Answer);
     }
@@ -101,8 +101,11 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
         DirectoryReply[] replies = await Calls.AskAsync(
             new DirectoryFrame(default, new DirectoryQuestion([], []) { Purges = purges }.Encode()),
             reply => reply.Answer.Consent is { } signature && PurgeConsent.IsGiven(
-                _known, PurgeConsent.Statement(_known, Key, "a", purges), reply.Witness, signature, Cluster.Scheme)).ConfigureAwait(false);
-        return new PurgeConsent(_known.Epoch, [.. replies.Select(reply => (reply.Witness, reply.Answer.Consent!.Value))]);
+                _known, PurgeConsent.Statement(_known, Key, "a", purges), reply.Witness, signature, Cluster.Scheme),
+            Cluster.Plan.HasProofs ? SteadyMs + LeaseTimeoutMs : long.MaxValue).ConfigureAwait(false);
+        return replies.Length < _known.Size.Quorum
+            ? throw new DirectoryException("Too few witnesses consent to the purge.")
+            : new PurgeConsent(_known.Epoch, [.. replies.Select(reply => (reply.Witness, reply.Answer.Consent!.Value))]);
     }
 
     public async Task<List<Slot>> PublishAsync(List<DirectoryChange> changes)
@@ -120,6 +123,11 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
             _story.Published.Add(_abandoned.Reference.Slot);
             Send(lot.Of(_known.Members).Value, FrameOf(_abandoned));
             throw new OperationCanceledException("The change has reached one witness.");
+        }
+
+        if (Cluster.Plan.HasProofs && changes[0].Records[0].Entry is TopicPurge)
+        {
+            return await TryPublishPurgeAsync(changes.Single()).ConfigureAwait(false);
         }
 
         List<Slot> slots = changes.ConvertAll(change => Publish(change));
@@ -197,10 +205,12 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
     {
         try
         {
+            DirectoryChange? hoarded = await TryHoardPurgeAsync(edit).ConfigureAwait(false);
             await new AdminCommand(this, edit).RunAsync().ConfigureAwait(false);
             _story.HasSucceeded = true;
             Cluster.Probe("command succeeds (D10)", Id);
             ReportComplete([.. _unconfirmed]);
+            await TryBreakPromiseAsync(edit, hoarded).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is DirectoryException or OperationCanceledException)
         {
@@ -228,7 +238,11 @@ internal sealed class AdminParty(SimulatedCluster cluster, int id, string name, 
     private void Edit(DirectoryEdit edit, ref Lot lot)
     {
         DirectoryClient client = World.Clients[lot.Of([0, 0, 1, 1, 2, 2, 4, 5])];
-        if (Cluster.Plan.HasPurges && lot.Below(3) < (isRemoved && _left == 1 ? 2 : 1))
+        if (Cluster.Plan.HasProofs && lot.Below(2) == 0)
+        {
+            Promise(edit, ref lot);
+        }
+        else if (Cluster.Plan.HasPurges && lot.Below(3) < (isRemoved && _left == 1 ? 2 : 1))
         {
             edit.PurgeTopic(lot.Below(5) == 0 ? "a/0" : lot.Of(Cluster.Topics).Name);
         }

@@ -49,7 +49,8 @@ internal sealed class DirectoryWorld
         Organisation first = new("a", [parties[1].PublicKey, parties[2].PublicKey], ["a/*", "topic-*"])
         {
             ClientsMax = 3,
-            TopicsMax = 2,
+            TopicsMax = cluster.Plan.HasProofs ? 4 : 2,
+            RetainBytes = cluster.Plan.HasProofs ? int.MaxValue : null,
         };
         Organisation second = new("b", [parties[3].PublicKey], ["b/*"]) { ClientsMax = 2, TopicsMax = 1 };
         if (cluster.Plan.HasHostileOrganisation)
@@ -62,7 +63,7 @@ internal sealed class DirectoryWorld
         _withoutSecond = [first with { Admins = [first.Admins[0]] }, Organisations[1]];
 
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, 0);
-        _startsWithout = lot.Below(3) == 0;
+        _startsWithout = lot.Below(3) == 0 && !cluster.Plan.HasProofs;
         RemovesAdmin = lot.Below(3) == 0;
         long lagMax = cluster.Plan.ChaosMilliseconds * Millisecond / 3;
         _lags = [.. Enumerable.Range(0, cluster.Plan.AllWitnesses).Select(_ => lot.Between(lagMax / 4, lagMax))];

@@ -37,7 +37,7 @@ internal partial class WitnessParty
         _file = File.With(_directory = directory);
         if (Cluster.Directory is not null && !IsByzantine)
         {
-            Cluster.OnRules(this, _organisations, [.. _keeper.Tips], File);
+            Cluster.OnRules(this, _organisations, [.. _keeper.AdminTips], File);
         }
     }
 
@@ -48,6 +48,15 @@ internal partial class WitnessParty
         {
             ClusterFile read = File.WithOrganisations(_organisations = listed);
             _file = read.With(_directory ?? read.Directory);
+        }
+    }
+
+    /// <summary>A3: in some runs, one witness stores messages during the chaos, but falls behind with the directory.</summary>
+    private void DelayDirectory()
+    {
+        if (Cluster.Plan.HasProofs && Index.Value == Cluster.Plan.ChaosMilliseconds % 7)
+        {
+            _keeper.WorkPerTick = Cluster.IsHealed ? DirectoryKeeper.UsualWorkPerTick : 0;
         }
     }
 

@@ -101,7 +101,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
         return WitnessJournal.Open(
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
-            topic => _shares?.PolicyOf(File, topic) ?? (topic == Configuration.ClusterDirectory.Topic ? RetentionPolicy.KeepAll : retention));
+            topic => _shares?.PolicyOf(File, topic) ?? (topic == Configuration.ClusterDirectory.Topic
+                ? RetentionPolicy.KeepAll
+                : retention.Keeping(File.EnforcedPromiseOf(topic))));
     }
 
     protected override void OnStart()
@@ -173,6 +175,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     {
         _testimony.OnClock();
         ReloadOrganisations();
+        DelayDirectory();
         ReportInput();
         _driver.Tick(ClockMs);
         ReportHandled();

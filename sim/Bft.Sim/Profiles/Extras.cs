@@ -22,6 +22,16 @@ internal static class Extras
         HasPurges = plan.AuditEveryMilliseconds == 0 && lot.Sometimes(Knob.PurgesAreOn, 5, 6),
     };
 
+    public static RunPlan Proofs(PlanLot lot, RunPlan plan) => plan with
+    {
+        HasProofs = true,
+        LiveIncarnations = 16, // each purge takes one of its admin's
+        TrespassPpm = 0, // its policies would overrule the entries of the directory
+        HasPurges = true,
+        AdminCommands = lot.Of(Knob.AdminCommands, 2, 3),
+        AuditEveryMilliseconds = lot.Of(Knob.AuditEvery, 400, 1_000),
+    };
+
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.

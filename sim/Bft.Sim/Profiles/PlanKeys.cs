@@ -123,6 +123,7 @@ internal static class PlanKeys
         new("ObjectFaultPpm", 0, Million, 0, "ppm of requests to an object store that fail, arrive late or store other bytes"),
         new("AdminCommands", 0, 32, 0, "commands of each admin of the directory; with 0 the cluster has no organisations"),
         new("HasPurges", 0, 1, 0, "true: the admins also purge topics"),
+        new("HasProofs", 0, 1, 0, "true: the auditor makes exports with heads, and admins make topics append-only"),
         new("HasHostileOrganisation", 0, 1, 0, "true: one organisation fills its tiny shares of memory, time, streams and disk"),
         new("CarriesCertificates", 0, 1, 0, "true: certificates wait for the next batch and travel with it"),
         new("Changes", 0, 8, 0, "changes of committee, which add, remove and replace witnesses and keys"),
@@ -141,7 +142,7 @@ internal static class PlanKeys
             : plan.Byzantine.Count > plan.Witnesses ? $"{Byzantine} names {plan.Byzantine.Count} of {plan.Witnesses} witnesses"
             : plan.HasSmallLimits && (plan.MessagesPerBatch > plan.MessageCountMax || plan.PayloadBytes > 2_000)
             ? "hasSmallLimits allows at most 16 for messagesPerBatch and 2000 for payloadBytes"
-        : plan.HasPurges && plan.AuditEveryMilliseconds > 0 ? "hasPurges needs 0 for auditEveryMilliseconds"
+        : plan.HasPurges && !plan.HasProofs && plan.AuditEveryMilliseconds > 0 ? "hasPurges needs hasProofs, or 0 for auditEveryMilliseconds"
         : plan.HasHostileOrganisation && (plan.AdminCommands == 0 || plan.RetainBytes + (long)plan.RetainMilliseconds > 0)
             ? "hasHostileOrganisation needs adminCommands, and 0 for retainBytes and retainMilliseconds"
         : plan.Changes > 0 && plan.Byzantine.Count > plan.FaultyMax ? $"with changes, {Byzantine} names at most f witnesses"

@@ -16,6 +16,8 @@ internal static class Profiles
 
     public const string Directory = "directory";
 
+    public const string Proofs = "proofs";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -33,6 +35,7 @@ internal static class Profiles
         (HandOvers, "a swarm in which certificates wait for the next batch and travel with it"),
         (Releases, "short runs of one key without a journal continue each other's streams, under the faults of other profiles"),
         (Directory, "admins change rights and purge topics, under the faults of other profiles"),
+        (Proofs, "an auditor exports topics, which admins purge or make append-only, under the faults of other profiles"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
@@ -54,6 +57,11 @@ internal static class Profiles
         {
             string setting = lot.Of(Knob.ReplicaSetting, "quick", "swarm", "swarm", "storage", "byzantine", "committee");
             return Extras.Replicas(lot, DrawFaults(setting, seed));
+        }
+
+        if (name == Proofs)
+        {
+            return Extras.Proofs(lot, RetentionPolicies(lot, DrawSmall(lot, seed)));
         }
 
         if (name is not (Default or Directory))

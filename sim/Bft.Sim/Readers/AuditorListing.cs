@@ -16,6 +16,9 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
     private readonly List<(int Witness, ListingFrame Answer)> _answers = [];
     private long? _endsAt;
 
+    /// <summary>The valid heads, if the query asks for them.</summary>
+    public List<ListedHead> Heads { get; } = [];
+
     public TaskCompletionSource<Listings> Result { get; } = new();
 
     public bool IsOver => _endsAt is { } end && (_calls.Count == 0 || auditor.SteadyMs >= end);
@@ -51,6 +54,16 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
         else if (parts.Whole is { } whole)
         {
             _calls.Remove(connection);
+            if (query.HeadNonce is not null)
+            {
+                if (ListedHead.Verify(whole, query, auditor.Known, new WitnessIndex(connection.Server.Identity), cluster.Scheme) is not { } head)
+                {
+                    return;
+                }
+
+                Heads.Add(head);
+            }
+
             _answers.Add((connection.Server.Id, whole));
             if (_answers.Count == Size.Responsive)
             {
@@ -72,6 +85,7 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
     {
         _calls.Clear();
         _answers.Clear();
+        Heads.Clear();
         _endsAt = null;
     }
 
@@ -83,7 +97,11 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
             return;
         }
 
-        auditor.Checker.OnAnswers(query, _answers);
+        if (!cluster.Plan.HasProofs)
+        {
+            auditor.Checker.OnAnswers(query, _answers);
+        }
+
         Result.SetResult(new Listings(Size, [.. _answers.Select(one => one.Answer)]));
     }
 }

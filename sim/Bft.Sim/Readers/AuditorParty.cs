@@ -102,7 +102,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
         Step(calls => calls.OnTick());
     }
 
-    private T Begin<T>(T calls)
+    public T Begin<T>(T calls)
         where T : IAuditorCalls
     {
         _calls = calls;
@@ -144,7 +144,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
             _doneAfterHealing += _isAfterHealing ? 1 : 0;
             Checker.IsDone = _doneAfterHealing == AuditsAfterHealing;
         }
-        else if (audit.Exception?.InnerException is TooFewAnswersException or EndNotReachedException)
+        else if (audit.Exception?.InnerException is TooFewAnswersException or EndNotReachedException or ExportGapException)
         {
             Cluster.Simulation.Note(TraceKind.Note, Id, audit.Exception.InnerException.Message);
         }
@@ -162,6 +162,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
         Checker.OnBegin(topic);
         return lot.Below(8) switch
         {
+            _ when Cluster.Plan.HasProofs => new AuditorExport(Cluster, this, topic).RunAsync(lot),
             0 => ListTopicsAsync(lot.Of(["", "topic-", "topic-1"]), lot.Of([1, 2, 100])),
             1 => ListStreamsAsync(Checker.SomePositions(ref lot)),
             2 or 3 => ReadToEndAsync(topic, options with { Tail = lot.Of([0, 1, 2, 3, 5, 20, SubscriptionOptions.TailMax]) }, null),

@@ -17,6 +17,7 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
     private readonly SimulatedCluster _cluster;
     private readonly AuditorParty _auditor;
     private readonly Action<DeliveredBatch> _onBatch;
+    private readonly Action<SlotsSkipped>? _onSkipped;
     private readonly ReadingEnd? _until;
     private readonly CursorReader _reader;
     private readonly List<Connection> _calls = [];
@@ -25,6 +26,7 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
     public AuditorSubscription(SimulatedCluster cluster, AuditorParty auditor, Topic topic, SubscriptionOptions options, Action<DeliveredBatch> onBatch)
     {
         (_cluster, _auditor, _onBatch) = (cluster, auditor, onBatch);
+        _onSkipped = options.OnSkipped;
         Cursor start = options.StartAt ?? new Cursor(topic);
         _until = options.Until is { } end ? new ReadingEnd(start, end) : null;
         _reader = new CursorReader(null, start);
@@ -149,6 +151,8 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
         delivered.GiveBack();
     }
 
+    void IReceiverOutputs.Purged(Purge purge) => _until?.OnPurged(purge);
+
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _cluster.Checks.ForEach(check => check.OnForked(_auditor.Id, fork));
 
     void IReceiverOutputs.Refused(string why) => throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
@@ -161,6 +165,7 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
         }
         else if (notice is SlotsSkipped skipped)
         {
+            _onSkipped?.Invoke(skipped);
             _until?.OnPassed(skipped.Stream, skipped.Floor);
             _auditor.Checker.OnDeleted(skipped.Stream, skipped.First.Value, skipped.Floor.Value);
         }

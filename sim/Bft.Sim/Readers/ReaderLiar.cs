@@ -69,6 +69,34 @@ internal sealed class ReaderLiar(SimulatedCluster cluster, WitnessParty witness)
         return true;
     }
 
+    /// <summary>Returns a false head with a valid signature, or null if it tells the truth this time.</summary>
+    public ListingFrame[]? BendHead(Connection call, ListingFrame[] truth)
+    {
+        if (SignedHead.Parse(truth[^1].Head.Span) is not { } head || !Decide(call, ListingPpm, "a head", out Lot lot))
+        {
+            return null;
+        }
+
+        List<HeadEntry> entries = [];
+        foreach (HeadEntry entry in truth[..^1].SelectMany(part => HeadEntry.ParseAll(part.HeadEntries.Span, head.Cluster, head.Topic)!))
+        {
+            StreamHeader invented = new(head.Cluster, witness.Signer.PublicKey, head.Topic, entry.Header.Incarnation);
+            Sequence end = Bend(entry.End, ref lot);
+            entries.Add(new HeadEntry(
+                lot.Below(8) == 0 ? invented : entry.Header, lot.Of([Sequence.Zero, end]), end, lot.Of([entry.Tip, SmallLies.Bent(entry.Tip)])));
+        }
+
+        HeadEntry[] list = [.. entries.Where(entry => !entry.End.IsFirst).OrderBy(entry => entry.Id)];
+        head = head with
+        {
+            TimeMs = lot.Of([head.TimeMs, head.TimeMs, 0, 2 * head.TimeMs]),
+            PurgedUpTo = lot.Of([head.PurgedUpTo, 0UL, Sequence.MaxValue]),
+            PromisedCounter = 0,
+            PromisedSeconds = lot.Of([0UL, ulong.MaxValue]),
+        };
+        return [truth[^1] with { HeadEntries = HeadEntry.Encode(list), Head = head.Sign(list, witness.Signer).Encode() }];
+    }
+
     /// <summary>Sends something else in place of a subscription's frame. Returns false if the frame is to be sent.</summary>
     public bool TryLie(Connection call, Topic topic, IFrame frame) => call.Kind == ChannelKind.Tips ? TryLieAboutTips(call, topic)
         : frame is BodyFrame body && TryLieInSelection(call, body);

@@ -76,6 +76,15 @@ internal sealed class WitnessListings(SimulatedCluster cluster, WitnessParty wit
             return;
         }
 
+        if (query.HeadNonce is not null)
+        {
+            HeadInput head = new(query, witness.Store, () => witness.File, () => UnixMs);
+            _driver.Apply(head);
+            ListingFrame[] parts = [.. head.Sign()];
+            Array.ForEach(Liar?.BendHead(call, parts) ?? parts, part => send(call, part));
+            return;
+        }
+
         ListingFrame[] frames = [.. _catalog.Answer(query, topic => witness.File.MayRead(topic, cluster.KeyOf(call.Client)))];
         if (Liar?.TryLie(call, query, frames) != true)
         {

@@ -28,6 +28,14 @@ internal static class ProbeNames
         "receiver forgets a purged stream (X6)",
     ];
 
+    public static IReadOnlyList<string> OfProofs { get; } =
+    [
+        "export proven complete (H2)",
+        "shortened export rejected (H2)",
+        "export states a promise (A2)",
+        "purge published after a promise (A2)",
+    ];
+
     public static IReadOnlyList<string> All { get; } =
     [
         "certified under partition",
@@ -54,6 +62,7 @@ internal static class ProbeNames
         "stalled fetch abandoned (W8)",
         .. OfShares,
         .. OfDirectory,
+        .. OfProofs,
         "segment evicted (S4)",
         "segment brought back (S4)",
         "proposal dropped (E2)",

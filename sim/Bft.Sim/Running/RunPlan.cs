@@ -269,6 +269,9 @@ public sealed record RunPlan
     /// <summary>The admins also purge topics.</summary>
     public bool HasPurges { get; init; }
 
+    /// <summary>The auditor makes exports with heads, and the admins also make topics append-only.</summary>
+    public bool HasProofs { get; init; }
+
     /// <summary>One organisation fills every share that it can reach, and the shares are tiny (D7, D8).</summary>
     public bool HasHostileOrganisation { get; init; }
 

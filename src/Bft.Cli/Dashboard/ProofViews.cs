@@ -69,17 +69,22 @@ internal sealed class ProofViews(BftClient client)
     {
         ExportReader reader = new(file, Cluster.Committee);
         long count = 0;
+        uint lastEpoch = 0;
         while (reader.ReadNext() is { } batch)
         {
             count += batch.Count;
+            lastEpoch = Math.Max(lastEpoch, batch.Certificate.Certificate.Epoch.Value);
         }
 
+        string extent = reader.Completeness is { } heads
+            ? PlainText.Escape(string.Join(' ', new HeadReport(heads, [.. reader.Spans], Cluster).Describe(lastEpoch)))
+            : "It has no heads, so the topic may have other streams or later batches.";
         return reader.Problems.Count > 0
             ? Verdict(isValid: false, string.Join(' ', reader.Problems.Take(5).Select(problem => problem.Description)))
             : Verdict(
                 isValid: true,
                 $"The export has {Output.Counted.Messages(count)} of topic {PlainText.Escape(reader.Topic!.Value.Name)}. "
-                + "Each stream is complete and in order between its first and last batch.");
+                + $"Each stream has no gap and is in order. {extent}");
     }
 
     private JsonObject VerifyEvidence(Evidence evidence) =>

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Bft.Cli.Commands;
 using Bft.Client;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Wire.Frames;
 
 namespace Bft.Cli.Dashboard;
@@ -44,6 +45,7 @@ internal sealed class StatusHistory : IAsyncDisposable
             {
                 ["index"] = answer.Witness.Value,
                 ["address"] = _client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
+                ["operator"] = _client.Cluster.EntryOf(answer.Witness)!.Operator is { } name ? PlainText.Escape(name) : null,
                 ["state"] = answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
                 ["text"] = answer.Status?.Text ?? answer.Problem,
                 ["behind"] = answer.Status?.Load.BehindBatches,

@@ -41,7 +41,8 @@ internal sealed class TopicViews(BftClient client)
                 ["isEstimate"] = topic.IsEstimate,
                 ["rate"] = rate,
                 ["policy"] = client.Cluster.EntryFor(topic.Topic, out _) is not { } entry ? "" : PlainText.Escape(
-                    $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} · keeps {EntryFields.RetentionOf(entry)}"),
+                    $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} "
+                    + $"· keeps {EntryFields.RetentionOf(entry, client.Cluster.PromiseOf(topic.Topic))}"),
                 ["ageSeconds"] = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
                 ["readers"] = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new JsonObject
                 {

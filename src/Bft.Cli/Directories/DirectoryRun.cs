@@ -46,7 +46,7 @@ internal static class DirectoryRun
             edit.Notes.Distinct(StringComparer.Ordinal).Take(ShownMax).ToList().ForEach(note => Session.Warn($"warning: {note}"));
             if (session.Get(DryRun))
             {
-                Show(session, connection.Cluster, edit, new DirectoryResult(edit.Changes, doomed, []));
+                Show(session, connection.Cluster, edit, new DirectoryResult([.. edit.Changes, .. edit.Promises], doomed, []));
                 return;
             }
 
@@ -55,10 +55,15 @@ internal static class DirectoryRun
                 await ConfirmAsync(session, doomed, word(session, edit));
             }
 
+            string[] shown = [.. edit.Notes];
             DirectoryResult result = await CallAsync(
                 session, connection, stop => directory.ApplyAsync(edit, stop),
                 "The change may still take effect. It is safe to run the command again.");
             Show(session, connection.Cluster, edit.Applied!, result);
+            foreach (string note in edit.Applied!.Notes.Except(shown, StringComparer.Ordinal))
+            {
+                Session.Warn($"warning: {note}");
+            }
         };
 
     public static Connection Open(Session session) => Connection.Open(

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Directories;
 
@@ -32,6 +33,9 @@ internal static class EntryFields
                 fields.WriteStrings("members", group.Members);
                 fields.WriteStrings("read", group.Readers);
                 break;
+            case TopicPromise promise:
+                fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise.Promise.Age?.TotalSeconds);
+                break;
             default:
                 break;
         }
@@ -61,6 +65,9 @@ internal static class EntryFields
 
     public static string List(IEnumerable<string> names, string ifEmpty = "nobody") =>
         string.Join(", ", names.DefaultIfEmpty(ifEmpty));
+
+    public static string RetentionOf(DirectoryTopic topic, AppendOnlyPromise? promise) =>
+        promise is null ? RetentionOf(topic) : $"{RetentionOf(topic)}; append-only {TopicPromise.TermOf(promise)}";
 
     public static string RetentionOf(DirectoryTopic topic) => Join(
         "everything",

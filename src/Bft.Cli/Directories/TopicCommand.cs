@@ -26,7 +26,13 @@ internal static class TopicCommand
         Description = "Remove only the entry. The messages then fall under a wider entry, if there is one.",
     };
 
-    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option];
+    private static readonly Option<bool> AppendOnly = new("--append-only")
+    {
+        Description = "Promise that the topic is never purged, and keeps each message for its --retain-age, or else for ever. "
+            + "You cannot take this back.",
+    };
+
+    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option, AppendOnly];
 
     public static Command Create()
     {
@@ -39,6 +45,7 @@ internal static class TopicCommand
                     Examples:
                       bft topic add acme/orders --publish alice --read 'bob,*@globex' --retain-age 30d
                       bft topic add 'acme/logs/*' --publish '*@acme' --read ops --retain-bytes 1GB
+                      bft topic add acme/rates --publish alice --read '*' --append-only --retain-age 10y
 
                     Only one entry applies to a topic: the one with its name, or else the longest prefix. What you leave out
                     is copied from the entry that applied before. Without one, the lists are empty and everything is kept.
@@ -95,11 +102,9 @@ internal static class TopicCommand
     private static void Add(Session session, DirectoryEdit edit)
     {
         (string name, DirectoryTopic? known) = (session.Get(Name), edit.FindTopic(session.Get(Name)));
-        Set(session, edit, (known ?? edit.Cluster.EntryFor(TopicOf(session), out _)
-            ?? new DirectoryTopic(name, [], [])) with
-        {
-            Name = name,
-        });
+        DirectoryTopic wider = edit.Cluster.EntryFor(TopicOf(session), out _) ?? new DirectoryTopic(name, [], []);
+        bool isPromised = session.Get(AppendOnly) || edit.Cluster.EnforcedPromiseOf(TopicOf(session)) is not null;
+        Set(session, edit, known ?? (isPromised ? new DirectoryTopic(name, wider.Publishers, wider.Readers) : wider with { Name = name }));
         CommandException.ThrowIf(
             known is not null && edit.Changes.Count > 0,
             $"the entry '{name}' exists already. `bft topic edit` changes it.", ExitCode.Invalid);
@@ -123,6 +128,14 @@ internal static class TopicCommand
             : before.RetainHistoryAge == before.RetainAge || before.RetainHistoryAge < after.RetainAge ? after.RetainAge
             : before.RetainHistoryAge;
         edit.SetTopic(after with { RetainHistoryAge = History.Apply(session, history) });
+        if (session.Get(AppendOnly))
+        {
+            edit.MakeAppendOnly(after.Name);
+        }
+        else if (after.RetainAge != before.RetainAge && edit.Cluster.PromiseOf(new Topic(after.Name)) is { Age: not null } promise)
+        {
+            edit.Note($"The topic stays append-only {TopicPromise.TermOf(promise)}. Add --append-only to promise the new age.");
+        }
     }
 
     private static void Purge(Session session, DirectoryEdit edit) => edit.PurgeTopic(session.Get(Name));
@@ -134,9 +147,10 @@ internal static class TopicCommand
         TextTable table = new("TOPIC", "PUBLISH", "READ", "KEEPS", "FROM");
         foreach ((DirectoryTopic topic, PolicySource source) in EntryFields.TopicsOf(cluster))
         {
-            Write(session, topic, source);
+            AppendOnlyPromise? promise = cluster.PromiseOf(new Topic(topic.Name));
+            Write(session, topic, source, promise);
             table.Add(topic.Name, EntryFields.List(topic.Publishers), EntryFields.List(topic.Readers),
-                EntryFields.RetentionOf(topic), EntryFields.NameOf(source));
+                EntryFields.RetentionOf(topic, promise), EntryFields.NameOf(source));
         }
 
         table.Show(session, "There are no entries for topics.");
@@ -147,20 +161,23 @@ internal static class TopicCommand
         Topic name = TopicOf(session);
         DirectoryTopic topic = cluster.EntryFor(name, out PolicySource source)
             ?? throw new DirectoryException($"No entry applies to the topic '{name}', so nobody may use it.");
-        Write(session, topic, source);
+        Write(session, topic, source, cluster.PromiseOf(name));
         session.Answer(TerminalText.Lines(
         [
             $"Entry: {topic.Name} ({EntryFields.NameOf(source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
             $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}",
-            $"Keeps: {EntryFields.RetentionOf(topic)}",
+            $"Keeps: {EntryFields.RetentionOf(topic, cluster.PromiseOf(name))}",
         ]));
     }
 
-    private static void Write(Session session, DirectoryTopic topic, PolicySource source) => session.Event("topicEntry", fields =>
-    {
-        EntryFields.Write(fields, topic);
-        fields.WriteString("source", EntryFields.NameOf(source));
-    });
+    private static void Write(Session session, DirectoryTopic topic, PolicySource source, AppendOnlyPromise? promise) =>
+        session.Event("topicEntry", fields =>
+        {
+            EntryFields.Write(fields, topic);
+            fields.WriteString("source", EntryFields.NameOf(source));
+            fields.WriteBoolean("appendOnly", promise is not null);
+            fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise?.Age?.TotalSeconds);
+        });
 
     private static Topic TopicOf(Session session)
     {

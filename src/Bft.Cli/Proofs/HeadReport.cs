@@ -2,7 +2,6 @@ using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
-using Bft.Protocol.Model;
 
 namespace Bft.Cli.Proofs;
 
@@ -13,20 +12,23 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
 
     private readonly ClusterFile _cluster = heads.Committee.Epoch.Value > known.Committee.Epoch.Value ? known.With(heads.Committee) : known;
 
+    private bool IsAppendOnly => heads.Promise is { } promise && (spans is []
+        ? promise.FirstCounter <= (ulong)heads.AsOf.ToUnixTimeMilliseconds()
+        : spans.All(span => promise.Covers(span.Header.Incarnation)));
+
     public static string TimeOf(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
 
     /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
     public static string TimeOf(ulong counter) =>
         TimeOf(DateTimeOffset.FromUnixTimeMilliseconds((long)Math.Min(counter, (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())));
 
-    public static string TermOf(AppendOnlyPromise promise) =>
-        promise.Age is null ? "for ever" : $"for {ClusterFileWriter.Duration(promise.Age)} after each message";
-
     /// <summary>Returns the sentences of the report, for a file whose certificates reach up to an epoch.</summary>
     public IEnumerable<string> Describe(uint lastEpoch)
     {
-        string what = heads is { PurgedUpTo: 0, Deleted: [] } ? "the whole topic" : "all that was left of the topic";
-        yield return $"The file is {what} as of {TimeOf(heads.AsOf)}.";
+        bool hasLost = heads is not { PurgedUpTo: 0, Deleted: [] };
+        string what = hasLost || heads.Dissenters.Count > 0 ? "has all that every correct witness stored" : "is the whole topic";
+        string apart = hasLost ? $", apart from what was deleted by {TimeOf(heads.DeletedBy)}" : "";
+        yield return $"The file {what} as of {TimeOf(heads.AsOf)}{apart}.";
         yield return $"That is signed by {Signers.Describe(_cluster, heads.Witnesses)}.";
         if (heads.Committee.Epoch.Value < Math.Max(lastEpoch, known.Committee.Epoch.Value))
         {
@@ -41,7 +43,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
 
         if (heads.PurgedUpTo > 0)
         {
-            yield return $"The topic's owner has purged it. That deleted all streams that began until {TimeOf(heads.PurgedUpTo)}.";
+            yield return $"The topic's owner has purged it. That deleted the streams that their publishers had dated until {TimeOf(heads.PurgedUpTo)}.";
         }
 
         foreach (SlotsSkipped gap in heads.Deleted.Take(RangesShown))
@@ -63,19 +65,24 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
         if (heads.Promise is { } promise)
         {
             int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
-            yield return promise.FirstCounter == 0 ? $"The topic is append-only {TermOf(promise)}."
-                : $"The topic is append-only {TermOf(promise)}, in the streams that began from {TimeOf(promise.FirstCounter)}."
+            yield return promise.FirstCounter == 0 ? $"The topic is append-only {TopicPromise.TermOf(promise)}."
+                : $"The topic is append-only {TopicPromise.TermOf(promise)}, in the streams that their publishers have dated from {TimeOf(promise.FirstCounter)}."
                     + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
+            if (hasLost)
+            {
+                yield return "The heads do not show whether the deleted messages came before that promise.";
+            }
         }
     }
 
     public void Write(Utf8JsonWriter fields)
     {
         fields.WriteBoolean("purged", heads.PurgedUpTo > 0);
-        fields.WriteBoolean("appendOnly", heads.Promise is { } all && spans.All(span => all.Covers(span.Header.Incarnation)));
+        fields.WriteBoolean("appendOnly", IsAppendOnly);
         fields.WriteStartObject("heads");
         fields.WriteString("asOf", heads.AsOf.UtcDateTime);
         fields.WriteString("existedBy", heads.ExistedBy.UtcDateTime);
+        fields.WriteString("deletedBy", heads.DeletedBy.UtcDateTime);
         fields.WriteNumber("epoch", heads.Committee.Epoch.Value);
         Signers.Write(fields, "signers", _cluster, heads.Witnesses);
         Signers.Write(fields, "dissenters", _cluster, heads.Dissenters);

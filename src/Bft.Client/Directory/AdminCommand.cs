@@ -16,6 +16,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 
     /// <summary>X1: a counter may rise this much more than the clock before it shows a stream that was missed.</summary>
     private const long CounterSlackMs = 500;
+    private const long ClosingAheadMaxMs = 60_000;
 
     private readonly List<TopicInfo> _purged = [];
     private readonly DirectoryEdit _asked = asked;
@@ -46,7 +47,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
             {
                 RequireWon();
                 _asked.Applied = _edit;
-                return new DirectoryResult(published, [.. _purged.DistinctBy(one => one.Topic)], _pending!);
+                return new DirectoryResult([.. published, .. _edit.Promises], [.. _purged.DistinctBy(one => one.Topic)], _pending!);
             }
         }
 
@@ -70,6 +71,12 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 #endif
         (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = _edit.ToSteps(nowMs);
         _pending = null;
+        if (_edit.Promises.Count > 0)
+        {
+            await new PromiseConsents(host, _edit).RequireSupportAsync().ConfigureAwait(false);
+        }
+
+        await RequireRemovableAsync().ConfigureAwait(false);
         await PurgeAsync(isFirst: true).ConfigureAwait(false);
         await PublishAsync(revoking).ConfigureAwait(false);
         _hasRevoked |= revoking.Length > 0;
@@ -85,6 +92,53 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         }
 
         _pending ??= await ConfirmAsync([], []).ConfigureAwait(false);
+        foreach (TopicPromise promise in _edit.Promises)
+        {
+            await PromiseAsync(promise).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A1: the admin may not have read a former admin's promise, so it asks before it takes a topic's rights away.</summary>
+    private async Task RequireRemovableAsync()
+    {
+        PurgeRequest[] removals = [.. _edit.Purges.Where(one => one.IsRemoval && !BuiltInTopics.Includes(one.Pattern))];
+        if (removals is [] || host.Settings.Directory.Organisations.Count == 1)
+        {
+            return;
+        }
+
+        TopicInfo[] found = await host.FindAsync(_edit, removals).ConfigureAwait(false);
+        foreach (TopicInfo[] part in found.Chunk(DirectoryQuestion.TopicsMax))
+        {
+            await host.ConsentAsync(_edit, [.. part.Select(one => new DirectoryRecord(new TopicPurge(one.Topic.Name), 0))]).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A1, A2: the first record ends all consent to purges, and the second says which streams no earlier one covers.</summary>
+    private async Task PromiseAsync(TopicPromise wanted)
+    {
+        Topic topic = new(wanted.Name);
+        PromiseConsents consents = new(host, _edit);
+        if (!(host.Settings.PromiseOf(topic)?.Seconds >= wanted.Promise.Seconds))
+        {
+            await PublishAsync([await consents.CollectAsync(wanted).ConfigureAwait(false)]).ConfigureAwait(false);
+            TopicPromise fromStart = wanted with { Promise = wanted.Promise with { FirstCounter = 0 } };
+            await PublishAsync([await consents.CollectAsync(fromStart).ConfigureAwait(false)]).ConfigureAwait(false);
+        }
+
+        // A publisher with a journal would stay in its stream for ever, and so outside the promise.
+        ulong first = host.Settings.PromiseOf(topic)?.FirstCounter ?? 0;
+        if (first > (ulong)(host.ClockMs + ClosingAheadMaxMs))
+        {
+            string time = FormattableString.Invariant($"{DateTimeOffset.FromUnixTimeMilliseconds((long)first):yyyy-MM-dd HH:mm:ss} UTC");
+            _edit.Note($"Proofs call only the streams of '{topic}' append-only that begin after {time}, because a purge may have been "
+                + "prepared for earlier ones. Run this command again then, to move the publishers to new streams.");
+        }
+        else if (first > host.Settings.Directory.ClosedUpTo(topic) + 1)
+        {
+            await PublishAsync([new DirectoryRecord(new TopicClosing(wanted.Name), first - 1)]).ConfigureAwait(false);
+            _edit.Note($"Proofs may not call the earlier messages of '{topic}' append-only, because a purge could have been prepared for them.");
+        }
     }
 
     private async Task PurgeAsync(bool isFirst)
@@ -152,10 +206,15 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
             });
         }
 
+        await PublishAsync(changes).ConfigureAwait(false);
+    }
+
+    private async Task PublishAsync(List<DirectoryChange> changes)
+    {
         try
         {
             List<Slot> own = await host.PublishAsync(changes).ConfigureAwait(false);
-            _pending = await ConfirmAsync(own, records).ConfigureAwait(false);
+            _pending = await ConfirmAsync(own, [.. changes.SelectMany(change => change.Records)]).ConfigureAwait(false);
             await host.RefreshAsync(hasPublished: true).ConfigureAwait(false);
         }
         catch (PublishRefusedException refused) when (refused.Reason == RefusalReason.OverLimit)

@@ -71,7 +71,7 @@ internal static class DirectoryCalls
                 return answer.Value is null || (answer.Value.Answer.Consent is { } signature
                     && PurgeConsent.IsGiven(view.Committee, statement, answer.Witness, signature, Ed25519.Instance))
                     ? answer
-                    : answer with { Value = null, Problem = "It refuses the purge. Check its organisations and clock." };
+                    : answer with { Value = null, Problem = "It refuses the purge. Check its organisations and clock, and that the topic is not append-only." };
             }
         });
 
@@ -93,7 +93,7 @@ internal static class DirectoryCalls
                 }
                 catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
                 {
-                    report = new DirectoryReport(default, new DirectoryAnswer(false, [], Ownership.None));
+                    report = new DirectoryReport(default, new DirectoryAnswer(false, [], Ownership.None) { Format = 0 });
                 }
 
                 return report is null ? "The witness's answer about the directory is malformed." : null;
@@ -118,7 +118,7 @@ internal static class DirectoryCalls
         return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false)
             && call.ResponseStream.Current is DirectoryFrame frame
             && DirectoryAnswer.Parse(frame.Message.Span) is { } answer
-            ? new DirectoryReport(frame.Digest, answer) { Term = frame.MustWait ? null : frame.Term }
+            ? new DirectoryReport(frame.Digest, answer with { Format = frame.Format }) { Term = frame.MustWait ? null : frame.Term }
             : null;
     }
 }

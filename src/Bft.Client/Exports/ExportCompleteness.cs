@@ -14,7 +14,8 @@ public sealed class ExportCompleteness
         Committee = round.Committee;
         Witnesses = [.. round.Heads.Select(one => one.Head.Witness)];
         PurgedUpTo = deletions.PurgedUpTo;
-        Promise = round.Promise;
+        DeletedBy = DateTimeOffset.FromUnixTimeMilliseconds(deletions.ShownAtMs);
+        Promise = PurgedUpTo > 0 && PurgedUpTo >= round.Promise?.FirstCounter ? null : round.Promise;
         Deleted = [.. round.Streams.Where(stream => !deletions.IsPurged(stream.Header)).SelectMany(
             stream => new SlotRange(Sequence.Zero, deletions.FloorOf(stream.Header)).Without(file.RangeOf(stream.Header.Id)),
             (stream, slots) => new SlotsSkipped(stream.Header.Id, slots.First, slots.End))];
@@ -47,7 +48,10 @@ public sealed class ExportCompleteness
     /// <summary>The batches that the file lacks because retention has deleted them.</summary>
     public IReadOnlyList<SlotsSkipped> Deleted { get; }
 
-    /// <summary>The promise of an append-only topic, or null.</summary>
+    /// <summary>The time by which any purge or deletion had happened. It can be much later than <see cref="AsOf"/>.</summary>
+    public DateTimeOffset DeletedBy { get; }
+
+    /// <summary>The promise of an append-only topic, or null. One that a purge has broken counts as none.</summary>
     public AppendOnlyPromise? Promise { get; }
 
     /// <summary>The witnesses whose heads name more batches than the file has, or a later purge. They may be ahead, or lie.</summary>

@@ -10,7 +10,7 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
 {
     private readonly SortedDictionary<StreamId, HeadEntry> _list = []; // bound: the streams of a head
     private readonly List<ListedHead> _heads = []; // bound: the members
-    private readonly Deletions _deletions = new();
+    private readonly Dictionary<uint, Deletions> _deletions = []; // by epoch; bound: the rounds
     private int _rounds;
 
     /// <summary>Whether a round has begun and not ended.</summary>
@@ -74,14 +74,18 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
         HeadRound round = new(committee, _heads);
         _heads.Clear();
         IsInRound = false;
-        _deletions.Add(round);
+        _deletions.TryAdd(committee.Epoch.Value, new Deletions());
+        _deletions[committee.Epoch.Value].Add(round);
         Completeness = isComplete ? Compare(round, offset) : null;
         return true;
     }
 
     private ExportCompleteness Compare(HeadRound round, long offset)
     {
-        foreach ((StreamId stream, SlotRange slots) in _deletions.MissingOf(round, audit.RangeOf))
+        // Stolen keys of an earlier committee must not excuse a gap in the name of this one.
+        Deletions deletions = _deletions.Where(epoch => epoch.Key >= round.Committee.Epoch.Value)
+            .Aggregate(new Deletions(), (all, epoch) => all.Add(epoch.Value));
+        foreach ((StreamId stream, SlotRange slots) in deletions.MissingOf(round, audit.RangeOf))
         {
             audit.AddGap(stream, slots.First, slots.End, offset);
         }
@@ -96,6 +100,6 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
             audit.Report(ExportProblemKind.Altered, slot, offset, $"The {ExportAudit.NameOf(slot)} is not the one that the witnesses' heads name.");
         }
 
-        return new ExportCompleteness(round, _deletions, audit);
+        return new ExportCompleteness(round, deletions, audit);
     }
 }

@@ -22,6 +22,9 @@ internal sealed class Deletions
 
     public ulong PurgedUpTo { get; private set; }
 
+    /// <summary>The latest time of any of the heads.</summary>
+    public long ShownAtMs { get; private set; }
+
     public static Deletions Of(params IEnumerable<HeadRound> rounds)
     {
         Deletions deletions = new();
@@ -36,10 +39,23 @@ internal sealed class Deletions
     public void Add(HeadRound round)
     {
         PurgedUpTo = Math.Max(PurgedUpTo, round.PurgedUpTo);
+        ShownAtMs = Math.Max(ShownAtMs, round.Heads.Max(one => one.Head.TimeMs));
         foreach (CredibleStream stream in round.Streams.Where(one => one.Floor > _floors.GetValueOrDefault(one.Header.Id)))
         {
             _floors[stream.Header.Id] = stream.Floor;
         }
+    }
+
+    public Deletions Add(Deletions other)
+    {
+        PurgedUpTo = Math.Max(PurgedUpTo, other.PurgedUpTo);
+        ShownAtMs = Math.Max(ShownAtMs, other.ShownAtMs);
+        foreach ((StreamId stream, Sequence floor) in other._floors.Where(one => one.Value > _floors.GetValueOrDefault(one.Key)))
+        {
+            _floors[stream] = floor;
+        }
+
+        return this;
     }
 
     public bool IsPurged(StreamHeader stream) => HeadRound.IsPurged(stream.Incarnation, PurgedUpTo);

@@ -62,9 +62,9 @@ internal sealed class FeedOutput : IDisposable
             await _output.WriteAsync(piece, limit.Token).ConfigureAwait(false);
             await _output.FlushAsync(limit.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (!_cancellationToken.IsCancellationRequested)
+        catch (OperationCanceledException late) when (!_cancellationToken.IsCancellationRequested)
         {
-            throw new TimeoutException("The reader of a feed is too slow.");
+            throw new TimeoutException("The reader of a feed is too slow.", late);
         }
     }
 }

@@ -31,6 +31,8 @@ public sealed class ClusterDirectory
 
     internal Ownership Ownership { get; }
 
+    internal Promises Promises { get; init; } = Promises.None;
+
     /// <summary>Whether it was read from an export which proves that there are earlier batches.</summary>
     internal bool LacksHistory { get; set; }
 

@@ -75,6 +75,9 @@ internal static class DirectoryCodec
                 writer.List(group.Members, writer.Name);
                 writer.List(group.Readers, writer.Name);
                 break;
+            case TopicPromise promise:
+                writer.Numbers(SecondsOf(promise.Promise.Age));
+                break;
             default:
                 break;
         }
@@ -101,6 +104,7 @@ internal static class DirectoryCodec
             EntryKind.RetiredKey => new RetiredKey(name, reader.PublicKey(), reader.Signature()),
             EntryKind.Purge => new TopicPurge(name),
             EntryKind.Closing => new TopicClosing(name),
+            EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader))),
             (EntryKind)PurgedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true },
             _ => new Removal((EntryKind)(first ^ RemovalBit), name),
         };

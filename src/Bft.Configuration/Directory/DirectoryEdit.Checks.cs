@@ -17,6 +17,11 @@ public sealed partial class DirectoryEdit
     {
         RequireRoom(Organisation.ClientsMax, "clients", "clientsMax", entry => entry is DirectoryClient);
         RequireRoom(Organisation.TopicsMax, "topics and groups", "topicsMax", entry => entry is DirectoryTopic or DirectoryGroup);
+        foreach (Topic kept in Cluster.Directory.Promises.Made.Keys.Where(IsPurged))
+        {
+            Refuse($"The topic '{kept}' is append-only, so its messages cannot be deleted.");
+        }
+
         Refuse(_before.Version < Sequence.MaxValue - 2 ? null
             : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
         return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal))
@@ -140,6 +145,16 @@ public sealed partial class DirectoryEdit
 
     /// <summary>D1: the clock puts an edit above an earlier one that has failed, and that may yet take effect.</summary>
     private ulong BaseVersion(long nowMs) => Math.Max(_before.Version, (ulong)Math.Max(0, nowMs));
+
+    private bool IsPurged(Topic topic) =>
+        _purges.Exists(purge => TopicPatterns.Covers(purge.Pattern, topic.Name) && purge.Includes(topic));
+
+    private string? WhyTooShort(DirectoryTopic entry) => Cluster.EnforcedPromiseOf(new Topic(entry.Name)) is { } promise
+        && (entry.RetainBytes is not null || entry.RetainAge < (promise.Age ?? TimeSpan.MaxValue))
+            ? $"The topic '{entry.Name}' is append-only {TopicPromise.TermOf(promise)}, so its retention cannot be shortened."
+            : null;
+
+    internal void Note(string sentence) => _notes.Add(sentence);
 
     private string Full(string name) => DirectoryNames.FullOf(name, Organisation.Name);
 

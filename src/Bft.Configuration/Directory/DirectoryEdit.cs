@@ -21,6 +21,7 @@ public sealed partial class DirectoryEdit
     private readonly OrderedDictionary<EntryId, DirectoryEntry> _changes = [];
     private readonly Dictionary<PublicKey, string> _newKeys = [];
     private readonly List<PurgeRequest> _purges = [];
+    private readonly List<TopicPromise> _promises = [];
     private readonly List<string> _notes = [];
     private readonly HashSet<EntryId> _closed = [];
     private readonly List<Action<DirectoryEdit>> _replay = []; // repeats each change on a later directory
@@ -47,6 +48,8 @@ public sealed partial class DirectoryEdit
 
     internal PublicKey Admin { get; }
 
+    internal ISignatureScheme Scheme => _scheme;
+
     /// <summary>D10: the edit as it was merged and published, or null before that.</summary>
     internal DirectoryEdit? Applied { get; set; }
 
@@ -57,6 +60,8 @@ public sealed partial class DirectoryEdit
     internal List<string>? UnknownNames { get; init; }
 
     internal IReadOnlyList<PurgeRequest> Purges => _purges;
+
+    internal IReadOnlyList<TopicPromise> Promises => _promises;
 
     /// <summary>These are purged even if no listing shows them, because their first batch may be on its way.</summary>
     internal List<Topic> NamedPurges { get; } = [];
@@ -117,9 +122,26 @@ public sealed partial class DirectoryEdit
             : null);
         DirectoryTopic? before = FindTopic(topic.Name);
         DirectoryTopic after = (DirectoryTopic)Resolved(topic);
+        Refuse((after.RetainBytes, after.RetainAge) == (before?.RetainBytes, before?.RetainAge) ? null : WhyTooShort(after));
         Put(after);
         _replay.Add(later => later.SetTopic(EntryMerge.Of(before, after, later.FindTopic(after.Name), ReplacedLists)));
         NoteOverruled(topic.Name);
+    }
+
+    /// <summary>Promises that a topic is never purged, and keeps each message for its entry's age, or else for ever.</summary>
+    /// <remarks>Nobody can take this back. The topic needs an entry of its own, without a limit in bytes.</remarks>
+    public void MakeAppendOnly(string topic)
+    {
+        DirectoryTopic entry = FindTopic(topic) ?? throw new DirectoryException($"The topic '{topic}' needs an entry of its own first.");
+        TopicPromise promise = new(topic, new AppendOnlyPromise(AppendOnlyPromise.Unconfirmed, entry.RetainAge));
+        Refuse(WhyNot(promise) ?? Cluster.WhyNoPromise(Organisation, promise));
+        Refuse(entry.RetainBytes is null ? null : $"An append-only topic has no limit in bytes. Remove the retainBytes of '{topic}'.");
+        _promises.Add(promise);
+        _replay.Add(later =>
+        {
+            // Another admin's longer age must not become a promise that nobody has asked for.
+            later.MakeAppendOnly(later.FindTopic(topic)?.RetainAge == entry.RetainAge ? topic : throw EntryMerge.ConflictIn(entry));
+        });
     }
 
     /// <summary>Removes an entry, and purges the topics to which it applied.</summary>
@@ -203,7 +225,8 @@ public sealed partial class DirectoryEdit
     /// </summary>
     public void Adopt()
     {
-        AdoptedCounters = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is CounterEntry)
+        AdoptedCounters = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is TopicClosing or TopicPurge)
+            .Where(one => one.Record.Entry is TopicClosing || !Cluster.Directory.Promises.Made.ContainsKey(new Topic(one.Record.Entry.Name)))
             .Select(one => one.Record)];
         foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(
             pair => pair.Value.Admin != Admin && pair.Value.Record.Entry is not CounterEntry))

@@ -13,6 +13,9 @@ public abstract record DirectoryEntry
 
     internal abstract EntryId Id { get; }
 
+    /// <summary>X1, A1: what cannot be undone counts only with the signatures of a quorum.</summary>
+    internal bool NeedsConsent => this is TopicPurge or TopicPromise;
+
     /// <summary>Says in a few words what the entry does.</summary>
     public abstract string Describe();
 
@@ -120,6 +123,19 @@ internal sealed record TopicPurge(string Name) : CounterEntry(Name)
     internal override EntryId Id => new(EntryKind.Purge, Name);
 
     public override string Describe() => $"Purge the topic {Name}";
+}
+
+/// <summary>A1: makes a topic append-only. Its record's version is the promise's counter.</summary>
+internal sealed record TopicPromise(string Name, AppendOnlyPromise Promise) : CounterEntry(Name)
+{
+    public DirectoryRecord Record => new(this, Promise.FirstCounter);
+
+    internal override EntryId Id => new(EntryKind.Promise, Name);
+
+    public static string TermOf(AppendOnlyPromise promise) =>
+        promise.Age is null ? "for ever" : $"for {ClusterFileWriter.Duration(promise.Age)} after each message";
+
+    public override string Describe() => $"{(Promise.IsConfirmed ? "Confirm" : "Promise")} that {Name} is append-only {TermOf(Promise)}";
 }
 
 internal sealed record Removal(EntryKind Kind, string Name) : DirectoryEntry(Name)

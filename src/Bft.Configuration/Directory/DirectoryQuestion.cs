@@ -13,7 +13,7 @@ internal sealed record DirectoryQuestion(IReadOnlyList<Slot> Tips, IReadOnlyList
     public const int TipsMax = 1024;
     public const int TopicsMax = 64;
 
-    /// <summary>X1: the purges for which an admin asks the witness's consent.</summary>
+    /// <summary>X1, A1: the purges or promises for which an admin asks the witness's consent.</summary>
     public IReadOnlyList<DirectoryRecord> Purges { get; init; } = [];
 
     public static DirectoryQuestion? Parse(ReadOnlySpan<byte> bytes)
@@ -25,7 +25,7 @@ internal sealed record DirectoryQuestion(IReadOnlyList<Slot> Tips, IReadOnlyList
         {
             Purges = DirectoryCodec.ReadList(ref reader, DirectoryChange.RecordsMax, DirectoryCodec.ReadRecord),
         };
-        return reader.IsComplete && question.Purges.All(record => record.Entry is TopicPurge) ? question : null;
+        return reader.IsComplete && question.Purges.All(record => record.Entry.NeedsConsent) ? question : null;
     }
 
     public byte[] Encode() => DirectoryCodec.Build(writer =>
@@ -38,12 +38,16 @@ internal sealed record DirectoryQuestion(IReadOnlyList<Slot> Tips, IReadOnlyList
 
 /// <summary>A witness's answer to a <see cref="DirectoryQuestion"/>.</summary>
 /// <param name="HasApplied">Whether the batches are stored, and their records are in force and durable.</param>
-/// <param name="Counters">X1: for each topic, a counter that would purge all that the witness has of it.</param>
+/// <param name="Counters">X1: for each topic, a counter that would purge all that the witness has of it. A2: then, for each
+/// promise, the lowest counter that the witness would confirm.</param>
 /// <param name="Ownership">The organisations of its cluster.yaml.</param>
 internal sealed record DirectoryAnswer(bool HasApplied, IReadOnlyList<ulong> Counters, Ownership Ownership)
 {
     /// <summary>X1: the witness's signature for the question's purges, if it agrees to all of them.</summary>
     public Signature? Consent { get; init; }
+
+    /// <summary>The directory format that the witness understands, from the answer's frame.</summary>
+    public int Format { get; init; } = DirectoryCodec.Format;
 
     public static DirectoryAnswer? Parse(ReadOnlySpan<byte> bytes)
     {

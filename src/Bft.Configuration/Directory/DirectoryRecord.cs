@@ -11,6 +11,7 @@ internal enum EntryKind : byte
     RetiredKey = 4,
     Purge = 5,
     Closing = 6,
+    Promise = 7,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

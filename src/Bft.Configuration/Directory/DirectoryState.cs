@@ -25,6 +25,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     public Ownership Ownership { get; private set; } = Ownership.None;
 
+    public Promises Promises { get; private set; } = Promises.None;
+
     /// <summary>Whether <see cref="Evaluate"/> would return something new.</summary>
     public bool HasChanged { get; private set; }
 
@@ -96,9 +98,20 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             : null;
         List<DirectoryEvent> events = change is null ? [new DirectoryEvent(signer, null, null, flaw)] : [];
         List<DirectoryRecord> proven = [];
-        bool? hasConsent = null;
+        bool? hasConsent = null, isPromised = null;
         foreach (DirectoryRecord record in change?.Records ?? [])
         {
+            if (record.Entry is TopicPromise)
+            {
+                // A1: the consent proves that the signer was the owner's admin, so the promise outlives that key.
+                isPromised ??= change!.HasConsent(chain, signer, scheme) && DirectoryChange.IsSigned(message.Span, signer, scheme);
+                proven.AddRange(isPromised.Value ? [record] : []);
+                events.Add(new DirectoryEvent(
+                    signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry,
+                    isPromised.Value ? null : "The witnesses have not agreed to this promise."));
+                continue;
+            }
+
             string? problem = flaw
                 ?? (NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.");
             if (problem is null && record.Entry is TopicPurge && !(hasConsent ??= change!.HasConsent(chain, signer, scheme)))
@@ -110,6 +123,11 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             events.Add(new DirectoryEvent(
                 signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry,
                 problem ?? Ownership.WhyNot(managed!, record.Entry)));
+        }
+
+        if (PromisesIn(events, statement) is { } promises)
+        {
+            Add(promises);
         }
 
         saved = null;
@@ -127,9 +145,15 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         return events;
     }
 
+    /// <summary>Returns the note that restores a batch's promises, or null if it has none.</summary>
+    public static AdminPart? PromisesIn(List<DirectoryEvent> events, BatchStatement batch) =>
+        events.Where(one => one.Problem is null).Select(one => one.Entry).OfType<TopicPromise>().ToArray() is [_, ..] valid
+            ? Promises.NoteOf(valid, batch.Reference.Slot)
+            : null;
+
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
     public IEnumerable<byte[]> Save() =>
-        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Select(part => part.Encode());
+        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Concat(Promises.Save()).Select(part => part.Encode());
 
     /// <summary>
     /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
@@ -161,7 +185,10 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
         _changed.Clear();
         HasChanged = false;
-        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default);
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default)
+        {
+            Promises = Promises,
+        };
     }
 
     public void Add(AdminPart part)
@@ -169,6 +196,11 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         if (part.Format == AdminPart.RemovalNote)
         {
             _admins.Remove(part.Admin);
+        }
+        else if (part.Format == AdminPart.PromiseNote)
+        {
+            Promises = Promises.With(part);
+            HasChanged = true;
         }
         else
         {

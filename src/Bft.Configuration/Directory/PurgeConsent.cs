@@ -13,7 +13,7 @@ internal sealed record PurgeConsent(Epoch Epoch, IReadOnlyList<(WitnessIndex Wit
 {
     public static int LengthFor(CommitteeSize size) => sizeof(uint) + sizeof(ushort) + (size.Quorum * (1 + Signature.Length));
 
-    /// <summary>Returns what a member signs. Records that are no purges are left out.</summary>
+    /// <summary>Returns what a member signs. Records that need no consent are left out.</summary>
     public static byte[] Statement(
         Committee committee, PublicKey admin, string organisation, IEnumerable<DirectoryRecord> records) =>
         DirectoryCodec.Build(writer =>
@@ -23,7 +23,7 @@ internal sealed record PurgeConsent(Epoch Epoch, IReadOnlyList<(WitnessIndex Wit
             writer.Write(committee.Epoch.Value);
             writer.Key(admin);
             writer.Name(organisation);
-            writer.List([.. records.Where(record => record.Entry is TopicPurge)], writer.Record);
+            writer.List([.. records.Where(record => record.Entry.NeedsConsent)], writer.Record);
         });
 
     /// <summary>Tells whether a signature is a member's consent to a statement.</summary>

@@ -101,7 +101,7 @@ internal static class Outgoing
 
         if (effects.PeerHeartbeat is { } heartbeat)
         {
-            outputs.ToPeer(null, new HeartbeatFrame(heartbeat.Tips, heartbeat.Offenders), 2 * Digest.Length);
+            outputs.ToPeer(null, new HeartbeatFrame(heartbeat.Tips, heartbeat.Offenders) { Question = 0 }, 2 * Digest.Length);
         }
 
         foreach ((WitnessIndex peer, VerifiedEvidence evidence) in effects.PeerEvidence)

@@ -30,6 +30,7 @@ internal sealed class WitnessDriver
     private CommitBodies _sealed = new();
     private JournalCommit? _outstanding;
     private JournalCommit? _checkpoint; // sealed, and not yet taken by the host
+    private DirectorySync? _sync;
     private ulong _durableMark;
     private volatile bool _isServingReaders;
     private volatile WitnessState _state = WitnessState.Recovering;
@@ -44,7 +45,7 @@ internal sealed class WitnessDriver
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
         _heldAcks = new HeldAcks(store);
-        _replicatedEnd = stream => Directory?.MayLackChanges(role) == true ? default : role.ReplicatedEnd(stream);
+        _replicatedEnd = role.ReplicatedEnd;
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;
@@ -109,6 +110,8 @@ internal sealed class WitnessDriver
     /// <param name="newest">The newest committee that the witness's files know, which may be later than the journal's.</param>
     public void Start(Run run, bool isMemoryLost = false, Committee? newest = null)
     {
+        _journal.Barrier = _sync = Directory is null ? null : new DirectorySync(Directory, _role, _outputs);
+        _sync?.Start(run);
         _role.Start(run, _effects);
         _role.OnCommittee(newest ?? _role.Committee, _effects);
         if (isMemoryLost)
@@ -172,6 +175,7 @@ internal sealed class WitnessDriver
             return;
         }
 
+        _sync?.OnInput(input);
         input.Apply(_role, _effects);
         Perform();
         if (input.Answer(_store) is { } answer)
@@ -203,6 +207,7 @@ internal sealed class WitnessDriver
     public void Tick(long nowMs)
     {
         Directory?.OnTick(nowMs);
+        Directory?.OnRole(_role);
         Purge();
         _role.OnTick(nowMs, _effects);
         if (_heldAcks.OnTick())
@@ -219,6 +224,7 @@ internal sealed class WitnessDriver
         _unconfirmed.OnTick();
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
+        _sync?.OnTick();
         _journal.OnTick(nowMs, _replicatedEnd);
         _repairs.OnTick();
         Growth.OnTick();

@@ -28,14 +28,17 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int RecordsPerWork = 128;
 
-    /// <summary>Ten minutes. A witness that waits longer to become a member must not fill its disk.</summary>
-    private const int JoiningTicksMax = 30_000;
+    private const int MeasureTicks = 10;
+
+    /// <summary>A1: the backlog of the keys that are no admins, of whose changes only the promises count.</summary>
+    private const string Nobody = "";
 
     /// <summary>D7: each reading of the directory costs time for every stream, and commands continue each other's streams.</summary>
     private const int AdminStreamsMax = 1024;
 
     private readonly DirectoryState _state;
     private readonly RetentionHolds _holds = new();
+    private readonly Consents _consents;
     private readonly PurgeOrders _orders;
     private readonly BatchStore _store;
     private readonly WitnessJournal _journal;
@@ -62,6 +65,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Action<ClusterDirectory> apply, ILogger log)
     {
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
+        _consents = new Consents(cluster, note => Record([note]));
+        Promised = new PromisedShares(store, cluster);
         _orders = new PurgeOrders(store, scheme);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
         foreach (byte[] saved in journal.Directory())
@@ -70,8 +75,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
                 ?? throw new ForeignJournalException("The journal has a record of the directory that this version cannot read."));
         }
 
-        journal.Directory = () => _state.Save().Concat(_holds.Save().Select(part => part.Encode()));
-        journal.SharedRetention = mayCut => Shares?.CutToShares(cluster(), mayCut) ?? [];
+        journal.Directory = () => _state.Save().Concat(_holds.Save().Concat(_consents.Save()).Select(part => part.Encode()));
+        journal.SharedRetention = mayCut => Shares?.CutToShares(cluster(), mayCut, Promised) ?? [];
     }
 
     public StorageShares? Shares { get; init; }
@@ -80,9 +85,16 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public DirectoryMemory Memory { get; init; } = new(long.MaxValue);
 
-    public int WorkPerTick { get; init; } = UsualWorkPerTick;
+    public int WorkPerTick { get; set; } = UsualWorkPerTick;
 
-    public IEnumerable<Slot> Tips => _state.Tips;
+    public PromisedShares Promised { get; }
+
+    public ClusterDirectory Applied => _cluster().Directory;
+
+    /// <summary>A1: the promises of former admins count too.</summary>
+    public IEnumerable<Slot> Tips => _state.Promises.Tips.Concat(AdminTips);
+
+    public IEnumerable<Slot> AdminTips => _state.Tips;
 
     public int Organisations => _state.Ownership.Organisations.Count;
 
@@ -126,12 +138,15 @@ internal sealed class DirectoryKeeper : IDirectoryView
         DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
         ulong counterMax = (ulong)Volatile.Read(ref _nowMs) + PurgeAheadMaxMs;
         bool onlyTakesAway = change?.Records.All(record => record.Entry
-            is Removal or RetiredKey or CounterEntry or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
+            is Removal or RetiredKey or TopicClosing or TopicPurge
+            or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
         return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
-            : change?.Records.Any(record => record.Entry is CounterEntry && record.Version > counterMax) == true
+            : change?.Records.Any(record => record.Entry is TopicClosing or TopicPurge && record.Version > counterMax) == true
                 ? "the purge reaches more than a day into the future"
-            : change?.Consent is not null && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Purges)
-                ? "the purge names a topic that its organisation does not own"
+            : change?.Consent is not null
+                && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Records.Where(record => record.Entry.NeedsConsent))
+                ? "the purge or promise names a topic that its organisation does not own"
+            : change?.Purges.Any(purge => _consents.IsPromised(purge.Entry.Name)) == true ? "the purge names an append-only topic"
             : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
                 ? "this admin key has published all that one key may add to the directory"
             : BeginsStreamTooMany(statement, (onlyTakesAway ? 2 : 1) * AdminStreamsMax)
@@ -140,12 +155,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
             : null;
     }
 
-    /// <summary>X1: signs an admin's purges, or returns null if this witness does not allow them.</summary>
+    /// <summary>X1: signs an admin's purges or promises, or returns null if this witness does not allow them.</summary>
     public Signature? Consent(IReadOnlyList<DirectoryRecord> purges, PublicKey admin, WitnessRole role) =>
-        purges.Count > 0 && _cluster().Ownership is var ownership && ownership.Allows(admin, purges)
-        && purges.All(purge => purge.Version <= (ulong)_nowMs + PurgeAheadMaxMs)
-            ? role.SignConsent(PurgeConsent.Statement(role.Committee, admin, ownership.ManagedBy(admin)!.Name, purges))
-            : null;
+        _consents.Sign(purges, admin, role, (ulong)_nowMs);
 
     public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker, Signature? consent)
     {
@@ -158,7 +170,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
 #if PLANTED
         hasApplied |= Planted.Is("directory-confirmed-early");
 #endif
-        DirectoryAnswer answer = new(hasApplied, [.. question.Topics.Select(CounterOf)], cluster.Directory.Ownership);
+        IEnumerable<ulong> safe = question.Purges.Where(one => one.Entry is TopicPromise).Select(one => _consents.FirstSafeCounter(one.Entry.Name));
+        DirectoryAnswer answer = new(hasApplied, [.. question.Topics.Select(CounterOf), .. safe], cluster.Directory.Ownership);
         return new DirectoryFrame(cluster.Directory.Digest, (answer with { Consent = consent }).Encode());
     }
 
@@ -168,6 +181,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Volatile.Write(ref _nowMs, nowMs);
         Shares?.Holds = _holds;
         Use(_cluster().Ownership);
+        Promised.Measure();
+        if (_journal.IsNew && Organisations > 0)
+        {
+            _consents.OnNewJournal();
+        }
     }
 
     public void OnStored(StreamHeader header)
@@ -186,18 +204,23 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _strangers.Add(header.Id);
             Count();
         }
-        else if (_store.TryFind(header.Id, out StreamLog? log))
+
+        if (_store.TryFind(header.Id, out StreamLog? log))
         {
             DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id)
-                ?? new DirectoryStream(log, _state.NextOf(header));
-            _backlogs[managed.Name].Add(stream);
+                ?? new DirectoryStream(log, managed is null ? _state.Promises.NextOf(header.Id) : _state.NextOf(header));
+            _backlogs[managed?.Name ?? Nobody].Add(stream);
         }
     }
 
     public void OnTick(long nowMs)
     {
         Volatile.Write(ref _nowMs, nowMs);
-        _tick++;
+        if (++_tick % MeasureTicks == 0 && !_state.Promises.Made.IsEmpty)
+        {
+            Promised.Measure();
+        }
+
         if (!_cluster().Ownership.IsSame(_state.Ownership))
         {
             Use(_cluster().Ownership);
@@ -205,15 +228,20 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
 
         int busy = _backlogs.Values.Count(backlog => !backlog.IsEmpty || backlog.Credit < 0);
-        if (busy > 0)
+        if (busy > 0 && WorkPerTick > 0)
         {
             TakeTurns(Math.Max(1, WorkPerTick / busy));
         }
     }
 
-    /// <summary>S2: a witness that joins may have read a short retention, and not yet the change that has raised it.</summary>
-    public bool MayLackChanges(WitnessRole role) =>
-        Organisations > 0 && _tick < JoiningTicksMax && !(role.IsMember && role.HasTakenOver);
+    /// <summary>A2: notes a take-over or a loss of data, before which any purge may have been signed.</summary>
+    public void OnRole(WitnessRole role)
+    {
+        if (Organisations > 0)
+        {
+            _consents.OnTick(role, (ulong)_nowMs);
+        }
+    }
 
     /// <summary>
     /// X1: returns the purges to apply now. One that reaches too far waits, or it would close its topic until that day.
@@ -236,7 +264,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private void Restore(AdminPart part)
     {
-        Action<AdminPart> restore = part.Format == AdminPart.HoldNote ? _holds.Restore : _state.Add;
+        Action<AdminPart> restore = part.Format switch
+        {
+            AdminPart.HoldNote => _holds.Restore,
+            AdminPart.ConsentNote => _consents.Restore,
+            _ => _state.Add,
+        };
         restore(part);
     }
 
@@ -274,6 +307,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Memory.EndReservations();
         _purges.Clear();
         _strangers.Clear();
+        _backlogs[Nobody] = new DirectoryBacklog();
         foreach (Organisation one in ownership.Organisations)
         {
             _backlogs[one.Name] = new DirectoryBacklog();
@@ -285,9 +319,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
             OnStored(log.Header);
         }
 
-        foreach (DirectoryBacklog backlog in _backlogs.Values)
+        foreach (Organisation one in ownership.Organisations)
         {
-            Read(backlog, long.MaxValue);
+            Read(_backlogs[one.Name], long.MaxValue);
         }
 
         Evaluate();
@@ -349,6 +383,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private int Take(BatchStatement statement, byte[] body)
     {
         List<DirectoryEvent> events = _state.Read(statement, body, _cluster().Committee, out byte[]? saved);
+        Record(DirectoryState.PromisesIn(events, statement) is { } promises ? [promises] : []);
+        int consents = events.Exists(one => one.Entry?.NeedsConsent == true) ? _cluster().Committee.Size.Quorum : 0;
+        if (_strangers.Contains(statement.Header.Id))
+        {
+            return 1 + consents + (body.Length / DirectoryChange.RecordBytesMax);
+        }
+
         if (saved is not null)
         {
             _journal.AppendDirectory(saved);
@@ -370,7 +411,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _log.DirectoryChanged(admin, valid.Count, text);
         }
 
-        int consents = events.Exists(one => one.Entry is TopicPurge) ? _cluster().Committee.Size.Quorum : 0;
         return 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey) + consents;
     }
 

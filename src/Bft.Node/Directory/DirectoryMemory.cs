@@ -32,7 +32,7 @@ internal sealed class DirectoryMemory(long bytesMax)
         long wanted = ReservationBytes + records.Sum(record => RecordMemory.Of(record.Entry));
         OrganisationEntries? present = directory.EntriesOf(owner.Name);
         DirectoryEntry[] news = [.. records.Select(record => record.Entry).Where(entry => IsNew(entry, present))];
-        bool adds = news.Any(entry => entry is DirectoryClient or DirectoryTopic or DirectoryGroup);
+        bool adds = news.Any(entry => entry is DirectoryClient or DirectoryTopic or DirectoryGroup or TopicPromise);
         long limit = LimitOf(owner, directory.Ownership, adds);
 #if PLANTED
         limit = Crypto.Planted.Is("directory-fills-memory") ? long.MaxValue : limit;

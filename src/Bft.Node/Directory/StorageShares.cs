@@ -34,7 +34,7 @@ internal sealed class StorageShares(BatchStore store)
     public RetentionHolds Holds { get; set; } = new();
 
     /// <inheritdoc cref="SharedRetention"/>
-    public List<Cutting> CutToShares(ClusterFile cluster, Func<Cutting, bool> mayCut)
+    public List<Cutting> CutToShares(ClusterFile cluster, Func<Cutting, bool> mayCut, PromisedShares? promised = null)
     {
         List<Cutting> all = [];
         ClusterDirectory directory = cluster.Directory;
@@ -47,7 +47,8 @@ internal sealed class StorageShares(BatchStore store)
 
         Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null)];
         ILookup<string?, TopicStreams> owned =
-            (limited.Length == 0 ? [] : store.Topics).Where(topic => !IsBuiltInKeys(cluster, topic.Topic))
+            (limited.Length == 0 ? [] : store.Topics)
+            .Where(topic => !IsBuiltInKeys(cluster, topic.Topic) && cluster.EnforcedPromiseOf(topic.Topic) is null)
             .ToLookup(topic => directory.OwnerOf(topic.Topic)?.Name, StringComparer.Ordinal);
 
         // Anybody may write to the mailbox of a client of cluster.yaml. If that has no owner, the sender pays.
@@ -56,10 +57,11 @@ internal sealed class StorageShares(BatchStore store)
             .ToLookup(log => directory.OrganisationOf(log.Header.Publisher), StringComparer.Ordinal);
         foreach (Organisation one in limited)
         {
-            if (owned[one.Name].Sum(topic => topic.BodyBytes) + BytesOf(sent[one.Name]) > one.RetainBytes)
+            long kept = promised?.OwnBytesOf(one) ?? 0;
+            if (owned[one.Name].Sum(topic => topic.BodyBytes) + BytesOf(sent[one.Name]) + kept > one.RetainBytes)
             {
                 IEnumerable<StreamLog> logs = owned[one.Name].SelectMany(topic => store.StoredIn(topic.Topic));
-                FitShare(Begin(logs.Concat(sent[one.Name])), one, cluster, mayCut);
+                FitShare(Begin(logs.Concat(sent[one.Name])), one, cluster, mayCut, kept);
             }
         }
 
@@ -76,7 +78,7 @@ internal sealed class StorageShares(BatchStore store)
     /// <summary>S2: returns the retention that the witness applies to a topic.</summary>
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
-        RetentionPolicy own = OwnPolicyOf(cluster, topic);
+        RetentionPolicy own = OwnPolicyOf(cluster, topic).Keeping(cluster.EnforcedPromiseOf(topic));
         bool isDivided = cluster.Directory.Organisations.Count > 1 && store.ListOf(topic)?.BodyBytes > own.Bytes && !IsState(topic);
 #if PLANTED
         isDivided &= !Planted.Is("guest-uses-up-retention");
@@ -150,7 +152,7 @@ internal sealed class StorageShares(BatchStore store)
         return long.MaxValue;
     }
 
-    private void FitShare(Cutting[] streams, Organisation owner, ClusterFile cluster, Func<Cutting, bool> mayCut)
+    private void FitShare(Cutting[] streams, Organisation owner, ClusterFile cluster, Func<Cutting, bool> mayCut, long kept)
     {
         long share = owner.RetainBytes!.Value;
 #if PLANTED
@@ -165,7 +167,7 @@ internal sealed class StorageShares(BatchStore store)
             streams.GroupBy(stream => AccountOf(stream.Log.Header, owner, cluster)).OrderBy(account => account.Key))
         {
             CutOrder[] ranks = RanksOf(account, owner, cluster);
-            Fit(ranks, account.Key == Account.UnknownKeys ? share : Math.Max(left, share / ReserveDivisor), mayCut);
+            Fit(ranks, account.Key == Account.UnknownKeys ? share : Math.Max(left - kept, share / ReserveDivisor), mayCut);
             left -= ranks.Sum(rank => rank.Bytes);
         }
     }

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
@@ -9,7 +10,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>H1: a request for a head. The core only copies the list, so that it is of one moment, and the caller signs it.</summary>
-internal sealed class HeadInput(QueryFrame query, BatchStore store, Func<long> clockMs) : CoreInput
+internal sealed class HeadInput(QueryFrame query, BatchStore store, Func<ClusterFile> cluster, Func<long> clockMs) : CoreInput
 {
     private readonly TaskCompletionSource _copied = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (SignedHead Head, ISigner Key)? _unsigned;
@@ -22,10 +23,13 @@ internal sealed class HeadInput(QueryFrame query, BatchStore store, Func<long> c
         Topic topic = query.Topic!.Value;
         if (role.HeadSigner is var (witness, key) && store.StreamCountOf(topic) <= SignedHead.StreamsMax)
         {
+            AppendOnlyPromise? promise = cluster().PromiseOf(topic);
             SignedHead head = new(role.Committee.Cluster, role.Committee.Epoch, witness, clockMs(), query.HeadNonce!.Value)
             {
                 Topic = topic,
                 PurgedUpTo = store.PurgedUpTo(topic),
+                PromisedCounter = promise?.FirstCounter ?? 0,
+                PromisedSeconds = promise?.Seconds ?? 0,
             };
             _unsigned = (head, key);
             _entries = [.. store.StoredIn(topic).Select(log => new HeadEntry(log.Header, log.Floor, log.End, log.Tip!.Value.Digest))];

@@ -38,7 +38,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, CoreMailbox co
         await own.WaitAsync(cancellationToken);
         try
         {
-            HeadInput head = new(query, store, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            HeadInput head = new(query, store, () => identity.Cluster, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             core.Post(head);
             await head.Copied.WaitAsync(cancellationToken);
             await WriteAsync(head.Sign, writer, cancellationToken);

@@ -55,6 +55,8 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         {
             AcksFrame acks => OnAcks(acks, out reason),
             TipFrame tip => OnTip(tip, out reason),
+            HeartbeatFrame sync when sync.Question > 0 || sync.Answer > 0 =>
+                Standing == WitnessStanding.Leaver ? null : new DirectorySyncInput(peer, sync) { Bytes = 2 * sync.Directory.Length },
             HeartbeatFrame heartbeat => OnHeartbeat(heartbeat, out reason),
             RecallFrame recall => OnRecall(recall, out reason),
             CommitteeFrame message => OnCommitteeMessage(message, out reason),
@@ -196,7 +198,12 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
 
         _late = null;
         PeerTipsInput? tips = TakeTips();
-        return new HeartbeatInput(peer, frame.TipsDigest, frame.OffendersDigest, late ?? []) { Tips = tips, Bytes = tips?.Bytes ?? 0 };
+        return new HeartbeatInput(peer, frame.TipsDigest, frame.OffendersDigest, late ?? [])
+        {
+            Tips = tips,
+            Bytes = tips?.Bytes ?? 0,
+            OlderPeer = frame.Question is null ? peer : null,
+        };
     }
 
     /// <summary>S2: only retention needs a tip that is stored here, so such tips reach the core in groups, at the latest with a heartbeat.</summary>

@@ -131,8 +131,8 @@ internal sealed class WitnessService(
                 limit.CancelAfter(limits.MessagePatience);
                 IStatusRequest? request = await requestStream.MoveNext(limit.Token) ? requestStream.Current : null;
                 await AwaitTakeOverAsync(over);
-                await responseStream.WriteAsync(
-                    await new DirectoryCall(identity, Keeper, core, _leases).AnswerAsync(request, session.Client, over), over);
+                DirectoryFrame answer = await new DirectoryCall(identity, Keeper, core, _leases).AnswerAsync(request, session.Client, over);
+                await responseStream.WriteAsync(answer with { Format = DirectoryCodec.Format }, over);
             },
             context.CancellationToken);
 

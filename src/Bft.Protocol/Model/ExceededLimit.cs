@@ -9,6 +9,7 @@ internal enum ExceededLimit
     GuestStreams = 3,
     Index = 4,
     GuestIndex = 5,
+    AppendOnly = 6,
 }
 
 internal static class ExceededLimits
@@ -32,6 +33,9 @@ internal static class ExceededLimits
         ExceededLimit.GuestIndex =>
             "this organisation has used up its share of the witnesses' index of batches in the topics of that owner. "
             + "Ask the owner to purge topics or to set retainHistoryAge.",
+        ExceededLimit.AppendOnly =>
+            "this organisation has filled its share of the owner's append-only topics. Ask the operators to raise the owner's retainBytes, "
+            + "or the owner to set retainHistoryAge where messages expire.",
         _ => null,
     };
 }

@@ -26,6 +26,8 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     /// <summary>The shortest age limit that stored data was still approaching at the last look. Null if there was none.</summary>
     public TimeSpan? ShortestRunningAge { get; private set; }
 
+    public PendingCuts Pending { get; } = new(store, policyOf);
+
     public bool Limits(Topic topic) => policyOf(topic) != RetentionPolicy.KeepAll;
 
     /// <summary>The journal is replayed: streams are put in order before anybody waits for the thread that does it.</summary>

@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Model;
 
 namespace Bft.Storage;
 
@@ -20,6 +21,22 @@ public sealed record RetentionPolicy
 
     /// <summary>How long statements and certificates are kept after their bodies went; at least <see cref="Age"/>. They go in parts, up to a sixteenth of it later. <value>Default: for ever.</value></summary>
     public TimeSpan? HistoryAge { get; init; }
+
+    /// <summary>A3: makes a policy differ from the one before a promise, even if that kept everything and only a share cut it.</summary>
+    internal bool IsPromised { get; init; }
+
+    /// <summary>A1: returns this policy, with all that a promise adds to it.</summary>
+    internal RetentionPolicy Keeping(AppendOnlyPromise? promise)
+    {
+        if (promise is null)
+        {
+            return this;
+        }
+
+        // A batch can be newer than its stored time by a step of the clock.
+        TimeSpan? promised = promise.Age + TimeSpan.FromMilliseconds(WitnessJournal.ClockStep);
+        return this with { IsPromised = true, Bytes = null, Age = Age is null || Age > promised ? Age : promised };
+    }
 }
 
 /// <summary>A limit on the bodies in one topic.</summary>

@@ -50,11 +50,14 @@ internal sealed class TopicStreams : AppendList<StreamLog>
     /// <summary>Keeps no order of few streams.</summary>
     public void Settle()
     {
-        if (Count > FewMax)
+        if (Count <= FewMax)
         {
-            return;
+            ForgetOrder();
         }
+    }
 
+    public void ForgetOrder()
+    {
         (Bodies, History) = (null, null);
         for (int i = 0; i < Count; i++)
         {

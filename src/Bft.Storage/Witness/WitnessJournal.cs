@@ -38,6 +38,7 @@ public sealed class WitnessJournal : IDisposable
     private bool _isCopyLost;
     private List<long> _wanted = []; // segments that the last compaction chose
     private bool _hasAll;
+    private bool _isSharedDue;
     private bool _isDeletionDue;
     private long _evidenceCount;
 
@@ -58,6 +59,7 @@ public sealed class WitnessJournal : IDisposable
         _isCopyLost = replay.HasLostCopy;
         PagesRead = replay.PagesRead;
         _hasAll = replay.HasAll;
+        IsNew = !replay.HasIdentity;
     }
 
     /// <summary>The start found, and cut, a tail that was never durable (W9).</summary>
@@ -268,15 +270,29 @@ public sealed class WitnessJournal : IDisposable
             AppendClock();
         }
 
-        if (_retention is null || (_clock.Elapsed - _looked < ClockStep && _storedSinceLook < _segmentBytes / 4))
+        if (_retention is null)
         {
             return;
         }
 
-        _looked = _clock.Elapsed;
-        _storedSinceLook = 0;
-        _retention.Decide(_clock.Elapsed, replicatedEnd).ForEach(Plan);
-        _retention.DecideShared(SharedRetention, _clock.Elapsed, replicatedEnd).ForEach(Plan);
+        if (TryPlan([]) && !_isSharedDue && (_clock.Elapsed - _looked >= ClockStep || _storedSinceLook >= _segmentBytes / 4))
+        {
+            _looked = _clock.Elapsed;
+            _storedSinceLook = 0;
+            _isSharedDue = true;
+            TryPlan(_retention.Decide(_clock.Elapsed, replicatedEnd));
+        }
+
+        if (_isSharedDue && _retention.Pending.IsEmpty)
+        {
+            _isSharedDue = false;
+            TryPlan(_retention.DecideShared(SharedRetention, _clock.Elapsed, replicatedEnd));
+        }
+
+        if (_looked != _clock.Elapsed)
+        {
+            return;
+        }
 
         // A quiet witness writes no certificates, so without this each restart would make its data young again.
         if (_retention.ShortestRunningAge is { } age && _clock.Elapsed - _clockRecorded >= Math.Min(age.TotalMilliseconds / 16, ClockLossMaxMs))
@@ -286,6 +302,11 @@ public sealed class WitnessJournal : IDisposable
     }
 
     internal SharedRetention? SharedRetention { get; set; }
+
+    internal IDeletionBarrier? Barrier { get; set; }
+
+    /// <summary>Whether this run has created the journal.</summary>
+    internal bool IsNew { get; }
 
     /// <summary>Gives this run's certificates later times than all before them. Call it before the first tick.</summary>
     public void SeparateRun() => _clock = new SteadyClock(_clock.Elapsed + ClockStep);
@@ -456,6 +477,24 @@ public sealed class WitnessJournal : IDisposable
             _cuts.Dequeue();
             next.Cut.Log.Cut(next.Cut.Floor, next.Cut.First);
         }
+    }
+
+    /// <summary>A3: adds cuts to those that wait, and plans all if the barrier is open. Returns false if any are left.</summary>
+    private bool TryPlan(List<Cut> chosen)
+    {
+        PendingCuts pending = _retention!.Pending;
+        if (chosen.Count > 0)
+        {
+            pending.Add(chosen);
+            Barrier?.Close();
+        }
+
+        if (!pending.IsEmpty && Barrier?.IsOpen != false)
+        {
+            pending.Take().ForEach(Plan);
+        }
+
+        return pending.IsEmpty;
     }
 
     private void Plan(Cut cut)

@@ -26,6 +26,9 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
     /// <summary>In an answer, whether the command does not hold the lease.</summary>
     public bool MustWait { get; init; }
 
+    /// <summary>In an answer, the directory format that the witness understands. It is 0 before format 2.</summary>
+    public int Format { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Directory;
 
     public static DirectoryFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -33,6 +36,7 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
         ReadOnlySequence<byte> digest = default, message = default;
         ulong step = 0, ticket = 0, term = 0;
         bool mustWait = false;
+        int format = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
@@ -42,11 +46,12 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
             reader.Number(4, ref ticket);
             reader.Number(5, ref term);
             reader.Flag(6, ref mustWait);
+            reader.Number(7, ref format);
         }
 
         return reader.IsWhole && digest.TryDigest(out Digest value) && step <= (ulong)LeaseStep.Release
             && message.TryOptional(1, LengthMax, out ReadOnlyMemory<byte> copy)
-            ? new DirectoryFrame(value, copy) { Step = (LeaseStep)step, Ticket = ticket, Term = term, MustWait = mustWait }
+            ? new DirectoryFrame(value, copy) { Step = (LeaseStep)step, Ticket = ticket, Term = term, MustWait = mustWait, Format = format }
             : null;
     }
 
@@ -58,5 +63,6 @@ internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Messag
         writer.Number(4, Ticket);
         writer.Number(5, Term);
         writer.Flag(6, MustWait);
+        writer.Number(7, Format);
     }
 }

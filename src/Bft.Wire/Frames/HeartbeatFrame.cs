@@ -14,6 +14,8 @@ public sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? Offenders
     /// <summary>A witness that waits for its object store says so at this interval.</summary>
     internal const int StoreWaitMs = 250;
 
+    internal const int DirectoryBytesMax = 4_000_000;
+
     private const ulong CountedBytesMax = 1 << 20;
 
     /// <summary>
@@ -24,6 +26,15 @@ public sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? Offenders
 
     /// <summary>The part of <see cref="StoreBytes"/> that a reader counts, so that no claim can overflow a sum.</summary>
     internal long? CountedStoreBytes => StoreBytes is { } bytes ? (long)Math.Min(bytes, CountedBytesMax) : null;
+
+    /// <summary>A3: the number of a question about the directory, or 0. It is null from a witness that answers none.</summary>
+    internal ulong? Question { get; init; }
+
+    /// <summary>The number of the question that this answers, or 0.</summary>
+    internal ulong Answer { get; init; }
+
+    /// <summary>The digest of the asker's slots of the directory, or the slots of the answer.</summary>
+    internal ReadOnlyMemory<byte> Directory { get; init; }
 
     FrameKind IFrame.Kind => FrameKind.Heartbeat;
 
@@ -43,20 +54,31 @@ public sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? Offenders
         {
             writer.PresentNumber(3, storeBytes);
         }
+
+        if (Question is { } question)
+        {
+            writer.PresentNumber(4, question);
+        }
+
+        writer.Number(5, Answer);
+        writer.Bytes(6, Directory.Span);
     }
 
     internal static HeartbeatFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> tips = default, offenders = default;
-        ulong? storeBytes = null;
+        ReadOnlySequence<byte> tips = default, offenders = default, directory = default;
+        ulong? storeBytes = null, question = null;
+        ulong answer = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
-            _ = reader.Bytes(1, ref tips) || reader.Bytes(2, ref offenders) || reader.Number(3, ref storeBytes);
+            _ = reader.Bytes(1, ref tips) || reader.Bytes(2, ref offenders) || reader.Number(3, ref storeBytes)
+                || reader.Number(4, ref question) || reader.Number(5, ref answer) || reader.Bytes(6, ref directory);
         }
 
         return reader.IsWhole && tips.TryOptionalDigest(out Digest? ofTips) && offenders.TryOptionalDigest(out Digest? ofOffenders)
-            ? new HeartbeatFrame(ofTips, ofOffenders) { StoreBytes = storeBytes }
+            && directory.TryOptional(1, DirectoryBytesMax, out ReadOnlyMemory<byte> slots)
+            ? new HeartbeatFrame(ofTips, ofOffenders) { StoreBytes = storeBytes, Question = question, Answer = answer, Directory = slots }
             : null;
     }
 }

@@ -44,6 +44,7 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
         CommitteeFrame committee => CostOfAcks(committee.Message.Length + committee.Extension.Length),
         GrantFrame grant => CostOfAcks(grant.Certificate.Length + ((grant.Offer?.Releases.Count ?? 0) * ClaimFrame.ReleaseBytes)),
         PurgeFrame purge => CostOfAcks(purge.Bytes),
+        HeartbeatFrame { Directory.Length: > 0 and var bytes } => CostOfAcks(bytes),
         DirectoryFrame directory => CostOfAcks(directory.Message.Length),
         _ => Frame,
     };

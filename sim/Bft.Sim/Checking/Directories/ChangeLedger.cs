@@ -13,9 +13,13 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public const int Retired = 4;
     public const int Purge = 5;
     public const int Closing = 6;
+    public const int Promise = 7;
     public const int Removed = 0x80;
 
     public PublicKey Key { get; init; }
+
+    /// <summary>The age of a promise, or 0 if it holds for ever.</summary>
+    public ulong Seconds { get; init; }
 
     public string[] Publishers { get; init; } = [];
 
@@ -93,6 +97,10 @@ internal sealed class ChangeLedger(RunFacts facts)
             else if (record.Kind == SeenRecord.Topic)
             {
                 record = record with { Publishers = ReadNames(ref reader), Readers = ReadNames(ref reader) };
+            }
+            else if (record.Kind == SeenRecord.Promise)
+            {
+                record = record with { Seconds = reader.U64() };
             }
 
             reader.Take(record.Kind is SeenRecord.Client or SeenRecord.Topic ? 3 * 8 : 0);

@@ -55,5 +55,5 @@ internal sealed class Commands : Checker
         earlier.LastPublished.TrueForAll(slot => OwnRules.Covers(later.Read, slot));
 
     private IEnumerable<SeenRecord> EntriesOf(CommandStory command) => Facts.Changes.Records.Where(
-        record => command.Published.Contains(record.Slot) && record.Kind is not (SeenRecord.Purge or SeenRecord.Closing));
+        record => command.Published.Contains(record.Slot) && record.Kind is not (SeenRecord.Purge or SeenRecord.Closing or SeenRecord.Promise));
 }

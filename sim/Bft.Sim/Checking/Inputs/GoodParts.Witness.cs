@@ -24,7 +24,7 @@ internal sealed partial class GoodParts
             case (TipFrame tip, ChannelKind.Exchange) when !input.Sender.IsByzantine:
                 OnPeerTip(witness, input, tip);
                 break;
-            case (HeartbeatFrame, ChannelKind.Exchange):
+            case (HeartbeatFrame { Question: not > 0, Answer: 0 }, ChannelKind.Exchange):
                 OnHeartbeat(witness, input);
                 break;
             default:

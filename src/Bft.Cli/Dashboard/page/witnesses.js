@@ -5,6 +5,7 @@ import { byId, counted, html, size, svg, update } from "./dom.js";
  * @typedef {object} Witness
  * @property {number} index
  * @property {string} address
+ * @property {string | null} operator
  * @property {string} state
  * @property {string | null} text
  * @property {number | null} behind
@@ -31,6 +32,7 @@ export function showWitnesses(witnesses, quorum, faulty, clients) {
     "li", { "data-state": view.state },
     html("b", {}, `Witness ${view.index} `),
     html("span", { class: `tag ${view.tone}` }, view.label),
+    view.operator && html("small", {}, `Run by ${view.operator}`),
     html("small", {}, view.address, view.journalBytes !== null && ` · ${size(view.journalBytes)} on disk`),
     view.text && html("small", {}, view.text))));
 }

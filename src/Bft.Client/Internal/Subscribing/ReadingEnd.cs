@@ -38,6 +38,12 @@ internal sealed class ReadingEnd
         return batch.Sequence < _end.PositionOf(stream.Id).Next;
     }
 
+    public void OnPurged(Purge purge)
+    {
+        _behind.ExceptWith(purge.Streams);
+        PurgedUpTo = purge.Counter;
+    }
+
     /// <summary>All batches of the stream below this one were delivered, or deleted by retention.</summary>
     public void OnPassed(StreamId stream, Sequence next)
     {

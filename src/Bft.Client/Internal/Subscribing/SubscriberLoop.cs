@@ -189,12 +189,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     void IReceiverOutputs.Purged(Purge purge)
     {
         _deliveries.Writer.TryWrite(new DeliveryInOrder(default!, false, purge));
-        foreach (StreamId stream in purge.Streams)
-        {
-            _until?.OnPassed(stream, new Sequence(Sequence.MaxValue));
-        }
-
-        _until?.PurgedUpTo = purge.Counter;
+        _until?.OnPurged(purge);
     }
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _end = new ForkException(_topic, fork, evidence);

@@ -1,0 +1,158 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+using Bft.Protocol.Witnessing;
+using Bft.Storage;
+using Bft.Wire.Frames;
+
+namespace Bft.Sim;
+
+/// <summary>
+/// H2, A1 to A3: no true export fails, none is called complete that lacks what all correct members stored, and no promised
+/// message is deleted, skipped or purged.
+/// </summary>
+internal sealed class Proofs : Checker
+{
+    private const long Second = 1_000_000_000;
+
+    private readonly Dictionary<(StreamId Stream, int Witness), ulong> _endsAtBegin = [];
+    private readonly Dictionary<StreamId, ulong> _floors = [];
+    private readonly List<(SeenRecord Record, long CompleteAt)> _promises = [];
+    private Topic _topic;
+
+    public override string Name => "proofs";
+
+    public override bool HoldsBeyondModel => false;
+
+    private TopicHistory History => field ??= new TopicHistory(Facts);
+
+    private IEnumerable<SeenRecord> Published => Facts.Changes.Records.Where(record => record.Kind == SeenRecord.Promise);
+
+    public override void OnRecord(int witness, WitnessRecord record)
+    {
+        if (Facts.Plan.HasProofs)
+        {
+            History.OnRecord(record);
+        }
+    }
+
+    public override void OnStored(int witness, StoredTip tip)
+    {
+        if (Facts.Plan.HasProofs)
+        {
+            History.OnStored(witness, tip);
+        }
+    }
+
+    public override void OnChangeComplete(int admin, Slot change) =>
+        _promises.AddRange(Published.Where(record => record.Slot == change).Select(record => (record, Facts.Now)));
+
+    public override void OnClock(int witness, long milliseconds) => ReadFloors(witness);
+
+    public override void OnSent(int from, int to, IFrame frame, int bytes)
+    {
+        if (frame is ListingFrame)
+        {
+            ReadFloors(from);
+        }
+    }
+
+    public override void OnSkipped(int receiver, Skipped skipped) => CheckPromises(receiver, skipped.Stream, skipped.Floor.Value);
+
+    /// <summary>The owner's admins sign a purge only with a quorum's consent, so a faulty member could make any of them count.</summary>
+    public override void OnEnd()
+    {
+        IEnumerable<SeenRecord> purges = Facts.Changes.Records.Where(
+            record => record.Kind == SeenRecord.Purge && Facts.Organisations.Any(owner => OwnRules.Counts(record, owner)));
+        foreach (SeenRecord promise in Published.Where(one => purges.Any(purge => purge.Name == one.Name && purge.Version >= one.Version)))
+        {
+            Fail($"A quorum has called '{promise.Name}' append-only from the counter {promise.Version}, and has signed a purge above it (A2).");
+        }
+    }
+
+    public void OnExportBegun(Topic topic)
+    {
+        _topic = topic;
+        foreach (StreamHistory stream in History.Streams)
+        {
+            foreach ((int witness, ulong end) in stream.Ends)
+            {
+                _endsAtBegin[(stream.Id, witness)] = end;
+            }
+        }
+    }
+
+    public void OnTrueExportRejected(string problems) => Fail($"A true export of '{_topic}' is rejected (H2). {problems}");
+
+    /// <summary>A round of heads says that a complete file must reach this end.</summary>
+    public void OnDemanded(StreamHeader stream, ulong end)
+    {
+        if (end > (History.Find(stream.Id)?.End ?? 0) && !IsPurged(stream))
+        {
+            Fail($"Heads demand {end} slots of {stream.Id}, which no correct witness stores, so no true export can pass (H2).");
+        }
+    }
+
+    /// <summary>The verifier has accepted a file with these batches, and heads of this epoch, which state a purge and a promise.</summary>
+    public void OnCalledComplete(HashSet<Slot> file, uint epoch, ulong purgedUpTo, AppendOnlyPromise? promise)
+    {
+#if PLANTED
+        file = Crypto.Planted.Is("canary-proofs") ? [] : file;
+#endif
+        foreach (StreamHistory stream in History.Streams.Where(one => one.Header!.Topic == _topic && one.Header.Incarnation.Counter > purgedUpTo))
+        {
+            ulong due = Facts.MembersOf(epoch)!.Members.Where(Facts.IsCorrect).Min(member => _endsAtBegin.GetValueOrDefault((stream.Id, member)));
+            for (ulong slot = _floors.GetValueOrDefault(stream.Id); slot < due; slot++)
+            {
+                if (!file.Contains(new Slot(stream.Id, new Sequence(slot))))
+                {
+                    Fail($"An export is called complete without slot {slot} of {stream.Id}, which all correct members stored (H2).");
+                }
+            }
+        }
+
+        if (purgedUpTo > Facts.Purges.CounterOf(_topic) || (promise is not null && !IsMade(promise)))
+        {
+            Fail($"An export of '{_topic}' states a purge or a promise that nobody has made (H2).");
+        }
+    }
+
+    private bool IsPurged(StreamHeader stream) => stream.Incarnation.Counter <= Facts.Purges.CounterOf(stream.Topic);
+
+    private bool IsMade(AppendOnlyPromise stated)
+    {
+        Facts.Probe("export states a promise (A2)", -1);
+        SeenRecord[] made = [.. Published.Where(one => one.Name == _topic.Name)];
+        return made.Any(one => one.Version <= stated.FirstCounter) && made.Any(one => one.Seconds == 0 || one.Seconds >= stated.Age?.TotalSeconds);
+    }
+
+    private void ReadFloors(int witness)
+    {
+        if (!Facts.Plan.HasProofs || !Facts.IsCorrect(witness) || Facts.ContentsOf(witness) is not { } contents)
+        {
+            return;
+        }
+
+        foreach (StreamLog log in contents.Store.Streams.Where(log => log.Floor.Value > _floors.GetValueOrDefault(log.Header.Id)))
+        {
+            _floors[log.Header.Id] = log.Floor.Value;
+            CheckPromises(witness, log.Header.Id, log.Floor.Value);
+        }
+    }
+
+    /// <summary>An age is measured by the witnesses' clocks, so it is checked only in runs where those are steady.</summary>
+    private void CheckPromises(int party, StreamId id, ulong floor)
+    {
+        if (History.Find(id) is not { } stream)
+        {
+            return;
+        }
+
+        long certifiedAt = stream.CertifiedAt.ElementAtOrDefault((int)floor - 1);
+        long age = Facts.Plan.HasClockJumps || Facts.Plan.PausePpm > 0 ? long.MaxValue : Facts.Now - certifiedAt;
+        if (_promises.Exists(one => one.Record.Name == stream.Header!.Topic.Name && one.CompleteAt < certifiedAt
+            && (one.Record.Seconds == 0 || age < (long)one.Record.Seconds * Second)))
+        {
+            Fail($"{NameOf(party)} has deleted or skipped slot {floor - 1} of {id}, although its topic is append-only (A3).", party);
+        }
+    }
+}

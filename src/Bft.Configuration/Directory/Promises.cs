@@ -1,0 +1,45 @@
+using System.Collections.Immutable;
+using Bft.Protocol.Model;
+
+namespace Bft.Configuration;
+
+/// <summary>A1: the promises that a party has read. They count whoever the admins are by now. It never changes.</summary>
+/// <param name="Made">What the witnesses enforce.</param>
+/// <param name="Confirmed">A2: what a quorum has confirmed, and heads state.</param>
+/// <param name="Slots">The last batch with a promise in each stream of the directory.</param>
+internal sealed record Promises(
+    ImmutableSortedDictionary<Topic, AppendOnlyPromise> Made,
+    ImmutableSortedDictionary<Topic, AppendOnlyPromise> Confirmed,
+    ImmutableSortedDictionary<StreamId, Sequence> Slots)
+{
+    public static Promises None { get; } = new(
+        ImmutableSortedDictionary<Topic, AppendOnlyPromise>.Empty,
+        ImmutableSortedDictionary<Topic, AppendOnlyPromise>.Empty,
+        ImmutableSortedDictionary<StreamId, Sequence>.Empty);
+
+    public IEnumerable<Slot> Tips => Slots.Select(slot => new Slot(slot.Key, slot.Value));
+
+    public static AdminPart NoteOf(IEnumerable<TopicPromise> promises, params Slot[] slots) =>
+        AdminPart.OfNote(AdminPart.PromiseNote) with { Tips = slots, Records = [.. promises.Select(promise => promise.Record)] };
+
+    /// <summary>Returns the slot of a stream from which on it may have promises that are not known.</summary>
+    public Sequence NextOf(StreamId stream) => Slots.TryGetValue(stream, out Sequence last) ? last.Following : default;
+
+    public Promises With(AdminPart note)
+    {
+        TopicPromise[] all = [.. note.Records.Select(record => record.Entry).OfType<TopicPromise>()];
+        IEnumerable<Slot> later = note.Tips.Where(tip => tip.Sequence >= NextOf(tip.Stream));
+        return new Promises(
+            all.Select(one => one with { Promise = one.Promise with { FirstCounter = AppendOnlyPromise.Unconfirmed } }).Aggregate(Made, Merge),
+            all.Where(one => one.Promise.IsConfirmed).Aggregate(Confirmed, Merge),
+            Slots.SetItems(later.Select(tip => KeyValuePair.Create(tip.Stream, tip.Sequence))));
+    }
+
+    public IEnumerable<AdminPart> Save() => Made.Concat(Confirmed).Select(one => new TopicPromise(one.Key.Name, one.Value))
+        .Chunk(AdminPart.RecordsMax).Select(promises => NoteOf(promises))
+        .Concat(Tips.Chunk(1024).Select(slots => NoteOf([], slots)));
+
+    private static ImmutableSortedDictionary<Topic, AppendOnlyPromise> Merge(
+        ImmutableSortedDictionary<Topic, AppendOnlyPromise> known, TopicPromise next) =>
+        known.SetItem(new Topic(next.Name), next.Promise.And(known.GetValueOrDefault(new Topic(next.Name))));
+}

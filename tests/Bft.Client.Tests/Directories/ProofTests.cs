@@ -1,0 +1,155 @@
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
+
+namespace Bft.Client.Tests;
+
+public sealed class ProofTests : DirectoryCluster
+{
+    private const string Rates = "acme/rates";
+
+    private BftClient Listed => field ??= Cluster.Connect("listed");
+
+    [Fact]
+    public async Task H1_H2_heads_expose_a_missing_stream_or_end_and_name_a_purge()
+    {
+        await OpenAsync(Rates);
+        await PublishAsync(Listed, Rates, "one", "two");
+        await PublishAsync(await AddAsync("bob@globex"), Rates, "three");
+        HeadRound heads = null!;
+        await UntilAsync(async () =>
+            (heads = await new HeadCalls(Listed.Committees).GetRoundAsync(new Topic(Rates), Token)).Streams.Count == 2);
+        byte[] whole = await ExportAsync();
+
+        Assert.Equal(0UL, Verify(Rewrite("nothing", heads)).Completeness!.PurgedUpTo);
+        foreach (string text in (string[])["one", "two", "three"])
+        {
+            Assert.Contains("missing", Assert.Single(Verify(Rewrite(text, heads)).Problems).Description, StringComparison.Ordinal);
+            Assert.True(Verify(Rewrite(text, null)) is { Problems: [], Completeness: null });
+        }
+
+        Assert.NotEmpty(Verify(Rewrite("nothing", new HeadRound(heads.Committee, heads.Heads.Take(2)))).Problems);
+        await ChangeAsync(edit => edit.PurgeTopic(Rates));
+        Assert.NotEqual(0UL, Verify(await ExportAsync()).Completeness!.PurgedUpTo);
+
+        byte[] Rewrite(string without, HeadRound? round)
+        {
+            using MemoryStream file = new();
+            ExportWriter writer = new(file, heads.Committee.Cluster, new Topic(Rates));
+            ExportReader reader = new(new MemoryStream(whole), heads.Committee);
+            while (reader.ReadNext() is { } batch)
+            {
+                if (batch[0].GetText() != without)
+                {
+                    writer.Write(batch);
+                }
+            }
+
+            if (round is not null)
+            {
+                writer.Write(round, isComplete: true);
+            }
+
+            writer.Complete();
+            return file.ToArray();
+        }
+    }
+
+    [Fact]
+    public async Task H3_a_timestamp_needs_f_plus_one_heads_that_name_its_own_batch()
+    {
+        await using Publisher publisher = await Listed.OpenPublisherAsync(Rates, cancellationToken: Token);
+        long before = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        Receipt first = await Listed.Receipts.AddTimestampAsync((await publisher.PublishAsync("one", Token)).ToReceipt(), Token);
+        Receipt later = (await publisher.PublishAsync("two", Token)).ToReceipt();
+
+        Assert.InRange(Read(first).ExistedByMs!.Value, before, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        Assert.Null(Read(later).ExistedByMs);
+        Assert.Throws<InvalidDataException>(() => Read(later with { Timestamp = first.Timestamp }));
+        Assert.Throws<InvalidDataException>(() => Read(first with { Timestamp = [first.Timestamp[0]] }));
+        Assert.Throws<InvalidDataException>(() => Read(first with { Timestamp = [first.Timestamp[0], first.Timestamp[0]] }));
+
+        VerifiedReceipt Read(Receipt receipt) => new ReceiptReader(new MemoryStream(receipt.Encode()), Listed.Cluster.Committee).ReadNext()!;
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A1_A2_a_promise_outlasts_a_hoarded_purge_a_shorter_entry_and_its_admin()
+    {
+        await Assert.ThrowsAsync<DirectoryException>(PromiseAsync);
+        DirectoryChange hoarded = await PreparePurgeAsync();
+        await GiveShareAsync("1GB");
+        await PromiseAsync();
+        await PublishAsync(Listed, Rates, "one", "two");
+
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.PurgeTopic("acme/*")));
+        await Assert.ThrowsAsync<TooFewAnswersException>(PreparePurgeAsync);
+        await Assert.ThrowsAnyAsync<PublishRefusedException>(() => PublishRawAsync(Acme, hoarded));
+        await PublishRawAsync(Acme, "acme", Brief(Rates), Brief("acme/other"));
+        await PublishAsync(Listed, "acme/other", "deleted");
+        await UntilAsync(async () => await ReadAsync(Listed, "acme/other") is []);
+        await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{Connect().Identity}", StringComparison.Ordinal));
+
+        Assert.Equal(["one", "two"], await ReadAsync(Listed, Rates));
+        ExportReader export = Verify(await ExportAsync());
+        AppendOnlyPromise promise = export.Completeness!.Promise!;
+        Assert.True(promise.Age is null && promise.FirstCounter > hoarded.Records[0].Version);
+        Assert.True(promise.Covers(Assert.Single(export.Spans).Header.Incarnation));
+
+        static DirectoryTopic Brief(string name) => new(name, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) };
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A4_a_guest_that_fills_the_share_is_refused_while_the_owner_goes_on_and_nothing_is_deleted()
+    {
+        await GiveShareAsync("100KB");
+        await PromiseAsync();
+        BftClient guest = await AddAsync("bob@globex");
+        await PublishAsync(guest, Rates, "first");
+        await PublishAsync(Listed, Rates, new string('x', 60_000));
+
+        PublishRefusedException refusal = await Assert.ThrowsAnyAsync<PublishRefusedException>(
+            () => PublishAsync(guest, Rates, [.. Enumerable.Repeat(new string('x', 20_000), 5000)]));
+        await PublishAsync(Listed, Rates, "own");
+
+        Assert.Contains("append-only", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(["first", "own"], (await ReadAsync(Listed, Rates)).Where(text => text.Length < 10).Order(StringComparer.Ordinal));
+    }
+
+    private async Task GiveShareAsync(string bytes)
+    {
+        await RestartAsync(text => text.Replace("name: \"acme\"", $"name: \"acme\", retainBytes: {bytes}", StringComparison.Ordinal));
+        Acme.Reload(ClusterFile.Load(Cluster.ClusterFilePath));
+    }
+
+    private Task<DirectoryResult> PromiseAsync() => ChangeAsync(edit =>
+    {
+        edit.SetTopic(new DirectoryTopic(Rates, ["*"], ["*"]));
+        edit.MakeAppendOnly(Rates);
+    });
+
+    private async Task<DirectoryChange> PreparePurgeAsync()
+    {
+        DirectoryEdit edit = await Acme.Directory.EditAsync(Token);
+        List<DirectoryRecord> purges = [new(new TopicPurge(Rates), (ulong)DateTimeOffset.UtcNow.AddSeconds(50).ToUnixTimeMilliseconds())];
+        return new DirectoryChange("acme", 0, purges) { Consent = await DirectoryCalls.CollectConsentAsync(Acme.Committees, edit, purges, Token) };
+    }
+
+    private async Task<byte[]> ExportAsync()
+    {
+        using MemoryStream file = new();
+        await new TopicExport(Listed).WriteAsync(Rates, file, cancellationToken: Token);
+        return file.ToArray();
+    }
+
+    private ExportReader Verify(byte[] file)
+    {
+        ExportReader reader = new(new MemoryStream(file), Listed.Cluster.Committee);
+        while (reader.ReadNext() is not null)
+        {
+        }
+
+        return reader;
+    }
+}
