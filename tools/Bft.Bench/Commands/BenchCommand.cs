@@ -90,7 +90,7 @@ internal static class BenchCommand
     private static readonly Option<int> Streams = new("--streams")
     {
         HelpName = "N",
-        Description = "For idle-streams: the number of streams.",
+        Description = "For idle-streams and heads: the number of streams.",
         DefaultValueFactory = _ => 2000,
     };
 
@@ -198,6 +198,7 @@ internal static class BenchCommand
               receipt       the time to verify one receipt without cached signatures
               transport     TLS on loopback beside Unix sockets
               idle-streams  the witnesses' memory before and after creating many streams
+              heads         the signed heads of one topic with many streams
               wan           rate and latency with all parties apart, and with one distant witness
               hash          Bft's hashing of a 2 MiB body beside the framework's SHA-256
               gateway       MQTT at QoS 1 beside the library, and the gateway's memory with --count subscribers

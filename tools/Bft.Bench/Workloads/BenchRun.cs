@@ -21,6 +21,7 @@ public static class BenchRun
         ("receipt", ReceiptWorkload.RunAsync),
         ("transport", TransportWorkload.RunAsync),
         ("idle-streams", IdleStreamsWorkload.RunAsync),
+        (HeadsWorkload.Name, HeadsWorkload.RunAsync),
         ("messaging", MessagingWorkload.RunAsync),
         (QueuesWorkload.Name, QueuesWorkload.RunAsync),
         (WanWorkload.Name, WanWorkload.RunAsync),
