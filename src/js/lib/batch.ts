@@ -1,0 +1,55 @@
+import type { Range } from './certificate.js';
+import type { Chain } from './chain.js';
+import type { Witness } from './cluster.js';
+import { check } from './errors.js';
+import type { Message } from './message.js';
+import { normalKey } from './settings.js';
+import type { Statement } from './statement.js';
+
+/** Messages that a quorum has certified in one slot. Keys, ids and digests are in hexadecimal. */
+export interface Batch {
+  topic: string;
+  publisher: string;
+  stream: string;
+  sequence: bigint;
+  digest: string;
+  /** The publisher may have published these messages in an earlier stream too. */
+  possibleRepeat: boolean;
+  epoch: number;
+  /** A later committee is known. The certificate proves nothing if a quorum of the old one's keys was stolen. */
+  oldEpoch: boolean;
+  /** Those who signed the certificate. */
+  witnesses: Witness[];
+  messages: Message[];
+}
+
+export interface Expectations {
+  /** The public keys whose messages you want. The default is any key that the witnesses have let publish. */
+  publishers?: readonly string[];
+}
+
+/** A batch of a publisher that is not expected comes without its messages. */
+export type BatchEvent =
+  | { kind: 'batch'; batch: Batch }
+  | { kind: 'unexpected'; publisher: string; stream: string; sequence: bigint };
+
+export type PublisherFilter = (key: string) => boolean;
+
+export function publisherFilter({ publishers }: Expectations): PublisherFilter {
+  if (publishers === undefined) return () => true;
+  const keys = new Set(Array.from(publishers, normalKey));
+  check(!keys.has(undefined), 'settings', 'publishers must list keys of 64 hex digits, and not names.');
+  return key => keys.has(key);
+}
+
+export function batchEvent(batch: Batch, isExpected: PublisherFilter): BatchEvent {
+  const { publisher, stream, sequence } = batch;
+  return isExpected(publisher) ? { kind: 'batch', batch } : { kind: 'unexpected', publisher, stream, sequence };
+}
+
+export function makeBatch(chain: Chain, range: Range, statement: Statement, messages: Message[]): Batch {
+  const { topic, publisher, sequence, digest, possibleRepeat } = statement;
+  const { stream, epoch, witnesses } = range;
+  const oldEpoch = epoch < chain.epoch;
+  return { topic, publisher, stream, sequence, digest, possibleRepeat, epoch, oldEpoch, witnesses, messages };
+}

@@ -1,0 +1,87 @@
+import { BftError, type ErrorCode } from './errors.js';
+
+const encoder = new TextEncoder();
+// The default decoder replaces bad bytes and drops a byte order mark, so different bytes would give the same text.
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const digits = encoder.encode('0123456789abcdef');
+
+export const noBytes: Uint8Array = new Uint8Array(0);
+
+export function utf8(text: string): Uint8Array {
+  return encoder.encode(text);
+}
+
+/** The text that these bytes encode, or undefined if they are not UTF-8. */
+export function textOf(bytes: Uint8Array): string | undefined {
+  try {
+    return bytes.length === 0 ? '' : decoder.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+export function hex(bytes: Uint8Array): string {
+  const text = new Uint8Array(2 * bytes.length);
+  for (let i = 0; i < bytes.length; i++) {
+    text[2 * i] = digits[bytes[i]! >> 4]!;
+    text[2 * i + 1] = digits[bytes[i]! & 15]!;
+  }
+  return decoder.decode(text);
+}
+
+export function fromHex(text: string): Uint8Array {
+  const bytes = new Uint8Array(text.length / 2);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = parseInt(text.slice(2 * i, 2 * i + 2), 16);
+  return bytes;
+}
+
+export function base64url(bytes: Uint8Array): string {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+}
+
+/** Reads both alphabets of base64. */
+export function fromBase64(text: string, code: ErrorCode, what: string): Uint8Array {
+  try {
+    const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
+    return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
+  } catch {
+    throw new BftError(code, `${what} is not valid base64.`);
+  }
+}
+
+export function equal(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i]);
+}
+
+export function concat(parts: readonly ArrayLike<number>[]): Uint8Array {
+  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
+}
+
+export function u32(value: number): number[] {
+  return [value & 255, (value >>> 8) & 255, (value >>> 16) & 255, value >>> 24];
+}
+
+export function u64(value: bigint): number[] {
+  return [...u32(Number(value & 0xffffffffn)), ...u32(Number(value >> 32n))];
+}
+
+export function tag(name: string): Uint8Array {
+  return utf8(name.padEnd(15, '\0') + '\x01');
+}
+
+export function isTopic(text: string): boolean {
+  return text !== '' && utf8(text).length <= 255 && !/[\p{Cc}\p{Cs}]/u.test(text);
+}
+
+export function topicBytes(topic: string): Uint8Array {
+  const bytes = utf8(topic);
+  return concat([[bytes.length, 0], bytes]);
+}

@@ -1,0 +1,65 @@
+import { base64url, concat, fromBase64, fromHex, tag, topicBytes, u32, u64 } from './bytes.js';
+import type { Chain } from './chain.js';
+import type { Cluster } from './cluster.js';
+import { BftError, check, reasonOf } from './errors.js';
+import { Reader } from './reader.js';
+
+const cursorTag = tag('bft.jscursor');
+const noDigest = '0'.repeat(64);
+
+interface Position {
+  /** The incarnation counter, by which a purge removes the stream. */
+  counter: bigint;
+  next: bigint;
+  /** Of the batch below `next`, unless that was deleted before it was read. */
+  digest: string | undefined;
+}
+
+/** What a subscriber has seen. It has the chain, so that a thief of retired keys cannot offer another one later. */
+export class Cursor {
+  readonly streams = new Map<string, Position>();
+  purgeCounter = 0n;
+  chain: Chain;
+
+  constructor(private readonly cluster: Cluster, readonly topic: string) {
+    this.chain = cluster.chain;
+  }
+
+  static async load(cluster: Cluster, topic: string, saved: string): Promise<Cursor> {
+    const cursor = new Cursor(cluster, topic);
+    const reader = new Reader(fromBase64(saved, 'settings', 'The cursor'), 'It');
+    try {
+      reader.tag(cursorTag);
+      check(reader.id() === cluster.id && reader.topic() === topic, 'settings', 'It is of another cluster or topic.');
+      cursor.chain = await cluster.chain.extend(reader.bytes(reader.u32()));
+      cursor.purgeCounter = reader.sequence();
+      for (let left = reader.u32(); left > 0; left--) {
+        const stream = reader.id();
+        const position: Position = { counter: reader.u64(), next: reader.sequence(), digest: reader.id() };
+        if (position.digest === noDigest) position.digest = undefined;
+        cursor.streams.set(stream, position);
+      }
+      reader.end();
+    } catch (cause) {
+      throw new BftError('settings', `The cursor cannot be used. ${reasonOf(cause)}`, { cause });
+    }
+    return cursor;
+  }
+
+  save(): string {
+    const streams = [...this.streams].flatMap(([stream, { counter, next, digest }]) =>
+      [fromHex(stream), u64(counter), u64(next), fromHex(digest ?? noDigest)]);
+    return base64url(concat([
+      cursorTag, this.cluster.idBytes, topicBytes(this.topic), u32(this.chain.bytes.length), this.chain.bytes,
+      u64(this.purgeCounter), u32(this.streams.size), ...streams,
+    ]));
+  }
+
+  next(stream: string): bigint {
+    return this.streams.get(stream)?.next ?? 0n;
+  }
+
+  forRelay(): string {
+    return base64url(concat([...this.streams].flatMap(([stream, { next }]) => [fromHex(stream), u64(next)])));
+  }
+}

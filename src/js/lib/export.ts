@@ -1,0 +1,196 @@
+import { type Batch, type BatchEvent, batchEvent, type Expectations, publisherFilter } from './batch.js';
+import type { Cluster, Witness } from './cluster.js';
+import { checkComplete, Deletions, type Slots, witnessesAhead } from './completeness.js';
+import { check } from './errors.js';
+import { Input, type Source } from './input.js';
+import { RecordReader, type VerifiedRecord } from './records.js';
+import type { AppendOnly, Round } from './round.js';
+import { type Incarnation, isBelow, type Link, slotName, type Statement } from './statement.js';
+
+const roundsMax = 8;
+
+/** What the last round of heads proves (H2). */
+export interface Completeness {
+  /** The file has every batch that all correct witnesses stored at this time, except for what is deleted. */
+  asOf: Date;
+  /** All batches but the `undated` ones existed by this time. */
+  existedBy: Date;
+  undated: Slots[];
+  epoch: number;
+  witnesses: Witness[];
+  /** These claim more batches or a later purge, but are too few to be believed. */
+  witnessesAhead: Witness[];
+  /** The owner has deleted all streams up to this incarnation counter. 0 means no purge. */
+  purgeCounter: bigint;
+  /** Slots that retention has deleted and that the file lacks. */
+  deleted: Slots[];
+  appendOnly: AppendOnly | undefined;
+}
+
+export interface ExportReport {
+  /** Nobody has signed this if the file has neither batches nor heads. */
+  topic: string;
+  batches: number;
+  messages: number;
+  /** The epochs of the certificates, and the latest that the file or committee.bft knows. */
+  epochs: number[];
+  latestEpoch: number;
+  streams: (Slots & { counter: bigint; messages: number })[];
+  /** Streams that continue after a batch which the file lacks. */
+  outsideLinks: { stream: string; target: string; sequence: bigint }[];
+  /** Without it, whole streams and the first and last batches of each can have been left out. */
+  completeness: Completeness | undefined;
+}
+
+export type ExportEvent = BatchEvent | { kind: 'end'; report: ExportReport };
+
+/** Verifies an export as it arrives. Each batch is certified, but only the event `end` says that the file is valid. */
+export async function* readExport(
+  cluster: Cluster, source: Source, options: Expectations = {},
+): AsyncGenerator<ExportEvent, void> {
+  const isExpected = publisherFilter(options);
+  const input = new Input(source);
+  try {
+    const records = await RecordReader.open(cluster, cluster.chain, input);
+    const audit = new Audit();
+    for (let record = await records.next(); record.kind !== 'end'; record = await records.next()) {
+      audit.add(record);
+      if (record.kind === 'batch') yield batchEvent(record.batch, isExpected);
+    }
+    check(await input.atEnd(), 'malformed', 'The export has data after its end.');
+    yield { kind: 'end', report: audit.finish(records.topic, records.chain.epoch) };
+  } finally {
+    await input.close();
+  }
+}
+
+interface Stream {
+  publisher: string;
+  incarnation: Incarnation;
+  link: Link | undefined;
+  first: bigint;
+  next: bigint;
+  digest: string | undefined;
+  messages: number;
+}
+
+/** Checks that the verified records of one export are in order, and that none is missing. */
+class Audit {
+  private readonly streams = new Map<string, Stream>();
+  private deletions = new Deletions();
+  private readonly epochs = new Set<number>();
+  /** The highest slot of each stream that a link so far has named. */
+  private readonly linkedUpTo = new Map<string, bigint>();
+  /** Each publisher's lowest incarnation whose batch 0 is in the file. */
+  private readonly earliest = new Map<string, Incarnation>();
+  private readonly listed = new Set<string>();
+  private readonly targets = new Set<string>();
+  private readonly omitted = new Set<string>();
+  private rounds = 0;
+  private roundEpoch = 0;
+  private batches = 0;
+  private closingRound: Round | undefined;
+
+  add(record: VerifiedRecord): void {
+    if (record.kind === 'batch') {
+      this.addBatch(record.batch, record.statement);
+    } else if (record.kind === 'round') {
+      this.addRound(record.round);
+    } else if (record.kind === 'contents') {
+      const held = this.streams.get(record.stream);
+      check(held?.first === record.first && held.next === record.last + 1n && !this.listed.has(record.stream), 'gap',
+        "The export's table of contents does not match its batches.");
+      this.listed.add(record.stream);
+    } else if (record.kind === 'omitted') {
+      const slot = `${record.stream}:${record.last}`;
+      check(record.first === 0n && this.targets.has(slot), 'malformed', 'The export omits what no link names.');
+      this.omitted.add(slot);
+    }
+  }
+
+  private addRound(round: Round): void {
+    this.rounds++;
+    check(this.rounds <= roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
+    // Otherwise retired keys could excuse a gap in an export that the present committee seems to vouch for.
+    if (round.epoch !== this.roundEpoch) this.deletions = new Deletions();
+    this.roundEpoch = round.epoch;
+    this.deletions.add(round);
+    if (round.complete) checkComplete(round, this.deletions, this.streams);
+    this.closingRound = round.complete ? round : undefined;
+  }
+
+  private addBatch({ stream, epoch }: Batch, statement: Statement): void {
+    const { publisher, incarnation, link, sequence, previous } = statement;
+    const name = slotName(stream, sequence);
+    const held = this.streams.get(stream)
+      ?? { publisher, incarnation, link, first: sequence, next: sequence, digest: previous, messages: 0 };
+    check(this.listed.size + this.omitted.size === 0, 'order', 'A batch follows the table of contents.');
+    check(sequence >= held.next, 'order', `The export has ${name} twice or too late.`);
+    check(sequence === held.next, 'gap', `The export lacks ${slotName(stream, held.next)}.`);
+    check(previous === held.digest, 'fork', `Another batch than the export's comes before ${name}.`);
+    check(sequence > (this.linkedUpTo.get(stream) ?? -1n), 'order', `The export has ${name} after its successor.`);
+    if (link) this.targets.add(`${link.stream}:${link.sequence}`);
+    if (link && link.sequence > (this.linkedUpTo.get(link.stream) ?? -1n)) {
+      this.linkedUpTo.set(link.stream, link.sequence);
+    }
+    const earliest = this.earliest.get(publisher);
+    if (sequence === 0n && (!earliest || isBelow(incarnation, earliest))) this.earliest.set(publisher, incarnation);
+    held.next = sequence + 1n;
+    held.digest = statement.digest;
+    held.messages += statement.messageCount;
+    this.streams.set(stream, held);
+    this.epochs.add(epoch);
+    this.batches++;
+    this.closingRound = undefined;
+  }
+
+  finish(topic: string, latestEpoch: number): ExportReport {
+    check(this.listed.size === this.streams.size, 'gap', "The export's table of contents lacks a stream.");
+    check(this.rounds === 0 || this.closingRound, 'incomplete', 'The export does not end with a complete round.');
+    const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages }]) =>
+      ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages }));
+    return {
+      topic, streams, latestEpoch,
+      batches: this.batches,
+      messages: streams.reduce((sum, stream) => sum + stream.messages, 0),
+      epochs: [...this.epochs].sort((a, b) => a - b),
+      outsideLinks: this.checkLinks(),
+      completeness: this.closingRound && this.completeness(this.closingRound),
+    };
+  }
+
+  private checkLinks(): ExportReport['outsideLinks'] {
+    const outside: ExportReport['outsideLinks'] = [];
+    for (const [stream, { link, publisher }] of this.streams) {
+      if (!link) continue;
+      const target = this.streams.get(link.stream);
+      if (target && target.first <= link.sequence && link.sequence < target.next) continue;
+      const slot = `${link.stream}:${link.sequence}`;
+      const isInTheMiddle = !target && isBelow(this.earliest.get(publisher)!, link.incarnation);
+      check(target ? link.sequence < target.first : !isInTheMiddle || this.omitted.has(slot), 'gap',
+        `The export lacks ${slotName(link.stream, link.sequence)}, after which another stream continues.`);
+      outside.push({ stream, target: link.stream, sequence: link.sequence });
+    }
+    return outside;
+  }
+
+  private completeness(round: Round): Completeness {
+    const deleted: Slots[] = [];
+    for (const [stream, { floor, publisher }] of this.deletions.floors) {
+      const { first = floor, next = floor } = this.streams.get(stream) ?? {};
+      if (first > 0n) deleted.push({ stream, publisher, first: 0n, last: (first < floor ? first : floor) - 1n });
+      if (next < floor) deleted.push({ stream, publisher, first: next, last: floor - 1n });
+    }
+    const undated: Slots[] = [];
+    for (const [stream, { publisher, first, next }] of this.streams) {
+      const end = round.streams.get(stream)?.namedEnd ?? 0n;
+      if (end < next) undated.push({ stream, publisher, first: first > end ? first : end, last: next - 1n });
+    }
+    return {
+      asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, deleted,
+      epoch: round.epoch, witnesses: round.witnesses, appendOnly: round.appendOnly,
+      witnessesAhead: witnessesAhead(round, this.deletions, this.streams),
+      purgeCounter: this.deletions.purgeCounter,
+    };
+  }
+}

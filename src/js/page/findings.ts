@@ -1,0 +1,208 @@
+// Verifies a file, and says in plain words what it proves.
+import {
+  type Batch, type Cluster, type Completeness, type ExportReport, isExport, type Message, readExport, readReceipts,
+  textOf, type Witness,
+} from '../lib/index.js';
+import { count, duration, firstOf, quoted, slots, time, witness } from './words.js';
+
+const messagesShownMax = 200;
+const charactersShownMax = 10_000;
+
+/** `text` is the publisher's, and `note` is the page's. */
+interface Preview {
+  text?: string;
+  note?: string;
+}
+
+function preview(message: Message): Preview {
+  if (message.kind === 'unreadable') return { note: `This message cannot be read. ${message.reason}` };
+  if (message.kind === 'encrypted') return { note: 'This message is encrypted. The page cannot show its content.' };
+  if (message.kind !== 'plain') return { note: 'This is a piece of a large message. The page cannot assemble it.' };
+  const text = textOf(message.payload);
+  const size = count(message.payload.length, 'byte');
+  if (text === undefined) return { note: `This message is not text. It has ${size}.` };
+  if (text === '') return { note: 'This message is empty.' };
+  if (text.length <= charactersShownMax) return { text };
+  // Joining makes a copy. A slice alone would keep the whole text in memory.
+  return { text: [...text.slice(0, charactersShownMax)].join(''), note: `This is only the beginning of ${size}.` };
+}
+
+export class Findings {
+  title = '';
+  /** The file is valid, but is not known to be the topic's whole history. */
+  partial = false;
+  messages = 0;
+  readonly proven: string[] = [];
+  readonly unproven: string[] = [];
+  readonly trust: string[] = [];
+  readonly shown: (Preview & { label: string })[] = [];
+  private readonly sources = new Map<string, number>();
+  private readonly signers = new Map<number, Witness>();
+  private readonly epochs = new Set<number>();
+  private opaque = 0;
+  private repeats = 0;
+
+  private constructor(private readonly cluster: Cluster, private readonly onProgress: (messages: number) => void) {}
+
+  static async of(cluster: Cluster, file: Blob, onProgress: (messages: number) => void): Promise<Findings> {
+    const findings = new Findings(cluster, onProgress);
+    if (isExport(new Uint8Array(await file.slice(0, 8).arrayBuffer()))) await findings.readExport(file);
+    else await findings.readReceipts(file);
+    return findings;
+  }
+
+  private addSigners({ epoch, witnesses }: { epoch: number; witnesses: Witness[] }): void {
+    this.epochs.add(epoch);
+    for (const signer of witnesses) this.signers.set(signer.index, signer);
+  }
+
+  private addBatch(batch: Batch): void {
+    const name = this.cluster.nameOf(batch.publisher);
+    const source = `in the topic ${quoted(batch.topic)} from the key ${batch.publisher}, which cluster.yaml `
+      + (name === undefined ? 'does not name' : `calls ${quoted(name)}`);
+    this.sources.set(source, (this.sources.get(source) ?? 0) + batch.messages.length);
+    for (const message of batch.messages.slice(0, messagesShownMax - this.shown.length)) {
+      const subject = message.kind !== 'unreadable' && message.subject ? `, subject ${quoted(message.subject)}` : '';
+      const label = `From ${name === undefined ? batch.publisher : quoted(name)} in ${quoted(batch.topic)}: `
+        + `stream ${batch.stream.slice(0, 8)}, batch ${batch.sequence}, message ${message.position}${subject}`;
+      this.shown.push({ label, ...preview(message) });
+    }
+    this.addSigners(batch);
+    this.messages += batch.messages.length;
+    this.opaque += batch.messages.filter(message => message.kind !== 'plain').length;
+    if (batch.possibleRepeat) this.repeats += batch.messages.length;
+    this.onProgress(this.messages);
+  }
+
+  private async readReceipts(file: Blob): Promise<void> {
+    let dated = 0;
+    let existedBy = new Date(0);
+    let intact = true;
+    for await (const receipt of readReceipts(this.cluster, file)) {
+      this.addBatch(receipt);
+      if (!receipt.publisherSignatureIntact) intact = false;
+      if (!receipt.timestamp) continue;
+      this.addSigners(receipt.timestamp);
+      dated += receipt.messages.length;
+      if (receipt.timestamp.existedBy > existedBy) existedBy = receipt.timestamp.existedBy;
+    }
+    this.title = `Valid receipt for ${count(this.messages, 'message')}`;
+    if (dated > 0) this.proven.push(`${count(dated, 'message')} existed by ${time(existedBy)}, and may be older.`);
+    if (dated < this.messages) {
+      this.unproven.push(`There is no timestamp for ${count(this.messages - dated, 'message')}.`);
+    }
+    if (!intact) {
+      this.unproven.push("The publisher's own signature is damaged, so only the witnesses vouch for the publisher.");
+    }
+    this.unproven.push('A receipt does not show what else is in the topic, or that its messages are still stored.');
+    this.describeMessages();
+    this.describeTrust(Math.max(this.cluster.epoch, ...this.epochs));
+  }
+
+  private async readExport(file: Blob): Promise<void> {
+    for await (const event of readExport(this.cluster, file)) {
+      if (event.kind === 'batch') this.addBatch(event.batch);
+      if (event.kind === 'end') this.describeExport(event.report);
+    }
+  }
+
+  private describeExport(report: ExportReport): void {
+    const { completeness, streams, outsideLinks } = report;
+    this.title = `Valid export of ${count(this.messages, 'message')}`;
+    if (streams.length > 0) {
+      this.proven.push(`These batches are in their publishers' order and have no gaps: ${slots(streams)}.`);
+    }
+    if (completeness) {
+      this.describeCompleteness(report, completeness);
+      this.describePromise(report, completeness);
+    } else {
+      this.partial = true;
+      this.title = streams.length > 0 ? `${this.title}, not proven complete` : 'Empty export, which proves nothing';
+      this.unproven.push('The file may be incomplete, because the witnesses have signed no list of its contents. '
+        + 'Whole streams, and the first or last batches of each, can have been left out.');
+      this.unproven.push('It does not show when messages were published, whether any were deleted or purged, '
+        + 'or whether the topic is append-only.');
+    }
+    if (outsideLinks.length > 0) {
+      this.unproven.push(`The file lacks the batches that came before ${count(outsideLinks.length, 'stream')}.`);
+    }
+    if (streams.length > 1) {
+      this.unproven.push('Different streams have no proven order, unless one continues the other.');
+    }
+    this.describeMessages();
+    this.describeTrust(report.latestEpoch);
+  }
+
+  private describeCompleteness(report: ExportReport, completeness: Completeness): void {
+    const { asOf, existedBy, undated, deleted, purgeCounter, witnessesAhead, epoch } = completeness;
+    const hasDeletions = purgeCounter > 0n || deleted.length > 0;
+    this.addSigners(completeness);
+    this.partial = hasDeletions || epoch < report.latestEpoch;
+    this.title += `, complete as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
+    if (epoch < report.latestEpoch) this.title += ', according to a retired committee';
+    this.proven.push(`The file has every message of the topic ${quoted(report.topic)} that all honest witnesses `
+      + `stored at ${time(asOf)}${hasDeletions ? ', except for the deleted ones' : ''}.`);
+    if (this.messages > 0) {
+      const except = undated.length > 0 ? `, except perhaps for ${slots(undated)}` : '';
+      this.proven.push(`Its messages existed by ${time(existedBy)}${except}.`);
+    }
+    if (purgeCounter > 0n) {
+      this.unproven.push('The file does not show what the topic held before its owner purged it.');
+    }
+    if (deleted.length > 0) this.unproven.push(`The file lacks what retention has deleted: ${slots(deleted)}.`);
+    if (witnessesAhead.length > 0) {
+      this.unproven.push(`More batches or a later purge are claimed by ${witnessesAhead.map(witness).join(', ')}. `
+        + 'Too few others confirm that. Ask for a newer export.');
+    }
+    this.unproven.push(`The file does not show what was published after ${time(asOf)}, or was under way then.`);
+  }
+
+  private describePromise({ streams }: ExportReport, { appendOnly }: Completeness): void {
+    if (!appendOnly) {
+      this.unproven.push('The witnesses have not promised that the topic is append-only, so messages can be deleted.');
+      return;
+    }
+    const older = streams.filter(stream => stream.counter < appendOnly.fromCounter);
+    const period = appendOnly.seconds === Infinity ? 'ever' : duration(appendOnly.seconds);
+    const scope = appendOnly.fromCounter > 0n ? ' That holds for the streams that began after the promise.' : '';
+    this.proven.push(`The topic is append-only: the witnesses promise to keep each message for ${period}.${scope}`);
+    if (older.length > 0) this.unproven.push(`The append-only promise does not cover ${slots(older)}.`);
+  }
+
+  private describeMessages(): void {
+    this.proven.unshift(...firstOf([...this.sources].map(([source, messages]) =>
+      `A quorum of witnesses stored and signed ${count(messages, 'message')} ${source}.`), 20));
+    if (this.opaque > 0) {
+      this.unproven.push(`The page cannot read ${count(this.opaque, 'encrypted, large or malformed message')}.`);
+    }
+    if (this.repeats > 0) this.unproven.push(`${count(this.repeats, 'message')} may repeat earlier ones.`);
+    this.unproven.push('No proof shows that a message is true, or that anybody has read it.');
+  }
+
+  private describeTrust(latestEpoch: number): void {
+    const { cluster, trust } = this;
+    const signers = [...this.signers.values()].sort((a, b) => a.index - b.index);
+    const operators = signers.flatMap(signer => signer.operator ?? []);
+    trust.push(`Your cluster.yaml must be genuine. Its cluster is ${quoted(cluster.name)}, with the id ${cluster.id}. `
+      + 'Compare that id with the one that the operators have published.');
+    if (signers.length === 0) return;
+    trust.push('More than two thirds of the witnesses must be honest and have correct clocks. '
+      + `The file has signatures of ${signers.map(witness).join(', ')}.`);
+    let independence = 'The witnesses must be independent.';
+    if (operators.length > 0) independence += " The operators' names come from cluster.yaml, and are not signed.";
+    if (operators.length < signers.length) independence += ' Your cluster.yaml does not say who runs each of them.';
+    if (new Set(operators).size < operators.length) independence += ' One operator runs several of them.';
+    trust.push(independence);
+    const old = [...this.epochs].filter(epoch => epoch < latestEpoch).sort((a, b) => a - b);
+    if (old.length > 0) {
+      trust.push(`The committee of witnesses has changed, and is in epoch ${latestEpoch} or later. The signatures of `
+        + `epoch ${old.join(', ')} prove nothing if a quorum of the retired keys was stolen.`);
+    }
+    if (latestEpoch > cluster.epoch) {
+      trust.push(`The committees after epoch ${cluster.epoch} are known only from this file, and a thief of retired `
+        + "keys could invent them. Add the operators' latest committee.bft to rule that out.");
+    } else if (old.length === 0) {
+      trust.push('These keys must not have been stolen since. The latest committee.bft shows if they are retired.');
+    }
+  }
+}

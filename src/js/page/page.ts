@@ -1,0 +1,112 @@
+import { reasonOf } from '../lib/errors.js';
+import { BftError, Cluster } from '../lib/index.js';
+import { Findings } from './findings.js';
+import { count, visible } from './words.js';
+
+const roles = ['cluster', 'proof', 'committee'] as const;
+type Role = typeof roles[number];
+
+const byId = (id: string) => document.getElementById(id)!;
+const picker = byId('files') as HTMLInputElement;
+const chosen = new Map<Role, File>();
+let running = new AbortController();
+
+/** All text reaches the page through here, so none becomes markup. */
+function add(parent: HTMLElement, tag: string, text = ''): HTMLElement {
+  const child = document.createElement(tag);
+  child.textContent = visible(text);
+  return parent.appendChild(child);
+}
+
+function showVerdict(state: string, title: string, text = ''): void {
+  const verdict = byId('verdict');
+  verdict.className = state;
+  verdict.replaceChildren();
+  byId('details').replaceChildren();
+  add(verdict, 'h2', title);
+  add(verdict, 'p', text);
+}
+
+function showFindings({ partial, title, proven, unproven, trust, shown, messages }: Findings): void {
+  showVerdict(partial ? 'partial' : 'valid', title);
+  const details = byId('details');
+  const lists = { 'What is proven': proven, 'What is not proven': unproven, 'What the proof relies on': trust };
+  for (const [heading, items] of Object.entries(lists)) {
+    if (items.length === 0) continue;
+    add(details, 'h2', heading);
+    const list = add(details, 'ul');
+    for (const item of items) add(list, 'li', item);
+  }
+  if (messages === 0) return;
+  add(details, 'h2', shown.length < messages ? `The first ${shown.length} messages` : 'Messages');
+  for (const { label, text, note } of shown) {
+    const article = add(details, 'article');
+    add(article, 'small', label);
+    if (text !== undefined) add(article, 'pre', text);
+    if (note !== undefined) add(article, 'p', note);
+  }
+}
+
+/** Only a file that is named like YAML can be the cluster, so a supposed proof never replaces the trusted keys. */
+async function roleOf(file: File): Promise<Role> {
+  if (/\.ya?ml(\.txt)?$/i.test(file.name)) return 'cluster';
+  const start = await file.slice(0, 4096).text();
+  return /^committee/i.test(file.name) && !start.includes('\0') ? 'committee' : 'proof';
+}
+
+/** One byte beyond the limit is enough for the parser to refuse the file. */
+function readSmall(file: File): Promise<string> {
+  return file.slice(0, 1024 * 1024 + 1).text();
+}
+
+async function choose(files: File[]): Promise<void> {
+  const found = await Promise.all(files.map(roleOf));
+  if (new Set(found).size < found.length) throw new Error('Choose one cluster.yaml, and one receipt or export.');
+  for (const [i, role] of found.entries()) chosen.set(role, files[i]!);
+  for (const role of roles) byId(role).textContent = visible(chosen.get(role)?.name ?? '');
+}
+
+async function verify(files: File[]): Promise<void> {
+  // A slow verdict on earlier files must not appear beside the names of these.
+  running.abort();
+  running = new AbortController();
+  const { signal } = running;
+  let cluster: Cluster | undefined;
+  showVerdict('busy', 'Verifying…');
+  try {
+    await choose(files);
+    const [settings, proof, committee] = roles.map(role => chosen.get(role));
+    if (settings) cluster = await Cluster.parse(await readSmall(settings), committee && await readSmall(committee));
+    signal.throwIfAborted();
+    if (!cluster || !proof) {
+      showVerdict('waiting', cluster ? 'Add a receipt or an export' : 'Add cluster.yaml');
+      return;
+    }
+    const findings = await Findings.of(cluster, proof, messages => {
+      signal.throwIfAborted();
+      byId('details').textContent = `${count(messages, 'message')} so far`;
+    });
+    signal.throwIfAborted();
+    showFindings(findings);
+  } catch (error) {
+    if (signal.aborted) return;
+    const isVerdict = cluster && error instanceof BftError && error.code !== 'unsupported';
+    const title = isVerdict ? 'Not valid. Do not rely on this file.' : 'Nothing was verified';
+    showVerdict('invalid', title, reasonOf(error));
+  }
+}
+
+byId('pick').addEventListener('click', () => picker.click());
+byId('clear').addEventListener('click', () => {
+  chosen.clear();
+  void verify([]);
+});
+picker.addEventListener('change', () => {
+  void verify([...picker.files ?? []]);
+  picker.value = '';
+});
+document.addEventListener('dragover', event => event.preventDefault());
+document.addEventListener('drop', event => {
+  event.preventDefault();
+  void verify([...event.dataTransfer?.files ?? []]);
+});
