@@ -1,0 +1,105 @@
+import assert from 'node:assert/strict';
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+import { launch, openApplication } from './support/browser.js';
+import { packageRoot } from './support/files.js';
+import { entries, faults, first, honest, relay, serve } from './support/relay.js';
+import { cat, chain, committeeFile, message, receipt, Stream, Writer, yaml } from './support/signer.js';
+import { needsVectors, vectors } from './support/vectors.js';
+
+const pagePath = join(packageRoot, 'dist/bft-verify.html');
+const browser = await launch();
+const page = await browser.newPage();
+const [a, b, c] = first.batches;
+after(() => browser.close());
+
+async function result() {
+  const state = await page.locator('#verdict[class]:not(.busy)').getAttribute('class');
+  return `${state}: ${await page.innerText('#verdict')}\n${await page.innerText('#details')}`;
+}
+
+async function pick(files) {
+  const list = Object.entries(files).map(([name, content]) => ({ name, mimeType: '', buffer: Buffer.from(content) }));
+  await page.setInputFiles('#files', list);
+  return result();
+}
+
+async function open(proof) {
+  await page.goto(pathToFileURL(pagePath).href);
+  return pick({ 'cluster.yaml': yaml, proof });
+}
+
+test('the offline page is small, and its policy lets it reach no server', async t => {
+  assert.ok(statSync(pagePath).size < 100_000);
+  assert.match(await open(receipt(a)), /^valid: Valid receipt for 1 message.*no timestamp.*witness 0 \(Acme\)/s);
+  const url = await serve(t, (_, response) => response.end());
+  await assert.rejects(page.evaluate(address => fetch(address, { mode: 'no-cors' }), url), /Failed to fetch/);
+});
+
+test("a message's text stays text, and what is no text is not shown", async () => {
+  const markup = '<img src=x onerror=alert(1)><script>alert(1)</script>';
+  const chunks = [message(markup), message('a\u202eb'), message('secret', { 'bft-seal': '1' }),
+    message('secret', { 'bft-transfer': '1' }), message([255]), cat('secret')];
+  const text = await open(receipt(new Stream({ topic: markup }).addChunks(chunks, { subject: markup })));
+  assert.deepEqual(await page.locator('pre').allTextContents(), [markup, 'a⟨U+202E⟩b']);
+  assert.equal(await page.locator('main img, main script').count(), 0);
+  assert.match(text, /is encrypted.*piece of a large message.*not text.*cannot be read/s);
+});
+
+test('the page says what an export proves and what it does not', async () => {
+  const time = Date.UTC(2027, 0, 2);
+  const of = (batches, head) => pick({ proof: new Writer().batches(batches).round({ time, ...head }).finish() });
+  assert.match(await open(new Writer().batches([b]).finish()), /^partial: .*not proven complete/);
+  assert.match(await pick({ proof: new Writer().finish() }), /^partial: Empty export, which proves nothing/);
+  assert.match(await of([a, b, c], { entries: [first.entry()], age: -1 }),
+    /^valid: .*complete as of 2027-01-02 00:00:00.000 UTC.*append-only: .* for ever/s);
+  assert.match(await of([c], { entries: [first.entry({ floor: 2 })], purge: 5, age: 86_400, promised: 11 }),
+    /^partial: .*except for deleted.*for 1 day.*owner purged.*deleted: batches 0 to 1.*does not cover batch 2/s);
+  assert.match(await pick({ 'committee.bft': committeeFile(chain(1)) }), /retired committee.*epoch 0 prove nothing/s);
+  assert.match(await of([a, b, c], { entries }), /^invalid: Not valid.*left out/s);
+  assert.equal(await page.locator('pre').count(), 0);
+});
+
+test('the page takes dropped files, and explains wrong ones', async () => {
+  assert.match(await open(yaml), /^invalid: Not valid/);
+  const dataTransfer = await page.evaluateHandle(bytes => {
+    const transfer = new globalThis.DataTransfer();
+    transfer.items.add(new File([new Uint8Array(bytes)], 'a.receipt'));
+    return transfer;
+  }, [...receipt(a, { epoch: 1, heads: Array(2).fill({ entries, epoch: 1, time: 0 }) })]);
+  await page.dispatchEvent('#drop', 'drop', { dataTransfer });
+  assert.match(await result(), /^valid: .*existed by 1970.*known only from this file/s);
+  assert.match(await pick({ 'cluster.yaml': yaml.replace('test', 'other') }), /^invalid: .*another cluster/s);
+  assert.match(await pick({ 'cluster.yaml': 'text' }), /^invalid: Nothing was verified.*cluster.yaml is invalid/s);
+  assert.match(await pick({ one: receipt(a), two: receipt(b) }), /Choose one/);
+  await page.click('#clear');
+  assert.match(await result(), /^waiting: Add cluster.yaml/);
+});
+
+test('a page leaves a relay that', { concurrency: true, timeout: 90_000 }, async t => {
+  const application = await openApplication(t, browser);
+  await Promise.all(Object.entries(faults).map(([fault, [code, script]]) => t.test(fault, async () => {
+    const relays = [await relay(t, script), await relay(t, honest)];
+    const timeoutMs = ['stale', 'stalled'].includes(code) ? 2500 : undefined;
+    const words = await application.evaluate(it => globalThis.follow(it), { yaml, relays, timeoutMs, once: true });
+    assert.equal(words.find(word => word.length > 1), code);
+    assert.equal(words.filter(word => word.length === 1).join(''), 'abcde');
+  })));
+});
+
+test("Ed25519 is as strict as libsodium with the browser's WebCrypto too", needsVectors, async () => {
+  const stdin = { contents: 'export * from "./ed25519.js"; export * from "./bytes.js";', resolveDir: 'dist/lib' };
+  const { outputFiles } = await build({
+    stdin, absWorkingDir: packageRoot, bundle: true, write: false, globalName: 'library',
+  });
+  await page.goto(pathToFileURL(pagePath).href);
+  await page.evaluate(`${outputFiles[0].text}; globalThis.library = library`);
+  const verdicts = await page.evaluate(all => {
+    const { isSigned, fromHex } = globalThis.library;
+    return Promise.all(all.map(it => isSigned(it.key, fromHex(it.message), fromHex(it.signature))));
+  }, vectors());
+  assert.deepEqual(verdicts, vectors().map(vector => vector.valid));
+});

@@ -1,0 +1,154 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { Cluster, subscribe } from 'bft-verifier';
+import { collect, words } from './support/read.js';
+import { entries, faults, first, honest, linked, other, relay, serve } from './support/relay.js';
+import { chain, keyOf, Stream, yaml } from './support/signer.js';
+
+const cluster = await Cluster.parse(yaml);
+const isComplete = event => event.kind === 'complete';
+const isProblem = event => event.kind === 'problem';
+const isEither = event => isComplete(event) || isProblem(event);
+const timeoutMs = 2500;
+const long = new Stream().add(...Array.from({ length: 40 }, (_, i) => String(i)));
+
+async function follow(t, scripts, options) {
+  const relays = await Promise.all(scripts.map(script => relay(t, script)));
+  return subscribe(cluster, 'news', { relays, signal: t.signal, ...options });
+}
+
+function backlog(ms) {
+  return (w, { unread, every }) => {
+    const left = unread(long);
+    return every(ms, () => left.length > 0 ? w.batches([left.shift()]) : w.round({ entries: [long.entry()] }));
+  };
+}
+
+describe('a subscription', { concurrency: true, timeout: 90_000 }, () => {
+  for (const [fault, [code, script]] of Object.entries(faults)) {
+    test(`leaves a relay that ${fault}, and gets each message once`, async t => {
+      const options = ['stale', 'stalled'].includes(code) ? { timeoutMs } : {};
+      const events = await collect(await follow(t, [script, honest], options), isComplete);
+      assert.equal(events.find(isProblem).error.code, code);
+      assert.deepEqual(words(events.filter(event => !isProblem(event))), ['a', 'b', 'c', 'd', 'e', 'complete']);
+    });
+  }
+
+  test('still times out after a garbage collection', async t => {
+    setFlagsFromString('--expose-gc');
+    const events = await collect(await follow(t, [faults.stops[1]], { timeoutMs }), event => {
+      runInNewContext('gc()');
+      return isProblem(event);
+    });
+    assert.deepEqual(words(events), ['a', 'stalled']);
+  });
+
+  test('reads a backlog for longer than its timeout', async t => {
+    const events = await collect(await follow(t, [backlog(100)], { timeoutMs, bytesPerSecondMin: 1000 }), isEither);
+    assert.deepEqual(words(events).slice(39), ['39', 'complete']);
+  });
+
+  test('notices genuine batches that only trickle', async t => {
+    assert.equal(words(await collect(await follow(t, [backlog(500)], { timeoutMs }), isEither)).at(-1), 'stalled');
+  });
+
+  test('asks another relay when one never catches up', async t => {
+    const events = await collect(await follow(t, [backlog(1000), backlog(1)], { headAgeMaxMs: 2000 }), isEither);
+    assert.ok(words(events).includes('behind'));
+    assert.deepEqual(words(events).filter(word => word !== 'behind').slice(39), ['39', 'complete']);
+  });
+
+  test('waits for a large batch that takes longer than its timeout', async t => {
+    const large = new Stream().add('x'.repeat(800_000));
+    const script = (writer, { every, response }) => {
+      let left = writer.batches(large.batches).round({ entries: [large.entry()] }).take();
+      return every(100, () => {
+        response.write(left.subarray(0, 20_000));
+        left = left.subarray(20_000);
+      });
+    };
+    const events = await collect(await follow(t, [script], { timeoutMs }), isEither);
+    assert.deepEqual(events.map(event => event.kind), ['batch', 'complete']);
+  });
+
+  test('does not blame the relay for a slow application', async t => {
+    const events = await collect(await follow(t, [honest], { timeoutMs }), async event => {
+      if (event.batch?.sequence === 1n) await sleep(1.5 * timeoutMs);
+      return isEither(event);
+    });
+    assert.equal(words(events).at(-1), 'complete');
+  });
+
+  test('counts a recent round only once', async t => {
+    const time = Date.now();
+    const subscription = await follow(t, [(w, { every }) => every(100, () => w.round({ time }))], { timeoutMs });
+    assert.deepEqual(words(await collect(subscription, isProblem)), ['complete', 'stale']);
+    assert.deepEqual(subscription.asOf, new Date(time));
+  });
+
+  test('reports each deletion and purge once, wherever its cursor is saved', async t => {
+    const trimmed = new Stream({ counter: 40 }).add('x', 'y', 'z');
+    const head = { purge: 10, entries: [linked.entry(), other.entry({ floor: 1 }), trimmed.entry({ floor: 2 })] };
+    const script = (w, { unread }) =>
+      w.round(head, false).batches([...unread(first), ...unread(linked), ...unread(trimmed).slice(-1)]).round(head);
+    const events = [];
+    for (let cursor; !events.some(isEither);) {
+      const subscription = await follow(t, [script], { cursor });
+      events.push(...await collect(subscription, () => true));
+      cursor = subscription.cursor();
+    }
+    assert.deepEqual(words(events), ['purged', 'd', 'deleted', 'z', 'deleted', 'complete']);
+    assert.deepEqual([events[2].first, events[2].last, events[4].publisher], [0n, 1n, keyOf('bob').hex]);
+  });
+
+  test('keeps the chain and the digests in its cursor', async t => {
+    const subscription = await follow(t, [honest]);
+    await collect(subscription, isComplete);
+    const cursor = subscription.cursor();
+    const resume = async (script, options) => collect(await follow(t, [script], { cursor, ...options }), isEither);
+    await assert.rejects(resume(w => w.record(5, chain(2, { family: 'thief' }))), { code: 'fork' });
+    await assert.rejects(resume(w => w.batches(long.batches.slice(3, 4))), { code: 'fork' });
+    await assert.rejects(resume(honest, { cursor: cursor.slice(0, -8) }), { code: 'settings' });
+    assert.deepEqual(words(await resume(w => w.round({ entries }), { timeoutMs })), ['stale']);
+  });
+
+  test('posts a cursor of more than 64 streams', async t => {
+    const many = Array.from({ length: 65 }, (_, i) => new Stream({ counter: i + 1 }).add('x'));
+    const requests = [];
+    const script = (w, { unread, request }) => {
+      requests.push(`${request.method} ${request.url}`);
+      w.batches(many.flatMap(unread)).round({ entries: many.map(stream => stream.entry()) });
+    };
+    const subscription = await follow(t, [script]);
+    assert.equal((await collect(subscription, isEither)).length, 66);
+    assert.deepEqual(words(await collect(subscription, isEither)), ['complete']);
+    assert.deepEqual(requests, ['GET /topics/news/proofs', 'POST /proofs/news']);
+  });
+
+  test('withholds unexpected publishers, and ends on its signal', async t => {
+    const stop = new AbortController();
+    const subscription = await follow(t, [honest], { publishers: [keyOf('alice').hex], signal: stop.signal });
+    const events = await collect(subscription, event => isComplete(event) && stop.abort());
+    assert.deepEqual(words(events), ['a', 'b', 'c', 'd', 'unexpected', 'complete']);
+  });
+
+  test('reports a refusal, and follows no redirect', async t => {
+    const location = await relay(t, honest);
+    const relays = [
+      await serve(t, (_, response) => response.writeHead(403).end('{"detail":"Not public."}')),
+      await serve(t, (_, response) => response.writeHead(302, { location }).end()),
+    ];
+    const events = await collect(subscribe(cluster, 'news', { relays }), event => event.relay !== relays[0]);
+    assert.deepEqual(words(events), ['relay', 'relay']);
+    assert.match(events[0].error.message, /403. Not public/);
+  });
+
+  test('refuses bad options at once', () => {
+    for (const options of [{}, { relays: ['relay'] }, { relays: ['http://127.0.0.1'], timeoutMs: NaN }]) {
+      assert.throws(() => subscribe(cluster, 'news', options), { code: 'settings' });
+    }
+  });
+});
