@@ -27,7 +27,6 @@ export function readTable(limits: Limits, statement: Statement, table: Uint8Arra
   reader.require(reader.u32() === statement.chunkCount - 1, 'it has another number of chunks than its batch');
   const named = new Uint8Array(statement.messageCount);
   const entries: TableEntry[] = [];
-  let bodyLength = table.length;
   while (entries.length < statement.chunkCount - 1) {
     const length = reader.u32();
     reader.require(length > 0, 'a chunk is empty');
@@ -47,11 +46,9 @@ export function readTable(limits: Limits, statement: Statement, table: Uint8Arra
     const subjectLength = reader.u16();
     reader.require(subjectLength <= 255, 'a subject is too long');
     entries.push({ length, positions, subject: reader.text(subjectLength) });
-    bodyLength += length;
   }
   reader.end();
   reader.require(!named.includes(0), 'a position is missing');
-  reader.require(bodyLength === statement.bodyLength, 'its chunks do not add up to the body');
   return entries;
 }
 
@@ -99,6 +96,7 @@ export async function verifyBody(limits: Limits, statement: Statement, body: Uin
   const reader = new Reader(body, "A batch's body");
   const table = reader.bytes(new Reader(body, "A batch's body").u32());
   const chunks = readTable(limits, statement, table).map(entry => ({ entry, bytes: reader.bytes(entry.length) }));
+  reader.end();
   const leaves = await inGroups(statement.chunkCount, i => leafHash(i === 0 ? table : chunks[i - 1]!.bytes));
   check(await new Tree().root(leaves) === statement.bodyRoot, 'altered', altered);
   reader.require(chunks.every(chunk => decodedLength(limits, statement.encoding, chunk) > 0), 'a length is wrong');

@@ -124,7 +124,7 @@ class Audit {
     const name = slotName(stream, sequence);
     const held = this.streams.get(stream)
       ?? { publisher, incarnation, link, first: sequence, next: sequence, digest: previous, messages: 0 };
-    check(this.listed.size + this.omitted.size === 0, 'order', 'A batch follows the table of contents.');
+    check(!this.listed.has(stream), 'order', `The table of contents lacks ${name}.`);
     check(sequence >= held.next, 'order', `The export has ${name} twice or too late.`);
     check(sequence === held.next, 'gap', `The export lacks ${slotName(stream, held.next)}.`);
     check(previous === held.digest, 'fork', `Another batch than the export's comes before ${name}.`);

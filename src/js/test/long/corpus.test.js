@@ -54,8 +54,8 @@ describe('a real cluster', () => {
     assert.deepEqual(words(await collect(follow('trimmed'), settles)), ['deleted', 'y'.repeat(200), 'complete']);
   });
 
-  test('makes proofs whose 60,000 mutations both verifiers judge alike', async t => {
+  test('makes proofs whose 85,000 mutations both verifiers judge alike', async t => {
     await live.stop();
-    await compareMutations(t, live.yaml, filesOf(proofs), 60_000);
+    await compareMutations(t, live.yaml, filesOf(proofs), 85_000);
   });
 });
