@@ -11,6 +11,8 @@ export interface Batch {
   topic: string;
   publisher: string;
   stream: string;
+  /** The stream's incarnation counter, which purges and promises name. Its publisher chose it, so it is no time. */
+  counter: bigint;
   sequence: bigint;
   digest: string;
   /** The publisher may have published these messages in an earlier stream too. */
@@ -48,8 +50,8 @@ export function batchEvent(batch: Batch, isExpected: PublisherFilter): BatchEven
 }
 
 export function makeBatch(chain: Chain, range: Range, statement: Statement, messages: Message[]): Batch {
-  const { topic, publisher, sequence, digest, possibleRepeat } = statement;
+  const { topic, publisher, sequence, digest, possibleRepeat, incarnation: { counter } } = statement;
   const { stream, epoch, witnesses } = range;
   const oldEpoch = epoch < chain.epoch;
-  return { topic, publisher, stream, sequence, digest, possibleRepeat, epoch, oldEpoch, witnesses, messages };
+  return { topic, publisher, stream, counter, sequence, digest, possibleRepeat, epoch, oldEpoch, witnesses, messages };
 }

@@ -54,7 +54,7 @@ export function readTable(limits: Limits, statement: Statement, table: Uint8Arra
 
 /** The length of a chunk's records, or 0 if it is one that no correct witness acks. */
 function decodedLength(limits: Limits, encoding: number, { entry, bytes }: Chunk): number {
-  if (encoding === lz4 && bytes.length <= 4) return 0;
+  if (bytes.length !== entry.length || (encoding === lz4 && bytes.length <= 4)) return 0;
   const reader = new Reader(bytes, 'A chunk');
   const length = encoding === lz4 ? reader.u32() : bytes.length;
   const lengthMax = entry.positions.length === 1 ? limits.messageBytesMax : sharedChunkBytesMax;

@@ -1,5 +1,5 @@
 import { check } from './errors.js';
-import { purges, type Round } from './round.js';
+import { type AppendOnly, purges, type Round } from './round.js';
 import { slotName } from './statement.js';
 
 /** The slots of one stream that a reader has, with the last one's digest. A cursor has all from 0. */
@@ -38,6 +38,11 @@ export class Deletions {
 
   isPurged(counter: bigint): boolean {
     return purges(this.purgeCounter, counter);
+  }
+
+  /** A promise whose counter a purge has reached counts as none. */
+  unbroken(promise: AppendOnly | undefined): AppendOnly | undefined {
+    return promise && !this.isPurged(promise.fromCounter) ? promise : undefined;
   }
 
   has(stream: string, counter: bigint, sequence: bigint): boolean {

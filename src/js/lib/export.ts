@@ -24,6 +24,8 @@ export interface Completeness {
   purgeCounter: bigint;
   /** Slots that retention has deleted and that the file lacks. */
   deleted: Slots[];
+  /** The purge and the deletions happened by this time, which can be much later than `asOf`. */
+  deletedBy: Date;
   appendOnly: AppendOnly | undefined;
 }
 
@@ -86,8 +88,8 @@ class Audit {
   private readonly listed = new Set<string>();
   private readonly targets = new Set<string>();
   private readonly omitted = new Set<string>();
-  private rounds = 0;
-  private roundEpoch = 0;
+  private readonly rounds: Round[] = [];
+  private deletedBy = 0;
   private batches = 0;
   private closingRound: Round | undefined;
 
@@ -109,12 +111,13 @@ class Audit {
   }
 
   private addRound(round: Round): void {
-    this.rounds++;
-    check(this.rounds <= roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
+    this.rounds.push(round);
+    check(this.rounds.length <= roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
     // Otherwise retired keys could excuse a gap in an export that the present committee seems to vouch for.
-    if (round.epoch !== this.roundEpoch) this.deletions = new Deletions();
-    this.roundEpoch = round.epoch;
-    this.deletions.add(round);
+    const counted = this.rounds.filter(other => other.epoch >= round.epoch);
+    this.deletions = new Deletions();
+    for (const other of counted) this.deletions.add(other);
+    this.deletedBy = Math.max(...counted.map(other => other.latest));
     if (round.complete) checkComplete(round, this.deletions, this.streams);
     this.closingRound = round.complete ? round : undefined;
   }
@@ -146,7 +149,8 @@ class Audit {
 
   finish(topic: string, latestEpoch: number): ExportReport {
     check(this.listed.size === this.streams.size, 'gap', "The export's table of contents lacks a stream.");
-    check(this.rounds === 0 || this.closingRound, 'incomplete', 'The export does not end with a complete round.');
+    check(this.rounds.length === 0 || this.closingRound, 'incomplete',
+      'The export does not end with a complete round.');
     const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages }]) =>
       ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages }));
     return {
@@ -188,7 +192,8 @@ class Audit {
     }
     return {
       asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, deleted,
-      epoch: round.epoch, witnesses: round.witnesses, appendOnly: round.appendOnly,
+      epoch: round.epoch, witnesses: round.witnesses, appendOnly: this.deletions.unbroken(round.appendOnly),
+      deletedBy: new Date(this.deletedBy),
       witnessesAhead: witnessesAhead(round, this.deletions, this.streams),
       purgeCounter: this.deletions.purgeCounter,
     };

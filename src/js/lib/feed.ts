@@ -77,7 +77,8 @@ export class Feed {
     if (!round.complete) return;
     checkComplete(round, deletions, cursor.streams);
     for (const [stream, { floor }] of deletions.floors) yield* this.skipTo(stream, floor);
-    const { epoch, witnesses, appendOnly } = round;
+    const { epoch, witnesses } = round;
+    const appendOnly = deletions.unbroken(round.appendOnly);
     const ahead = witnessesAhead(round, deletions, cursor.streams);
     yield { kind: 'complete', asOf: new Date(round.earliest), epoch, witnesses, witnessesAhead: ahead, appendOnly };
   }

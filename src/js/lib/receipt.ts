@@ -120,9 +120,7 @@ async function readMessages(cluster: Cluster, reader: Reader, statement: Stateme
   for (let left = reader.u32(), last = 0; left > 0; left--) {
     const { index, bytes } = await readProvenChunk(reader, statement);
     reader.require(index > last, 'its chunks are repeated or out of order');
-    const entry = entries[index - 1]!;
-    reader.require(bytes.length === entry.length, 'a chunk does not match the table');
-    chunks.push({ entry, bytes });
+    chunks.push({ entry: entries[index - 1]!, bytes });
     last = index;
   }
   reader.require(chunks.length > 0, 'it has no messages');

@@ -137,8 +137,9 @@ export class Findings {
     const { asOf, existedBy, undated, deleted, purgeCounter, witnessesAhead, epoch } = completeness;
     const hasDeletions = purgeCounter > 0n || deleted.length > 0;
     this.addSigners(completeness);
-    this.partial = hasDeletions || epoch < report.latestEpoch;
-    this.title += `, complete as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
+    this.partial = hasDeletions || witnessesAhead.length > 0 || epoch < report.latestEpoch;
+    const extent = witnessesAhead.length > 0 ? 'with all that every honest witness stored' : 'complete';
+    this.title += `, ${extent} as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
     if (epoch < report.latestEpoch) this.title += ', according to a retired committee';
     this.proven.push(`The file has every message of the topic ${quoted(report.topic)} that all honest witnesses `
       + `stored at ${time(asOf)}${hasDeletions ? ', except for the deleted ones' : ''}.`);
@@ -146,6 +147,7 @@ export class Findings {
       const except = undated.length > 0 ? `, except perhaps for ${slots(undated)}` : '';
       this.proven.push(`Its messages existed by ${time(existedBy)}${except}.`);
     }
+    if (hasDeletions) this.proven.push(`The deletions happened by ${time(completeness.deletedBy)}.`);
     if (purgeCounter > 0n) {
       this.unproven.push('The file does not show what the topic held before its owner purged it.');
     }
@@ -157,15 +159,19 @@ export class Findings {
     this.unproven.push(`The file does not show what was published after ${time(asOf)}, or was under way then.`);
   }
 
-  private describePromise({ streams }: ExportReport, { appendOnly }: Completeness): void {
+  private describePromise({ streams }: ExportReport, { appendOnly, purgeCounter, deleted }: Completeness): void {
     if (!appendOnly) {
-      this.unproven.push('The witnesses have not promised that the topic is append-only, so messages can be deleted.');
+      this.unproven.push('The file has no intact promise that the topic is append-only, so messages can be deleted.');
       return;
     }
     const older = streams.filter(stream => stream.counter < appendOnly.fromCounter);
     const period = appendOnly.seconds === Infinity ? 'ever' : duration(appendOnly.seconds);
-    const scope = appendOnly.fromCounter > 0n ? ' That holds for the streams that began after the promise.' : '';
+    const scope = appendOnly.fromCounter > 0n
+      ? ` That covers only streams whose publisher chose a counter of at least ${appendOnly.fromCounter}.` : '';
     this.proven.push(`The topic is append-only: the witnesses promise to keep each message for ${period}.${scope}`);
+    if (purgeCounter > 0n || deleted.length > 0) {
+      this.unproven.push('The file does not show whether the deletions came before the promise.');
+    }
     if (older.length > 0) this.unproven.push(`The append-only promise does not cover ${slots(older)}.`);
   }
 

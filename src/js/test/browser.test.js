@@ -56,8 +56,10 @@ test('the page says what an export proves and what it does not', async () => {
   assert.match(await pick({ proof: new Writer().finish() }), /^partial: Empty export, which proves nothing/);
   assert.match(await of([a, b, c], { entries: [first.entry()], age: -1 }),
     /^valid: .*complete as of 2027-01-02 00:00:00.000 UTC.*append-only: .* for ever/s);
+  const disputed = new Writer().round([{}, {}, { entries }]).finish();
+  assert.match(await pick({ proof: disputed }), /^partial: .*with all that every honest.*claimed by witness 2/s);
   assert.match(await of([c], { entries: [first.entry({ floor: 2 })], purge: 5, age: 86_400, promised: 11 }),
-    /^partial: .*except for deleted.*for 1 day.*owner purged.*deleted: batches 0 to 1.*does not cover batch 2/s);
+    /^partial: .*except for deleted.*for 1 day.*owner purged.*deleted: batches 0 to 1.*came before.*cover batch 2/s);
   assert.match(await pick({ 'committee.bft': committeeFile(chain(1)) }), /retired committee.*epoch 0 prove nothing/s);
   assert.match(await of([a, b, c], { entries }), /^invalid: Not valid.*left out/s);
   assert.equal(await page.locator('pre').count(), 0);

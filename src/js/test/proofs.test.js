@@ -109,6 +109,12 @@ test("H2: a retired committee's round excuses nothing that the last round names"
   }
 });
 
+test('H2: a later round dates the purge that it shows, which voids a promise that it reaches', async () => {
+  const found = await completenessOf(new Writer().record(5, chain(1)).round({ epoch: 1, purge: 10, time: 9 }, false)
+    .round({ entries: [first.entry()], time: 3, age: -1, promised: 10 }));
+  assert.deepEqual([found.asOf, found.deletedBy, found.appendOnly], [new Date(3), new Date(9), undefined]);
+});
+
 test('H3: a head with a purge does not help another to date a batch', async () => {
   const heads = [{ purge: 10 }, { entries: [first.entry()] }, { entries: [first.entry({ end: 1 })] }];
   assert.deepEqual(ranges((await completenessOf(new Writer().batches([a, b, c]).round(heads))).undated), [[1n, 2n]]);
