@@ -21,6 +21,7 @@ witnesses:
   - address: https://w0.a.example:7400
     key: "5767a1f6333d846458d7d5c20f1a099d20c2ad02c4a916177d9da2f075f18767"   # Ed25519 public key
     pin: "16c8455f641b8b5c35acc6632d36d1a1a803d420e6528249e9e3f935f5479f4e"   # SHA-256 of its TLS public key
+    operator: "Acme Ltd"        # who runs it, for `bft verify` and the dashboard
     # unix: /run/bft/w0.sock    # a Unix socket, without TLS, for processes on the same host
     # nextPin: "…"              # a second accepted pin while the TLS key is being replaced
   - address: https://w1.b.example:7400

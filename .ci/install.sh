@@ -45,6 +45,7 @@ need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server
 /usr/bin/python3 -c 'import paho.mqtt' 2>/dev/null || missing+=(python3-paho-mqtt)
 /usr/bin/python3 -c 'import pika' 2>/dev/null || missing+=(python3-pika)
 /usr/bin/python3 -c 'import celery' 2>/dev/null || missing+=(python3-celery)
+/usr/bin/python3 -c 'import nacl, yaml' 2>/dev/null || missing+=(python3-nacl python3-yaml)
 [ -e /usr/share/java/amqp-client.jar ] || missing+=(librabbitmq-client-java)
 [ -e /usr/share/gocode/src/github.com/rabbitmq/amqp091-go ] || missing+=(golang-github-rabbitmq-amqp091-go-dev)
 [ -e /usr/share/gocode/src/go.uber.org/goleak ] || missing+=(golang-uber-goleak-dev) # The Go client's tests use it.

@@ -17,6 +17,8 @@ Writes these files to artifacts/:
   Bft.Bench.VERSION.nupkg      the .NET tool bft-bench, which `bft bench` and `bft plan` start
   *.snupkg                     the symbols of each package
   bft-VERSION-RUNTIME.tar.gz   bft for Linux, which runs without .NET
+  bft-verifier-VERSION.tgz     with npm: the verifier for Node and browsers
+  bft-verify.html              with npm: a page that checks a receipt or an export offline
   dependencies.txt             the outside packages that these files contain or require, and the runtime, as package URLs
   SHA256SUMS                   the checksums of these files
 
@@ -75,9 +77,21 @@ else
 fi
 tar --owner=0 --group=0 -czf "$stage/artifacts/$name.tar.gz" -C "$stage" "$name"
 
+npm_packages=()
+if command -v npm >/dev/null; then
+  progress "building the verifier for JavaScript …"
+  scripts/pack-js.sh "$stage/artifacts"
+  npm_packages=("pkg:npm/js-yaml@$(node -p 'require("./src/js/package-lock.json").packages["node_modules/js-yaml"].version')")
+else
+  echo "warning: npm is not installed, so bft-verifier and bft-verify.html are left out." >&2
+fi
+
 runtime_version=$(property BundledNETCoreAppPackageVersion)
 {
   sed -n 's|^ *"path": "\(.*\)/\(.*\)",$|pkg:nuget/\1@\2|p' "$packaging"/bin/Bft.{Bench,Hosting}/release/*.deps.json
+  for package in "${npm_packages[@]}"; do
+    echo "$package"
+  done
   for framework in netcore aspnetcore; do
     echo "pkg:nuget/microsoft.$framework.app.runtime.$runtime@$runtime_version"
   done

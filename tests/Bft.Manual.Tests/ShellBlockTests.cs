@@ -11,6 +11,8 @@ public sealed class ShellBlockTests : IDisposable
     private const string Readme = "README.md";
     private const string Gateway = "docs/gateway.md";
 
+    private static readonly string[] Guides = ["docs/release-feed.md", "docs/rates.md", "docs/documents.md"];
+
     private const string StartWitnesses = """
         export BFT_CLUSTER=$PWD/cluster/cluster.yaml
         for i in 0 1 2 3; do bft node --index $i > witness-$i.log & done
@@ -27,6 +29,9 @@ public sealed class ShellBlockTests : IDisposable
             until grep -qs 'Press Ctrl-C' dev.log; do kill -0 $!; sleep 1; done
             """,
         ["docs/directory.md"] = $"bft init --out cluster\n{StartWitnesses}",
+        [Guides[0]] = $"'{Repository.Root}/scripts/pack-js.sh' artifacts\nbft init --out cluster\n{StartWitnesses}",
+        [Guides[1]] = $"bft init --out cluster\n{StartWitnesses}",
+        [Guides[2]] = $"bft init --out cluster\n{StartWitnesses}",
         ["docs/getting-started.md"] = "",
         [Gateway] = $"PATH=${{PATH/:/:/usr/bin:}} # Debian's Python has the MQTT library.\nbft init --out cluster\n{StartWitnesses}",
         ["docs/messaging.md"] = $"""
@@ -42,7 +47,9 @@ public sealed class ShellBlockTests : IDisposable
     private readonly TemporaryDirectory _directory = new();
 
     public static TheoryData<string> OtherPages =>
-        [.. Page.All.Where(page => page.Blocks.Any(block => block.IsRun)).Select(page => page.Name).Except([Readme, Gateway])];
+        [.. Page.All.Where(page => page.Blocks.Any(block => block.IsRun)).Select(page => page.Name).Except([Readme, Gateway, .. Guides])];
+
+    public static TheoryData<string> GuidePages => [.. Guides];
 
     [Fact]
     public async Task The_README_runs_and_its_program_publishes_proves_and_reads_a_message()
@@ -59,6 +66,10 @@ public sealed class ShellBlockTests : IDisposable
 
     [ProgramFact("mosquitto_pub", "curl")]
     public Task The_page_of_the_gateway_runs() => RunAsync(Gateway);
+
+    [ProgramTheory("node", "npm", "jq", "openssl")]
+    [MemberData(nameof(GuidePages))]
+    public Task A_guide_to_proofs_runs(string page) => RunAsync(page);
 
     [Theory]
     [MemberData(nameof(OtherPages))]

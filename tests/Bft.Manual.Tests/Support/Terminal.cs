@@ -14,7 +14,7 @@ namespace Bft.Manual.Tests.Support;
 internal sealed class Terminal
 {
     private static readonly string[] WitnessPorts = ["7400", "7401", "7402", "7403"];
-    private static readonly string[] OtherPorts = ["7500", "7501", "7502", "7503", "1883", "8080"];
+    private static readonly string[] OtherPorts = ["7500", "7501", "7502", "7503", "1883", "8080", "8090"];
 
     private readonly Dictionary<string, int> _ports = WitnessPorts.Concat(OtherPorts)
         .ToDictionary(port => port, _ => FreePorts.Take(1)[0]);
