@@ -268,7 +268,7 @@ internal sealed class PublisherRecovery
         }
 
         ShownStream? followed = _inquiry.Certified;
-        if (OwnTip is var (header, tip))
+        if (OwnTip is var (header, tip) && !IsPurged(header.Incarnation))
         {
             followed = _inquiry.StreamOf(header);
             followed.Add(tip);
