@@ -6,7 +6,7 @@ namespace Bft.Manual.Tests;
 public sealed class VisibleTypeTests
 {
     private const string NeededByUsers = """
-        ApprovalTerms BftException ClusterId ClusterLimits Committee CommitteeChange CommitteeMember CommitteeReport
+        AppendOnlyPromise ApprovalTerms BftException ClusterId ClusterLimits Committee CommitteeChange CommitteeMember CommitteeReport
         CommitteeSize CommitteeSurvey CryptoLibraryException Cursor CursorPosition DecodeError DecodedMessage Digest
         DiskException Ed25519 Ed25519Signer Epoch Evidence EvidenceKind EvidenceVerifier ISigner Incarnation
         JournalDamageException KeyFile KeyFileException KeyPermissions Message MessageHeader ProposalFate ProvenMessage

@@ -41,6 +41,17 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
         Streams = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id).Below(4) > 0 ? question.Streams : [],
     };
 
+    /// <summary>A3: says that it has read nothing new, or names slots that do not exist.</summary>
+    public void Answer(HeartbeatFrame question, Party asker, IEnumerable<Connection> open)
+    {
+        Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id);
+        byte[] slots = [.. Enumerable.Repeat(lot.Of<byte>([1, 255]), lot.Of([0, 0, 7, 80]))];
+        foreach (Connection call in open.Where(one => one.Kind == ChannelKind.Exchange && one.Server == asker).ToArray())
+        {
+            cluster.Network.Send(call, witness, new HeartbeatFrame { Question = 0, Answer = question.Question!.Value, Directory = slots });
+        }
+    }
+
     /// <summary>D6, X1: confirms at once, and proposes any counter.</summary>
     public DirectoryFrame Answer(DirectoryQuestion question)
     {

@@ -302,6 +302,11 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     break;
                 }
 
+                if (told is HeartbeatFrame { Question: > 0 } sync && Cluster.Plan.HasProofs)
+                {
+                    DirectoryLiar?.Answer(sync, connection.Client, OpenCalls);
+                }
+
                 _testimony.Probes.IsTold = told is EvidenceFrame;
                 if (told is RecallFrame recall)
                 {

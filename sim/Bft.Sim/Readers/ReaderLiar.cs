@@ -69,7 +69,7 @@ internal sealed class ReaderLiar(SimulatedCluster cluster, WitnessParty witness)
         return true;
     }
 
-    /// <summary>Returns a false head with a valid signature, or null if it tells the truth this time.</summary>
+    /// <summary>Returns a false head, mostly with a valid signature, or null if it tells the truth this time.</summary>
     public ListingFrame[]? BendHead(Connection call, ListingFrame[] truth)
     {
         if (SignedHead.Parse(truth[^1].Head.Span) is not { } head || !Decide(call, ListingPpm, "a head", out Lot lot))
@@ -94,7 +94,8 @@ internal sealed class ReaderLiar(SimulatedCluster cluster, WitnessParty witness)
             PromisedCounter = 0,
             PromisedSeconds = lot.Of([0UL, ulong.MaxValue]),
         };
-        return [truth[^1] with { HeadEntries = HeadEntry.Encode(list), Head = head.Sign(list, witness.Signer).Encode() }];
+        head = head.Sign(lot.Below(16) == 0 ? [] : list, lot.Below(16) == 0 ? cluster.Stranger : witness.Signer);
+        return [truth[^1] with { HeadEntries = HeadEntry.Encode(list), Head = head.Encode() }];
     }
 
     /// <summary>Sends something else in place of a subscription's frame. Returns false if the frame is to be sent.</summary>

@@ -97,7 +97,7 @@ public sealed class OutgoingTests : IDisposable
 
         Perform();
 
-        Assert.Equal((null, new HeartbeatFrame(tips, offenders)), _sent.Peers[0]);
+        Assert.Equal((null, new HeartbeatFrame(tips, offenders) { Question = 0 }), _sent.Peers[0]);
         Assert.Equal([new WitnessIndex(2), null], _sent.Peers.Where(sent => sent.Frame is EvidenceFrame).Select(sent => sent.Peer));
     }
 

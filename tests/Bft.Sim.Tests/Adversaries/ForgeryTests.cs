@@ -19,7 +19,10 @@ public sealed class ForgeryTests
         ["ClaimFrame.Release", "GrantFrame.Certificate", "GrantFrame.Offer.Releases", "StandingFrame.Offer.Releases"];
 
     /// <summary>Nothing in these is signed. <see cref="DirectoryLiar"/> falsifies them.</summary>
-    private static readonly string[] Unsigned = ["DirectoryFrame.Message"];
+    private static readonly string[] Unsigned = ["DirectoryFrame.Message", "HeartbeatFrame.Directory"];
+
+    /// <summary><see cref="ReaderLiar"/> forges heads, in runs with proofs.</summary>
+    private static readonly string[] Heads = ["ListingFrame.Head", "ListingFrame.HeadEntries"];
 
     /// <summary>The wire format has no place for these.</summary>
     private static readonly string[] Unsent = ["BatchFrame.HandOver.Statements"];
@@ -36,7 +39,7 @@ public sealed class ForgeryTests
             .SelectMany(frame => SignedParts(frame, frame.Name, depth: 0));
 
         Assert.Equal(
-            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Unsigned, .. Unsent], StringComparer.Ordinal)
+            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Heads, .. Unsigned, .. Unsent], StringComparer.Ordinal)
                 .Order(StringComparer.Ordinal),
             SignedFields.All.Select(one => one.Name).Order(StringComparer.Ordinal),
             StringComparer.Ordinal);
