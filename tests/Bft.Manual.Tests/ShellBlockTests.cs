@@ -69,6 +69,7 @@ public sealed class ShellBlockTests : IDisposable
 
     [ProgramTheory("node", "npm", "jq", "openssl")]
     [MemberData(nameof(GuidePages))]
+    [Trait("Category", "Long")]
     public Task A_guide_to_proofs_runs(string page) => RunAsync(page);
 
     [Theory]
