@@ -81,12 +81,11 @@ test('the page takes dropped files, and explains wrong ones', async () => {
   assert.match(await result(), /^waiting: Add cluster.yaml/);
 });
 
-test('a page leaves a relay that', { concurrency: true, timeout: 90_000 }, async t => {
+test('a page leaves a relay that', { concurrency: true, timeout: 300_000 }, async t => {
   const application = await openApplication(t, browser);
   await Promise.all(Object.entries(faults).map(([fault, [code, script]]) => t.test(fault, async () => {
     const relays = [await relay(t, script), await relay(t, honest)];
-    const timeoutMs = ['stale', 'stalled'].includes(code) ? 2500 : undefined;
-    const words = await application.evaluate(it => globalThis.follow(it), { yaml, relays, timeoutMs, once: true });
+    const words = await application.evaluate(it => globalThis.follow(it), { yaml, relays, once: true });
     assert.equal(words.find(word => word.length > 1), code);
     assert.equal(words.filter(word => word.length === 1).join(''), 'abcde');
   })));

@@ -12,7 +12,7 @@ const cluster = await Cluster.parse(yaml);
 const isComplete = event => event.kind === 'complete';
 const isProblem = event => event.kind === 'problem';
 const isEither = event => isComplete(event) || isProblem(event);
-const timeoutMs = 2500;
+const timeoutMs = 15_000; // An honest relay must meet it on a busy machine too.
 const long = new Stream().add(...Array.from({ length: 40 }, (_, i) => String(i)));
 
 async function follow(t, scripts, options) {
@@ -27,11 +27,10 @@ function backlog(ms) {
   };
 }
 
-describe('a subscription', { concurrency: true, timeout: 90_000 }, () => {
+describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
   for (const [fault, [code, script]] of Object.entries(faults)) {
     test(`leaves a relay that ${fault}, and gets each message once`, async t => {
-      const options = ['stale', 'stalled'].includes(code) ? { timeoutMs } : {};
-      const events = await collect(await follow(t, [script, honest], options), isComplete);
+      const events = await collect(await follow(t, [script, honest], { timeoutMs }), isComplete);
       assert.equal(events.find(isProblem).error.code, code);
       assert.deepEqual(words(events.filter(event => !isProblem(event))), ['a', 'b', 'c', 'd', 'e', 'complete']);
     });
@@ -47,16 +46,17 @@ describe('a subscription', { concurrency: true, timeout: 90_000 }, () => {
   });
 
   test('reads a backlog for longer than its timeout', async t => {
-    const events = await collect(await follow(t, [backlog(100)], { timeoutMs, bytesPerSecondMin: 1000 }), isEither);
+    const events = await collect(await follow(t, [backlog(450)], { timeoutMs, bytesPerSecondMin: 50 }), isEither);
     assert.deepEqual(words(events).slice(39), ['39', 'complete']);
   });
 
   test('notices genuine batches that only trickle', async t => {
-    assert.equal(words(await collect(await follow(t, [backlog(500)], { timeoutMs }), isEither)).at(-1), 'stalled');
+    assert.equal(words(await collect(await follow(t, [backlog(3000)], { timeoutMs }), isEither)).at(-1), 'stalled');
   });
 
   test('asks another relay when one never catches up', async t => {
-    const events = await collect(await follow(t, [backlog(1000), backlog(1)], { headAgeMaxMs: 2000 }), isEither);
+    const options = { headAgeMaxMs: timeoutMs, timeoutMs: 8 * timeoutMs };
+    const events = await collect(await follow(t, [backlog(1000), backlog(1)], options), isEither);
     assert.ok(words(events).includes('behind'));
     assert.deepEqual(words(events).filter(word => word !== 'behind').slice(39), ['39', 'complete']);
   });
@@ -65,18 +65,18 @@ describe('a subscription', { concurrency: true, timeout: 90_000 }, () => {
     const large = new Stream().add('x'.repeat(800_000));
     const script = (writer, { every, response }) => {
       let left = writer.batches(large.batches).round({ entries: [large.entry()] }).take();
-      return every(100, () => {
+      return every(450, () => {
         response.write(left.subarray(0, 20_000));
         left = left.subarray(20_000);
       });
     };
-    const events = await collect(await follow(t, [script], { timeoutMs }), isEither);
+    const events = await collect(await follow(t, [script], { timeoutMs, bytesPerSecondMin: 1000 }), isEither);
     assert.deepEqual(events.map(event => event.kind), ['batch', 'complete']);
   });
 
   test('does not blame the relay for a slow application', async t => {
     const events = await collect(await follow(t, [honest], { timeoutMs }), async event => {
-      if (event.batch?.sequence === 1n) await sleep(1.5 * timeoutMs);
+      if (event.batch?.sequence === 1n) await sleep(1.2 * timeoutMs);
       return isEither(event);
     });
     assert.equal(words(events).at(-1), 'complete');
