@@ -28,7 +28,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int RecordsPerWork = 128;
 
-    private const int MeasureTicks = 10;
+    private const int MeasureTicks = 250;
 
     /// <summary>A1: the backlog of the keys that are no admins, of whose changes only the promises count.</summary>
     private const string Nobody = "";
@@ -190,6 +190,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public void OnStored(StreamHeader header)
     {
+        Promised.OnStored(header);
         if (Organisations == 0 || header.Topic != ClusterDirectory.Topic)
         {
             return;

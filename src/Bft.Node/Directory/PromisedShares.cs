@@ -5,10 +5,12 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>A4: charges append-only topics to their owner's share. Nothing there can be cut, so a full share refuses publishers.</summary>
+/// <remarks>Growth is counted as it is stored. Deletions and other settings show in the next measurement of all streams.</remarks>
 internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster)
 {
+    private readonly Dictionary<StreamLog, long> _counted = []; // bound: the streams of append-only topics
+    private readonly Dictionary<Account, long> _bytes = []; // bound: the pairs of organisations
     private volatile Account[] _stopped = [];
-    private Dictionary<Account, long> _bytes = []; // bound: the pairs of organisations
 
     public long OwnBytesOf(Organisation owner) => _bytes.GetValueOrDefault(new Account(owner.Name, owner.Name));
 
@@ -19,17 +21,47 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
             ? ExceededLimit.AppendOnly
             : null;
 
-    /// <summary>Each guest has a fixed part beside the owner's share, because what it takes is never given back.</summary>
+    public void OnStored(StreamHeader stream)
+    {
+        if (cluster().EnforcedPromiseOf(stream.Topic) is not null && store.TryFind(stream.Id, out StreamLog? log))
+        {
+            Account account = Count(log);
+            if (IsFull(account) && !_stopped.Contains(account))
+            {
+                _stopped = [.. _stopped, account];
+            }
+        }
+    }
+
     public void Measure()
     {
+        _counted.Clear();
+        _bytes.Clear();
         ClusterFile now = cluster();
-        _bytes = now.Directory.Promises.Made.Keys.Where(topic => now.EnforcedPromiseOf(topic) is not null).SelectMany(store.StoredIn)
-            .AggregateBy(log => AccountOf(log.Header), 0L, (sum, log) => sum + log.JournalBytes).ToDictionary();
-        IReadOnlyList<Organisation> all = now.Directory.Organisations;
-        _stopped = [.. _bytes.Keys.Where(account => _bytes[account] >= LimitOf(account))];
+        IEnumerable<Topic> topics = now.Directory.Promises.Made.Keys.Where(topic => now.EnforcedPromiseOf(topic) is not null);
+        foreach (StreamLog log in topics.SelectMany(store.StoredIn))
+        {
+            Count(log);
+        }
 
-        long? LimitOf(Account account) => all.FirstOrDefault(one => one.Name == account.Owner)?.RetainBytes
-            / (account.Sender == account.Owner ? 1 : Math.Max(1, all.Count - 1));
+        _stopped = [.. _bytes.Keys.Where(IsFull)];
+    }
+
+    private Account Count(StreamLog log)
+    {
+        Account account = AccountOf(log.Header);
+        long bytes = log.JournalBytes;
+        _bytes[account] = _bytes.GetValueOrDefault(account) + bytes - _counted.GetValueOrDefault(log);
+        _counted[log] = bytes;
+        return account;
+    }
+
+    /// <summary>Each guest has a fixed part beside the owner's share, because what it takes is never given back.</summary>
+    private bool IsFull(Account account)
+    {
+        Ownership ownership = cluster().Directory.Ownership;
+        int parts = account.Sender == account.Owner ? 1 : Math.Max(1, ownership.Organisations.Count - 1);
+        return _bytes[account] >= ownership.Named(account.Owner)?.RetainBytes / parts;
     }
 
     /// <summary>The clients of cluster.yaml count as the owner's, and a key that is not known yet counts as nobody's.</summary>
