@@ -81,7 +81,11 @@ internal sealed class WitnessListings(SimulatedCluster cluster, WitnessParty wit
             HeadInput head = new(query, witness.Store, () => witness.File, () => UnixMs);
             _driver.Apply(head);
             ListingFrame[] parts = [.. head.Sign()];
-            Array.ForEach(Liar?.BendHead(call, parts) ?? parts, part => send(call, part));
+            foreach (ListingFrame part in Liar?.BendHead(call, parts) ?? parts)
+            {
+                send(call, part);
+            }
+
             return;
         }
 

@@ -29,7 +29,7 @@ internal static class TopicCommand
     private static readonly Option<bool> AppendOnly = new("--append-only")
     {
         Description = "Promise that the topic is never purged, and keeps each message for its --retain-age, or else for ever. "
-            + "You cannot take this back.",
+            + "It inherits no retention. You cannot take this back.",
     };
 
     private static Option[] Retention => [Bytes.Option, Age.Option, History.Option, AppendOnly];

@@ -134,7 +134,8 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         _authors.Explain(spans.Take(StreamsShown).Select(span => span.Header.Publisher), say);
         if (spans.Length > 0)
         {
-            say($"  Each stream has no gap and is in order between these batches, and certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses.");
+            string quorum = $"at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses";
+            say($"  Each stream has no gap and is in order between these batches, and certified by {quorum}.");
         }
 
         _certifiers.SayWho(cluster, say);

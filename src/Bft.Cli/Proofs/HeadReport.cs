@@ -65,8 +65,9 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
         if (heads.Promise is { } promise)
         {
             int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
-            yield return promise.FirstCounter == 0 ? $"The topic is append-only {TopicPromise.TermOf(promise)}."
-                : $"The topic is append-only {TopicPromise.TermOf(promise)}, in the streams that their publishers have dated from {TimeOf(promise.FirstCounter)}."
+            string term = $"The topic is append-only {TopicPromise.TermOf(promise)}";
+            yield return promise.FirstCounter == 0 ? $"{term}."
+                : $"{term}, in the streams that their publishers have dated from {TimeOf(promise.FirstCounter)}."
                     + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
             if (hasLost)
             {

@@ -36,25 +36,13 @@ internal sealed class Deletions
         return deletions;
     }
 
-    public void Add(HeadRound round)
-    {
-        PurgedUpTo = Math.Max(PurgedUpTo, round.PurgedUpTo);
-        ShownAtMs = Math.Max(ShownAtMs, round.Heads.Max(one => one.Head.TimeMs));
-        foreach (CredibleStream stream in round.Streams.Where(one => one.Floor > _floors.GetValueOrDefault(one.Header.Id)))
-        {
-            _floors[stream.Header.Id] = stream.Floor;
-        }
-    }
+    public void Add(HeadRound round) => Raise(
+        round.PurgedUpTo, round.Heads.Max(one => one.Head.TimeMs),
+        round.Streams.Select(stream => KeyValuePair.Create(stream.Header.Id, stream.Floor)));
 
     public Deletions Add(Deletions other)
     {
-        PurgedUpTo = Math.Max(PurgedUpTo, other.PurgedUpTo);
-        ShownAtMs = Math.Max(ShownAtMs, other.ShownAtMs);
-        foreach ((StreamId stream, Sequence floor) in other._floors.Where(one => one.Value > _floors.GetValueOrDefault(one.Key)))
-        {
-            _floors[stream] = floor;
-        }
-
+        Raise(other.PurgedUpTo, other.ShownAtMs, other._floors);
         return this;
     }
 
@@ -68,4 +56,14 @@ internal sealed class Deletions
         round.Streams.SelectMany(
             stream => new SlotRange(FloorOf(stream.Header), stream.Due).Without(file(stream.Header.Id)),
             (stream, slots) => (stream.Header.Id, slots));
+
+    private void Raise(ulong purgedUpTo, long shownAtMs, IEnumerable<KeyValuePair<StreamId, Sequence>> floors)
+    {
+        PurgedUpTo = Math.Max(PurgedUpTo, purgedUpTo);
+        ShownAtMs = Math.Max(ShownAtMs, shownAtMs);
+        foreach ((StreamId stream, Sequence floor) in floors.Where(one => one.Value > _floors.GetValueOrDefault(one.Key)))
+        {
+            _floors[stream] = floor;
+        }
+    }
 }

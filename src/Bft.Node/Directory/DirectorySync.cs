@@ -146,7 +146,13 @@ internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IW
         if (_own.Of != keeper.Applied)
         {
             Slot[] tips = [.. keeper.Tips.Take(HeartbeatFrame.DirectoryBytesMax / SlotBytes).OrderBy(tip => tip.Stream)];
-            byte[] slots = DirectoryCodec.Build(writer => Array.ForEach(tips, writer.Slot));
+            byte[] slots = DirectoryCodec.Build(writer =>
+            {
+                foreach (Slot tip in tips)
+                {
+                    writer.Slot(tip);
+                }
+            });
             _own = (keeper.Applied, slots, DirectoryCodec.Build(writer => writer.Digest(Sha256.Hash(slots))));
         }
 

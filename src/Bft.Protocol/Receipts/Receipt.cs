@@ -106,7 +106,8 @@ public sealed record Receipt(
     {
         byte[] timestamp = Timestamp is [] ? [] : [(byte)Timestamp.Count, .. Timestamp.SelectMany(head => head.Encode())];
         byte version = timestamp.Length > 0 ? VersionWithTimestamp : Changes.IsEmpty ? Version : VersionWithChanges;
-        int length = PrefixLength + 1 + (version == Version ? 0 : 4 + Changes.Length) + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
+        int length = PrefixLength + 1 + (version == Version ? 0 : 4 + Changes.Length)
+            + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
             + 2 + Chain.Sum(statement => 2 + statement.Length)
             + LengthOf(Table) + 4 + Chunks.Sum(LengthOf)
             + 4 + (Positions.Count * 4) + timestamp.Length;
