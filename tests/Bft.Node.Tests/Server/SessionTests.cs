@@ -210,14 +210,26 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
     [Fact]
     public async Task R6_a_subscription_that_ends_with_the_witness_says_so()
     {
+        await _cluster.StopAsync(0);
+        using TestDisk disk = new(_cluster.DataDirectory(0));
+        await _cluster.StartAsync(0, options => options with { Disk = _ => disk });
         using TestConnection connection = new(_cluster, 0);
         using TestCall<ISubscribeRequest, ISubscribeReply> call = await connection.SubscribeAsync(_cluster.Reader, new StartFrame(new Topic("orders"), StartPosition.Earliest, [], WithBodies: true));
         await call.NextRawAsync(frame => frame is HeartbeatFrame);
 
+        // HttpClient can drop unread frames when the connection closes, so the last flush keeps it open.
+        disk.Hold();
         Task stopped = _cluster.StopAsync(0);
-
-        Assert.Equal(EndReason.ShuttingDown, (await call.NextAsync<EndFrame>()).Reason);
-        await stopped;
+        try
+        {
+            Assert.Equal(EndReason.ShuttingDown, (await call.NextAsync<EndFrame>()).Reason);
+            Assert.False(stopped.IsCompleted);
+        }
+        finally
+        {
+            disk.Release();
+            await stopped;
+        }
     }
 
     [Fact]
