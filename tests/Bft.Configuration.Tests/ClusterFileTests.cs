@@ -93,6 +93,21 @@ public sealed class ClusterFileTests
         Assert.Equal(read.Witnesses, ClusterFile.Parse(read.ToYaml(), "cluster.yaml").Witnesses);
     }
 
+    [Fact]
+    public void An_operator_keeps_its_name_and_leaves_the_cluster_the_same()
+    {
+        ClusterFile plain = Made();
+        ClusterFile Read(string name) =>
+            ClusterFile.Parse(Replaced(plain.ToYaml(), "    pin:", $"    operator: {name}\n    pin:"), "cluster.yaml");
+
+        ClusterFile read = Read("' Zürich \"Clearing\": #1 '");
+
+        Assert.Equal("Zürich \"Clearing\": #1", read.Witnesses[0].Operator);
+        Assert.Equal(plain.Committee.Cluster, read.Committee.Cluster);
+        Assert.Equal(read.Witnesses, ClusterFile.Parse(read.ToYaml(), "cluster.yaml").Witnesses);
+        Assert.All(["' '", "\"two\\nlines\"", new string('x', 256)], name => Assert.Throws<ClusterFileException>(() => Read(name)));
+    }
+
     [Theory]
     [InlineData("90s", 90)]
     [InlineData("90m", 5400)]

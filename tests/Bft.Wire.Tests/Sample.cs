@@ -101,6 +101,14 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         {
             Topic = "orders/ä", Certificates = { Of(176, 20), Of(78, 7) }, Originals = { Generated(Statement), Generated(Longest) },
         }),
+        new("heartbeat_with_question", new HeartbeatFrame { Question = 7, Directory = Bytes(32, 2) }, 10,
+            new V1.Heartbeat { Question = 7, Directory = Of(32, 2) }),
+        new("heartbeat_with_answer", new HeartbeatFrame { Question = 0, Answer = 7, Directory = Bytes(40, 2) }, 10,
+            new V1.Heartbeat { Question = 0, Answer = 7, Directory = Of(40, 2) }),
+        new("query_head", new QueryFrame { Topic = Topic, HeadNonce = new Digest(Bytes(32, 2)), HeadStream = Stream }, 22,
+            new V1.Query { Topic = "orders/ä", HeadNonce = Of(32, 2), HeadStream = Of(32, 10) }),
+        new("listing_with_head", new ListingFrame([], [], IsLast: true) { Head = Bytes(4, 7), HeadEntries = Bytes(96, 2) }, 23,
+            new V1.Listing { Last = true, Head = Of(4, 7), HeadEntries = Of(96, 2) }),
         new("query_topics", new QueryFrame { Prefix = "a", After = "ab", Limit = 100 }, 22, new V1.Query { Prefix = "a", After = "ab", Limit = 100 }),
         new("query_streams", new QueryFrame { Topic = Topic, Cursors = [Slot], SinceMs = 0, LastRanges = 7 }, 22, new V1.Query
         {
