@@ -137,7 +137,11 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         else if (first > host.Settings.Directory.ClosedUpTo(topic) + 1)
         {
             await PublishAsync([new DirectoryRecord(new TopicClosing(wanted.Name), first - 1)]).ConfigureAwait(false);
-            _edit.Note($"Proofs may not call the earlier messages of '{topic}' append-only, because a purge could have been prepared for them.");
+            if (await host.FindAsync(_edit, [new PurgeRequest(wanted.Name, _ => true)]).ConfigureAwait(false) is not [])
+            {
+                _edit.Note($"Proofs may not call the earlier messages of '{topic}' append-only, because a purge could have been "
+                    + "prepared for them.");
+            }
         }
     }
 

@@ -1,3 +1,4 @@
+using Bft.Protocol.Model;
 using static Bft.Configuration.ClusterFileWriter;
 
 namespace Bft.Configuration;
@@ -23,7 +24,8 @@ internal static class DirectoryFileWriter
             + Section("clients", all.OfType<DirectoryClient>().Where(client => directory.ClaimOf(client.Key)?.Client is not null)
                 .Select(client => $"- {{{KeyFields(client)}{RatesOf(client)}}}"))
             + Section("topics", all.OfType<DirectoryTopic>().Select(topic =>
-                $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}}}"))
+                $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}}}"
+                + PromiseComment(directory, topic)))
             + Section("groups", all.OfType<DirectoryGroup>().Select(group =>
                 $"{Quoted(group.Name)}: {{members: {List(group.Members)}{Field("read", group.Readers.Count == 0 ? null : List(group.Readers))}}}"))
             + Section("retiredKeys",
@@ -43,6 +45,12 @@ internal static class DirectoryFileWriter
         + Field("retainHistoryAge", Duration(topic.RetainHistoryAge));
 
     public static string List(IEnumerable<string> names) => $"[{string.Join(", ", names.Select(Quoted))}]";
+
+    /// <summary>A promise cannot be taken back, so no file makes one.</summary>
+    private static string PromiseComment(ClusterDirectory directory, DirectoryTopic topic) =>
+        directory.Promises.Made.TryGetValue(new Topic(topic.Name), out AppendOnlyPromise? promise)
+            ? $" # append-only {TopicPromise.TermOf(promise)}, which this file does not set"
+            : "";
 
     private static string KeyFields(DirectoryEntry entry) =>
         $"name: {Quoted(entry.Name)}, key: \"{NameProof.Of(entry)!.Value.Key}\", proof: \"{ProofOf(entry)}\"";

@@ -185,7 +185,10 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
         _changed.Clear();
         HasChanged = false;
-        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), Tips.Any() ? DigestOf(Tips) : default)
+
+        // A1: a client reads only if its digest differs, and it must also learn the promises of former admins.
+        Slot[] tips = [.. Tips.UnionBy(Promises.Tips, tip => tip.Stream)];
+        return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), tips is [] ? default : DigestOf(tips))
         {
             Promises = Promises,
         };

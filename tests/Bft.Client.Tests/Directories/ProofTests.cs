@@ -91,6 +91,8 @@ public sealed class ProofTests : DirectoryCluster
         await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{Connect().Identity}", StringComparison.Ordinal));
 
         Assert.Equal(["one", "two"], await ReadAsync(Listed, Rates));
+        Assert.NotNull((await Listed.Directory.RefreshAsync(Token)).PromiseOf(new Topic(Rates)));
+        Assert.NotEqual(default, Listed.Cluster.Directory.Digest);
         ExportReader export = Verify(await ExportAsync());
         AppendOnlyPromise promise = export.Completeness!.Promise!;
         Assert.True(promise.Age is null && promise.FirstCounter > hoarded.Records[0].Version);
