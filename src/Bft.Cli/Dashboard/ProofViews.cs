@@ -69,15 +69,13 @@ internal sealed class ProofViews(BftClient client)
     {
         ExportReader reader = new(file, Cluster.Committee);
         long count = 0;
-        uint lastEpoch = 0;
         while (reader.ReadNext() is { } batch)
         {
             count += batch.Count;
-            lastEpoch = Math.Max(lastEpoch, batch.Certificate.Certificate.Epoch.Value);
         }
 
         string extent = reader.Completeness is { } heads
-            ? PlainText.Escape(string.Join(' ', new HeadReport(heads, [.. reader.Spans], Cluster).Describe(lastEpoch)))
+            ? PlainText.Escape(string.Join(' ', new HeadReport(heads, [.. reader.Spans], Cluster).Describe()))
             : "It has no heads, so the topic may have other streams or later batches.";
         return reader.Problems.Count > 0
             ? Verdict(isValid: false, string.Join(' ', reader.Problems.Take(5).Select(problem => problem.Description)))

@@ -45,6 +45,11 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
 
         CommandException.ThrowIf(
             RequiresHeads && reader.Completeness is null, "the export has no heads, so it may lack streams or their ends.", ExitCode.Invalid);
+        if (RequiresHeads && reader.Completeness is { Unconfirmed: [_, ..] } heads)
+        {
+            throw new CommandException(ExitCode.Invalid, HeadReport.WhyUnconfirmed(heads));
+        }
+
         comparison?.Complete();
         Report(reader, shown is null ? session.Say : session.Note);
     }
@@ -158,7 +163,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             return;
         }
 
-        foreach (string sentence in new HeadReport(heads, spans, cluster).Describe(_certifiers.LastEpoch))
+        foreach (string sentence in new HeadReport(heads, spans, cluster).Describe())
         {
             say($"  {sentence}");
         }
@@ -173,7 +178,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         fields.WriteNumber("epoch", _certifiers.LastEpoch);
         _certifiers.WriteEpochs(fields);
         _certifiers.WriteWho(fields, cluster);
-        fields.WriteBoolean("completenessProven", reader.Completeness is not null);
+        fields.WriteBoolean("completenessProven", reader.Completeness is { Unconfirmed: [] });
         if (reader.Completeness is { } heads)
         {
             new HeadReport(heads, spans, cluster).Write(fields);

@@ -16,21 +16,32 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
         ? promise.FirstCounter <= (ulong)heads.AsOf.ToUnixTimeMilliseconds()
         : spans.All(span => promise.Covers(span.Header.Incarnation)));
 
+    private bool HasLost => heads is not { PurgedUpTo: 0, Deleted: [] };
+
+    public static string WhyUnconfirmed(ExportCompleteness heads) =>
+        $"the heads do not confirm stream {heads.Unconfirmed[0].ToString()[..8]}, which a retired committee has certified. "
+        + "A witness lagged, or stolen keys have forged the stream. Ask for a new export.";
+
     public static string TimeOf(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
 
     /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
     public static string TimeOf(ulong counter) =>
         TimeOf(DateTimeOffset.FromUnixTimeMilliseconds((long)Math.Min(counter, (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())));
 
-    /// <summary>Returns the sentences of the report, for a file whose certificates reach up to an epoch.</summary>
-    public IEnumerable<string> Describe(uint lastEpoch)
+    /// <summary>Returns the sentences of the report.</summary>
+    public IEnumerable<string> Describe()
     {
-        bool hasLost = heads is not { PurgedUpTo: 0, Deleted: [] };
-        string what = hasLost || heads.Dissenters.Count > 0 ? "has all that every correct witness stored" : "is the whole topic";
-        string apart = hasLost ? $", apart from what was deleted by {TimeOf(heads.DeletedBy)}" : "";
+        if (heads.Unconfirmed.Count > 0)
+        {
+            yield return $"The file's completeness is not proven: {WhyUnconfirmed(heads)}";
+            yield break;
+        }
+
+        string what = heads.IsWhole ? "is the whole topic" : "has all that every correct witness stored";
+        string apart = HasLost ? $", apart from what was deleted by {TimeOf(heads.DeletedBy)}" : "";
         yield return $"The file {what} as of {TimeOf(heads.AsOf)}{apart}.";
         yield return $"That is signed by {Signers.Describe(_cluster, heads.Witnesses)}.";
-        if (heads.Committee.Epoch.Value < Math.Max(lastEpoch, known.Committee.Epoch.Value))
+        if (heads.IsRetired)
         {
             yield return $"Their heads are of epoch {heads.Committee.Epoch.Value}, and prove nothing if its retired keys were stolen.";
         }
@@ -69,7 +80,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
             yield return promise.FirstCounter == 0 ? $"{term}."
                 : $"{term}, in the streams that their publishers have dated from {TimeOf(promise.FirstCounter)}."
                     + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
-            if (hasLost)
+            if (HasLost)
             {
                 yield return "The heads do not show whether the deleted messages came before that promise.";
             }
@@ -78,15 +89,18 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
 
     public void Write(Utf8JsonWriter fields)
     {
-        fields.WriteBoolean("purged", heads.PurgedUpTo > 0);
+        fields.WriteBoolean("whole", heads.IsWhole);
+        fields.WriteBoolean("purged", HasLost);
         fields.WriteBoolean("appendOnly", IsAppendOnly);
         fields.WriteStartObject("heads");
         fields.WriteString("asOf", heads.AsOf.UtcDateTime);
         fields.WriteString("existedBy", heads.ExistedBy.UtcDateTime);
         fields.WriteString("deletedBy", heads.DeletedBy.UtcDateTime);
         fields.WriteNumber("epoch", heads.Committee.Epoch.Value);
+        fields.WriteBoolean("retired", heads.IsRetired);
         Signers.Write(fields, "signers", _cluster, heads.Witnesses);
         Signers.Write(fields, "dissenters", _cluster, heads.Dissenters);
+        fields.WriteStrings("unconfirmed", heads.Unconfirmed.Select(stream => stream.ToString()));
         fields.WriteNumber("unnamedBatches", heads.UnnamedBatches);
         fields.WriteNumber("purgedUpTo", heads.PurgedUpTo);
         fields.WriteObjects("deleted", heads.Deleted, gap =>

@@ -118,7 +118,9 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
         _certifiers.SayWho(cluster, say);
         if (ExistedBy is { } existedBy)
         {
-            string retired = _timestampEpoch < cluster.Committee.Epoch.Value ? $", unless retired keys of epoch {_timestampEpoch} were stolen" : "";
+            string retired = _timestampEpoch < Math.Max(cluster.Committee.Epoch.Value, _certifiers.LastEpoch)
+                ? $", unless retired keys of epoch {_timestampEpoch} were stolen"
+                : "";
             say($"  The messages existed by {HeadReport.TimeOf(existedBy)}{retired}.");
         }
         else if (_timestamps > 0)

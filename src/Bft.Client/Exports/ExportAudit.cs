@@ -42,6 +42,9 @@ internal sealed class ExportAudit
 
     public Digest? LastDigestOf(StreamId stream) => _streams.GetValueOrDefault(stream)?.Digest;
 
+    /// <summary>Returns the epoch of the certificate of a stream's last batch.</summary>
+    public Epoch LastEpochOf(StreamId stream) => _streams[stream].Epoch;
+
     public void Report(ExportProblemKind kind, Slot? slot, long offset, string sentence) =>
         _problems.Add(new ExportProblem(kind, slot, offset, sentence));
 
@@ -77,7 +80,7 @@ internal sealed class ExportAudit
     }
 
     /// <summary>The batch that <see cref="OnBatch"/> took last has passed verification.</summary>
-    public void OnVerified(BatchStatement batch, long offset)
+    public void OnVerified(BatchStatement batch, Epoch epoch, long offset)
     {
         (StreamHeader header, Part part) = (batch.Header, _streams[batch.Header.Id]);
         if (part.Previous is { } previous && batch.Ancestor.Digest != previous)
@@ -101,6 +104,7 @@ internal sealed class ExportAudit
             OnLink(link, batch.Ancestor.Digest, offset);
         }
 
+        part.Epoch = epoch;
         (part.Header, part.Digest, part.Messages) = (header, batch.Digest, part.Messages + batch.Body.MessageCount);
     }
 
@@ -218,6 +222,8 @@ internal sealed class ExportAudit
 
         /// <summary>The same for the batch just before it.</summary>
         public Digest? Previous { get; set; }
+
+        public Epoch Epoch { get; set; }
 
         public long Messages { get; set; }
 

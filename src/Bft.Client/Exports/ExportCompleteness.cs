@@ -1,6 +1,5 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
-using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
@@ -19,16 +18,29 @@ public sealed class ExportCompleteness
         Deleted = [.. round.Streams.Where(stream => !deletions.IsPurged(stream.Header)).SelectMany(
             stream => new SlotRange(Sequence.Zero, deletions.FloorOf(stream.Header)).Without(file.RangeOf(stream.Header.Id)),
             (stream, slots) => new SlotsSkipped(stream.Header.Id, slots.First, slots.End))];
-        Dissenters = [.. round.Heads.Where(one => one.Head.PurgedUpTo > PurgedUpTo || Array.Exists(one.Entries, NamesMore))
-            .Select(one => one.Head.Witness)];
+        Dissenters = [.. deletions.DissentersIn(round, file.RangeOf).Select(one => one.Head.Witness)];
 
-        Dictionary<StreamId, Sequence> ends = round.Streams.ToDictionary(stream => stream.Header.Id, stream => stream.End);
+        IEnumerable<StreamId> confirmed = round.Heads.SelectMany(one => one.Entries)
+            .Where(entry => entry.End == file.RangeOf(entry.Id).End && entry.Tip == file.LastDigestOf(entry.Id))
+            .CountBy(entry => entry.Id).Where(heads => heads.Value >= Committee.Size.OneCorrect).Select(heads => heads.Key);
+        Unconfirmed = [.. file.Spans.Select(span => span.Header.Id)
+            .Where(stream => file.LastEpochOf(stream).Value < Committee.Epoch.Value).Except(confirmed)];
+
+        Dictionary<StreamId, Sequence> ends = round.Streams.ExceptBy(Unconfirmed, stream => stream.Header.Id)
+            .ToDictionary(stream => stream.Header.Id, stream => stream.End);
         UnnamedBatches = file.Spans.Select(span => span.Header.Id)
             .SelectMany(id => file.RangeOf(id).Without(new SlotRange(Sequence.Zero, ends.GetValueOrDefault(id))))
             .Sum(slots => (long)(slots.End.Value - slots.First.Value));
-
-        bool NamesMore(HeadEntry entry) => entry.End > file.RangeOf(entry.Id).End && entry.End > deletions.FloorOf(entry.Header);
     }
+
+    /// <summary>Whether the file is the whole topic: nothing is deleted, no head names more, and each stream is confirmed.</summary>
+    public bool IsWhole => this is { PurgedUpTo: 0, Deleted: [], Dissenters: [], Unconfirmed: [] };
+
+    /// <summary>The streams that only a retired committee vouches for. A thief of its keys could have made them.</summary>
+    public IReadOnlyList<StreamId> Unconfirmed { get; }
+
+    /// <summary>Whether a later committee is known than the one that has signed the heads.</summary>
+    public bool IsRetired { get; internal init; }
 
     /// <summary>The file has every batch that all correct witnesses stored at this time, unless it is purged or deleted.</summary>
     public DateTimeOffset AsOf { get; }

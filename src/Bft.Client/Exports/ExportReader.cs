@@ -231,7 +231,7 @@ public sealed class ExportReader
             return;
         }
 
-        _audit.OnVerified(statement.Statement, _recordAt);
+        _audit.OnVerified(statement.Statement, range.Certificate.Epoch, _recordAt);
         _current = new DeliveredBatch(new ReceivedBatch(batch, range), 0, isRedelivery: false, _committee.Limits);
     }
 

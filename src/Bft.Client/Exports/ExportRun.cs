@@ -38,23 +38,23 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
             heads ??= await host.TryGetHeadsAsync().ConfigureAwait(false);
         }
 
-        bool isProven = heads is not null && await TryProveAsync(heads, options).ConfigureAwait(false);
+        HeadRound? proof = heads is null ? null : await TryProveAsync(heads, options).ConfigureAwait(false);
         writer.Complete();
-        return isProven ? heads : null;
+        return proof;
     }
 
-    private async Task<bool> TryProveAsync(HeadRound heads, SubscriptionOptions options)
+    private async Task<HeadRound?> TryProveAsync(HeadRound heads, SubscriptionOptions options)
     {
         List<HeadRound> later = [];
-        for (int readings = 1; LacksAnything(); readings++)
+        for (int readings = 1; LacksAnything(heads); readings++)
         {
             if (readings == ReadingsMax)
             {
-                return false;
+                return null;
             }
 
             await ReadAsync(options with { StartAt = _next.Copy() }).ConfigureAwait(false);
-            if (LacksAnything() && await host.TryGetHeadsAsync().ConfigureAwait(false) is { } round)
+            if (LacksAnything(heads) && await host.TryGetHeadsAsync().ConfigureAwait(false) is { } round)
             {
                 later.Add(round);
             }
@@ -65,10 +65,17 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
             writer.Write(round, isComplete: false);
         }
 
-        writer.Write(heads, isComplete: true);
-        return true;
+        // A liar's invented tip would cast doubt on every export, so its head goes if the others prove as much.
+        HeadRound agreeing = heads.Without(Deletions.Of([heads, .. later]).DissentersIn(heads, writer.RangeOf));
+        if (agreeing.Promise == heads.Promise && agreeing.PurgedUpTo == heads.PurgedUpTo && !LacksAnything(agreeing))
+        {
+            heads = agreeing;
+        }
 
-        bool LacksAnything() => Deletions.Of([heads, .. later]).MissingOf(heads, writer.RangeOf).Any();
+        writer.Write(heads, isComplete: true);
+        return heads;
+
+        bool LacksAnything(HeadRound last) => Deletions.Of([last, .. later]).MissingOf(last, writer.RangeOf).Any();
     }
 
     private async Task ReadAsync(SubscriptionOptions options)

@@ -76,11 +76,11 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
         IsInRound = false;
         _deletions.TryAdd(committee.Epoch.Value, new Deletions());
         _deletions[committee.Epoch.Value].Add(round);
-        Completeness = isComplete ? Compare(round, offset) : null;
+        Completeness = isComplete ? Compare(round, chain, offset) : null;
         return true;
     }
 
-    private ExportCompleteness Compare(HeadRound round, long offset)
+    private ExportCompleteness Compare(HeadRound round, Committee chain, long offset)
     {
         // Stolen keys of an earlier committee must not excuse a gap in the name of this one.
         Deletions deletions = _deletions.Where(epoch => epoch.Key >= round.Committee.Epoch.Value)
@@ -100,6 +100,6 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
             audit.Report(ExportProblemKind.Altered, slot, offset, $"The {ExportAudit.NameOf(slot)} is not the one that the witnesses' heads name.");
         }
 
-        return new ExportCompleteness(round, deletions, audit);
+        return new ExportCompleteness(round, deletions, audit) { IsRetired = round.Committee.Epoch != chain.Epoch };
     }
 }

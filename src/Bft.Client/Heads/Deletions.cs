@@ -57,6 +57,11 @@ internal sealed class Deletions
             stream => new SlotRange(FloorOf(stream.Header), stream.Due).Without(file(stream.Header.Id)),
             (stream, slots) => (stream.Header.Id, slots));
 
+    /// <summary>Returns the heads that name more batches than a file has, or a later purge.</summary>
+    public IEnumerable<ListedHead> DissentersIn(HeadRound round, Func<StreamId, SlotRange> file) => round.Heads.Where(one =>
+        one.Head.PurgedUpTo > PurgedUpTo
+        || Array.Exists(one.Entries, entry => entry.End > file(entry.Id).End && entry.End > FloorOf(entry.Header)));
+
     private void Raise(ulong purgedUpTo, long shownAtMs, IEnumerable<KeyValuePair<StreamId, Sequence>> floors)
     {
         PurgedUpTo = Math.Max(PurgedUpTo, purgedUpTo);

@@ -44,9 +44,13 @@ internal sealed class HeadRound
     public static bool IsPurged(Incarnation incarnation, ulong purgedUpTo) => purgedUpTo > 0 && incarnation.Counter <= purgedUpTo;
 
     /// <summary>Leaves out as many outliers as the round can spare, the farthest in time first.</summary>
-    public HeadRound WithoutOutliers() => HasOutlier
-        ? new HeadRound(Committee, Heads.Except(Heads.Where(IsOutlier).OrderByDescending(SkewOf).Take(Heads.Count - Committee.Size.Responsive)))
-        : this;
+    public HeadRound WithoutOutliers() => Without(Heads.Where(IsOutlier).OrderByDescending(SkewOf));
+
+    /// <summary>Leaves out as many of these heads as the round can spare.</summary>
+    public HeadRound Without(IEnumerable<ListedHead> unwanted) =>
+        unwanted.Take(Heads.Count - Committee.Size.Responsive).ToArray() is [_, ..] spared
+            ? new HeadRound(Committee, Heads.Except(spared))
+            : this;
 
     private bool IsOutlier(ListedHead one) =>
         SkewOf(one) > SkewMaxMs || one.Head.Streams > (2 * Credible(head => head.Streams)) + ExtraStreamsMax;

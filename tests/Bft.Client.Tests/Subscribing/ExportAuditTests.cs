@@ -23,7 +23,7 @@ public sealed class ExportAuditTests
         foreach ((int number, VerifiedBatch batch) in batches.Index())
         {
             Assert.True(audit.OnBatch(batch.Reference.Slot, (ulong)number, offset: 0));
-            audit.OnVerified(batch.Statement.Statement, offset: 0);
+            audit.OnVerified(batch.Statement.Statement, Epoch.Zero, offset: 0);
         }
 
         audit.Close();
