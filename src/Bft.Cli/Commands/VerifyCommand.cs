@@ -73,6 +73,9 @@ internal static class VerifyCommand
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
         cluster = session.Get(DirectoryExport) is { } export ? WithDirectory(cluster, export) : cluster;
+        CommandException.ThrowIf(
+            session.Get(RequireHeads) && session.Get(DirectoryExport) is not null && cluster.Directory.CompleteAsOf is null,
+            "no heads prove that the directory's export is complete, so it may hide that a key is retired.", ExitCode.Invalid);
         string path = session.Get(Proof);
         InputFile input = path == InputFile.StandardInput ? InputFile.OpenStandardInput() : InputFile.Open(path, "the file", ExitCode.Usage);
 

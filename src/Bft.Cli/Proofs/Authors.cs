@@ -20,9 +20,19 @@ internal sealed class Authors(ClusterFile cluster)
     /// <summary>Says what a reader should know before it relies on the names of these keys.</summary>
     public void Explain(IEnumerable<PublicKey> keys, Action<TerminalText> say)
     {
+        if (cluster.Directory.CompleteAsOf is { } time)
+        {
+            say($"  The names are those of the directory as of {HeadReport.TimeOf(time)}.");
+        }
+
         foreach (PublicKey key in keys.Distinct())
         {
             string start = key.ToString()[..8];
+            if (NamesOf(key) is [] && cluster.Ownership.Organisations.Count > 0)
+            {
+                say($"  To name the key {start}, use --directory, and a cluster.yaml that lists the admin who added it.");
+            }
+
             if (IsRetired(key))
             {
                 say($"  The key {start} of {Describe(key)} is retired. The file does not show when it signed.");

@@ -36,6 +36,9 @@ public sealed class ClusterDirectory
     /// <summary>Whether it was read from an export which proves that there are earlier batches.</summary>
     internal bool LacksHistory { get; set; }
 
+    /// <summary>The time as of which that export's heads prove it complete, if they do.</summary>
+    internal DateTimeOffset? CompleteAsOf { get; set; }
+
     internal bool IsUsed => Organisations.Count > 0;
 
     /// <summary>Two parties with the same digest have read the same batches under the same organisations.</summary>
