@@ -16,12 +16,15 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     /// <summary>A witness's head is a moment ahead of the relay's own subscription.</summary>
     private const int SettleMs = 200;
     private const int UnknownStreamsMax = 1024;
-    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(3);
+    private const int TurnBytes = 2 * 1024 * 1024;
+    private static readonly TimeSpan Turn = TimeSpan.FromSeconds(1);
+
+    /// <summary>A silent witness may have to be replaced before a turn's first batch.</summary>
+    private static readonly TimeSpan FirstBatchTimeout = TimeSpan.FromSeconds(12);
 
     private readonly Cursor _next = new(topic.Name);
     private ulong _purgedUpTo;
     private long _recent;
-    private Task _writing = Task.CompletedTask;
 
     public async Task RunAsync(Cursor from, CancellationToken cancellationToken)
     {
@@ -32,10 +35,13 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
         {
             if (!HasReached(round))
             {
-                await CatchUpAsync(round, cancellationToken).ConfigureAwait(false);
-
-                // If the turn was not enough, newer heads show what has been deleted since.
-                round = HasReached(round) ? round : await topic.GetRoundAsync(RoundMs).WaitAsync(cancellationToken).ConfigureAwait(false);
+                bool hasRead = await CatchUpAsync(round, cancellationToken).ConfigureAwait(false);
+                if (!HasReached(round))
+                {
+                    // Newer heads show what has been deleted since.
+                    await Task.Delay(hasRead ? 0 : SettleMs, cancellationToken).ConfigureAwait(false);
+                    round = await topic.GetRoundAsync(hasRead ? RoundMs : SettleMs).WaitAsync(cancellationToken).ConfigureAwait(false);
+                }
             }
             else
             {
@@ -80,10 +86,10 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
         return output.WriteAsync(round, HasReached(round));
     }
 
-    private Task SendAsync(ReceivedBatch batch)
+    private void Add(ReceivedBatch batch)
     {
         _next.Advance(batch.Batch.Reference);
-        return output.WriteAsync(batch);
+        output.Add(batch);
     }
 
     private async Task FollowUntilAsync(Task end)
@@ -97,18 +103,42 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
             }
             else if (IsNext(batch.Batch.Statement.Statement))
             {
-                await SendAsync(batch).ConfigureAwait(false);
+                await output.ReserveAsync(batch.Batch.Body.Length).ConfigureAwait(false);
+                Add(batch);
+                await output.FlushAsync().ConfigureAwait(false);
             }
         }
 
         await end.ConfigureAwait(false);
     }
 
-    /// <summary>Takes one turn at the witnesses. A write that outlasts the turn goes on without keeping others waiting.</summary>
-    private async Task CatchUpAsync(HeadRound round, CancellationToken cancellationToken)
+    /// <summary>Takes one turn at the witnesses, and writes afterwards, so that a slow reader keeps nobody waiting.</summary>
+    /// <returns>Whether the turn has brought a batch.</returns>
+    private async Task<bool> CatchUpAsync(HeadRound round, CancellationToken cancellationToken)
     {
         await relay.Readings.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await ReadTurnAsync(round, cancellationToken).ConfigureAwait(false);
+            await output.ReserveAsync(output.Length).ConfigureAwait(false);
+        }
+        finally
+        {
+            relay.Readings.Release();
+        }
+
+        bool hasRead = output.Length > 0;
+        await output.FlushAsync().ConfigureAwait(false);
+
+        // Recent batches that were not the next ones may be so now.
+        _recent = 0;
+        return hasRead;
+    }
+
+    private async Task ReadTurnAsync(HeadRound round, CancellationToken cancellationToken)
+    {
         using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        turn.CancelAfter(FirstBatchTimeout);
         try
         {
             await ReadAsync(round, turn).ConfigureAwait(false);
@@ -117,62 +147,45 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
         {
             // The turn is over.
         }
-        finally
-        {
-            relay.Readings.Release();
-            await _writing.ConfigureAwait(false);
-        }
-
-        // Recent batches that were not the next ones may be so now.
-        _recent = 0;
     }
 
     private async Task ReadAsync(HeadRound round, CancellationTokenSource turn)
     {
         Dictionary<StreamId, CredibleStream> behind =
             round.Streams.Where(stream => NextOf(stream.Header) < stream.Due).ToDictionary(stream => stream.Header.Id);
-
-        // The first batch gets longer, because a silent witness may have to be replaced before it.
-        turn.CancelAfter(4 * Turn);
-        bool hasBegun = false;
-        SubscriptionOptions options = new() { StartAt = _next.Copy(), ExpectsGaps = true, QueueBytesMax = 4 * 1024 * 1024 };
+        SubscriptionOptions options = new() { StartAt = _next.Copy(), ExpectsGaps = true, QueueBytesMax = TurnBytes };
         Subscription subscription = await relay.Client.SubscribeAsync(topic.Name, options, turn.Token).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(turn.Token).ConfigureAwait(false))
             {
-                if (!hasBegun)
+                if (batch.Sequence < NextOf(batch.Header))
                 {
-                    hasBegun = true;
+                    continue;
+                }
+
+                if (!IsNext(batch.Covered.Batch.Statement.Statement))
+                {
+                    // Something before it was deleted, and the reader believes that only from heads.
+                    return;
+                }
+
+                if (output.Length == 0)
+                {
                     turn.CancelAfter(Turn);
                 }
 
-                await PassOnAsync(batch, turn.Token).ConfigureAwait(false);
-                if (behind.TryGetValue(batch.Header.Id, out CredibleStream stream) && NextOf(batch.Header) >= stream.Due
-                    && behind.Remove(batch.Header.Id) && behind.Count == 0)
+                Add(batch.Covered);
+                if (behind.TryGetValue(batch.Header.Id, out CredibleStream stream) && NextOf(batch.Header) >= stream.Due)
+                {
+                    behind.Remove(batch.Header.Id);
+                }
+
+                if (behind.Count == 0 || output.Length >= TurnBytes)
                 {
                     return;
                 }
             }
-        }
-    }
-
-    private async Task PassOnAsync(DeliveredBatch batch, CancellationToken turn)
-    {
-        while (batch.Sequence >= NextOf(batch.Header))
-        {
-            if (IsNext(batch.Covered.Batch.Statement.Statement))
-            {
-                _writing = SendAsync(topic.CopyOf(batch));
-            }
-            else
-            {
-                // Something before it was deleted, and the reader believes that only from heads.
-                await Task.Delay(SettleMs, turn).ConfigureAwait(false);
-                _writing = SendAsync(await topic.GetRoundAsync(SettleMs).WaitAsync(turn).ConfigureAwait(false));
-            }
-
-            await _writing.WaitAsync(turn).ConfigureAwait(false);
         }
     }
 }

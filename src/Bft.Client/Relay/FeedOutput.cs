@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -15,6 +16,7 @@ internal sealed class FeedOutput : IDisposable
     private readonly ExportWriter _writer;
     private readonly Stream _output;
     private readonly CancellationToken _cancellationToken;
+    private IDisposable? _reserved;
 
     public FeedOutput(ProofRelay relay, Topic topic, Stream output, CancellationToken cancellationToken)
     {
@@ -24,33 +26,46 @@ internal sealed class FeedOutput : IDisposable
         _writer = new ExportWriter(_buffer, relay.Client.Cluster.Committee.Cluster, topic);
     }
 
-    public Task WriteAsync(ReceivedBatch batch) => WriteAsync(batch.Batch.Body.Length, () => _writer.Write(batch));
+    /// <summary>The bytes that were added and not flushed.</summary>
+    public int Length => (int)_buffer.Length;
 
-    public Task WriteAsync(HeadRound round, bool isComplete) =>
-        WriteAsync(round.Heads.Max(one => one.Entries.Length) * HeadEntry.Length, () => _writer.Write(round, isComplete));
+    public void Add(ReceivedBatch batch) => _writer.Write(batch);
 
-    public void Dispose() => _buffer.Dispose();
-
-    private async Task WriteAsync(int bytes, Action encode)
+    public async Task WriteAsync(HeadRound round, bool isComplete)
     {
-        SemaphoreSlim? permits = bytes > PieceBytes ? _relay.LargeWrites : null;
-        await (permits?.WaitAsync(_cancellationToken) ?? Task.CompletedTask).ConfigureAwait(false);
-        try
+        await ReserveAsync(round.Heads.Max(one => one.Entries.Length) * HeadEntry.Length).ConfigureAwait(false);
+        _writer.Write(round, isComplete);
+        await FlushAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for the memory that the next flush will hold.</summary>
+    public async Task ReserveAsync(int bytes) =>
+        _reserved = bytes > PieceBytes ? await _relay.Memory.TakeAsync(bytes, _cancellationToken).ConfigureAwait(false) : null;
+
+    public async Task FlushAsync()
+    {
+        _buffer.Capacity = Math.Min(_buffer.Capacity, Math.Max(Length, PieceBytes));
+        long begun = Stopwatch.GetTimestamp();
+        for (int start = 0; start < Length; start += PieceBytes)
         {
-            encode();
-            for (int start = 0; start < _buffer.Length; start += PieceBytes)
+            if (Stopwatch.GetElapsedTime(begun) > PieceTimeout && _relay.Memory.HasWaiters)
             {
-                ReadOnlyMemory<byte> piece = _buffer.GetBuffer().AsMemory(start, Math.Min(PieceBytes, (int)_buffer.Length - start));
-                await SendAsync(piece).ConfigureAwait(false);
+                throw new TimeoutException("The reader of a feed is slow, and others need its memory.");
             }
 
-            _buffer.SetLength(0);
-            _buffer.Capacity = Math.Min(_buffer.Capacity, PieceBytes);
+            await SendAsync(_buffer.GetBuffer().AsMemory(start, Math.Min(PieceBytes, Length - start))).ConfigureAwait(false);
         }
-        finally
-        {
-            permits?.Release();
-        }
+
+        _buffer.SetLength(0);
+        _buffer.Capacity = Math.Min(_buffer.Capacity, PieceBytes);
+        _reserved?.Dispose();
+        _reserved = null;
+    }
+
+    public void Dispose()
+    {
+        _reserved?.Dispose();
+        _buffer.Dispose();
     }
 
     private async Task SendAsync(ReadOnlyMemory<byte> piece)

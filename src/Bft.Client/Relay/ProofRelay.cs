@@ -1,6 +1,7 @@
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
+using Bft.Wire;
 
 namespace Bft.Client;
 
@@ -19,7 +20,7 @@ public sealed class ProofRelay(BftClient client) : IDisposable
 
     internal BftClient Client => client;
 
-    /// <summary>A feed needs one of these to read from the witnesses for itself.</summary>
+    /// <summary>A feed needs one of these to read from the witnesses for itself, and never keeps it for its reader.</summary>
     internal SemaphoreSlim Readings { get; } = new(4);
 
     internal SemaphoreSlim HeadRequests { get; } = new(4);
@@ -27,8 +28,8 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     /// <summary>The topics without one of these get their new batches only with the next heads.</summary>
     internal SemaphoreSlim LiveTopics { get; } = new(LiveTopicsMax);
 
-    /// <summary>A feed needs one of these while it holds a large record for its reader.</summary>
-    internal SemaphoreSlim LargeWrites { get; } = new(32);
+    /// <summary>Bounds the larger records that wait for their readers.</summary>
+    internal ByteBudget Memory { get; } = new(256 * 1024 * 1024);
 
     /// <summary>Writes an export that does not end, with the witnesses' heads. docs/wire.md describes it.</summary>
     /// <param name="from">The topic, and what the reader has of it.</param>
@@ -36,7 +37,7 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     /// <param name="cancellationToken">Ends the feed, which never ends without an exception.</param>
     /// <exception cref="TooFewAnswersException">Too few witnesses give a head.</exception>
     /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
-    /// <exception cref="TimeoutException">The reader has taken less than 64 KiB in 10 s.</exception>
+    /// <exception cref="TimeoutException">The reader has taken less than 64 KiB in 10 s, or holds memory that others need.</exception>
     public async Task WriteFeedAsync(Cursor from, Stream output, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(from);
@@ -81,7 +82,6 @@ public sealed class ProofRelay(BftClient client) : IDisposable
         Readings.Dispose();
         HeadRequests.Dispose();
         LiveTopics.Dispose();
-        LargeWrites.Dispose();
     }
 
     private RelayedTopic Join(Topic name)

@@ -37,16 +37,6 @@ internal sealed class RelayedTopic : IAsyncDisposable
 
     public Task NextBatch => _arrived.Next;
 
-    /// <summary>A delivered body goes back to its pool, so whoever keeps a batch needs a copy.</summary>
-    public ReceivedBatch CopyOf(DeliveredBatch delivered)
-    {
-        VerifiedBatch batch = delivered.Covered.Batch;
-        BatchVerifier verifier = new(delivered.Header.Cluster, _relay.Client.Cluster.Limits, Ed25519.Instance);
-        return verifier.TryVerifyBody(batch.Statement, batch.Body.ToArray(), null, out VerifiedBatch? copy, out _)
-            ? delivered.Covered with { Batch = copy }
-            : throw new InvalidOperationException("The copy of a verified body is invalid.");
-    }
-
     /// <summary>Returns the heads that are on their way, or else some that were asked for at most so long ago.</summary>
     public Task<HeadRound> GetRoundAsync(int ageMaxMs)
     {
@@ -116,6 +106,16 @@ internal sealed class RelayedTopic : IAsyncDisposable
                 _arrived.Set();
             }
         }
+    }
+
+    /// <summary>A delivered body goes back to its pool, so whoever keeps a batch needs a copy.</summary>
+    private ReceivedBatch CopyOf(DeliveredBatch delivered)
+    {
+        VerifiedBatch batch = delivered.Covered.Batch;
+        BatchVerifier verifier = new(delivered.Header.Cluster, _relay.Client.Cluster.Limits, Ed25519.Instance);
+        return verifier.TryVerifyBody(batch.Statement, batch.Body.ToArray(), null, out VerifiedBatch? copy, out _)
+            ? delivered.Covered with { Batch = copy }
+            : throw new InvalidOperationException("The copy of a verified body is invalid.");
     }
 
     private void Add(ReceivedBatch batch)

@@ -24,6 +24,12 @@ internal static class HttpServer
             kestrel.Listen(address, listen =>
             {
                 listen.Protocols = HttpProtocols.Http1;
+                if (hub.Options.PublicTopics.Count > 0)
+                {
+                    AddressConnections addresses = new(connectionsMax, hub.Limits.PublicPerAddress, hub.Monitoring);
+                    listen.Use(next => connection => addresses.ServeAsync(connection, next));
+                }
+
                 if (hub.Access.Certificate is not null)
                 {
                     listen.UseHttps(new TlsHandshakeCallbackOptions

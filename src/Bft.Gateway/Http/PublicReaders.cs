@@ -41,7 +41,7 @@ internal sealed class PublicReaders(Limits limits) : IDisposable
     }
 
     /// <summary>One host can have all addresses of an IPv6 /64.</summary>
-    private static string NetworkOf(IPAddress address)
+    public static string NetworkOf(IPAddress address)
     {
         byte[] bytes = (address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address).GetAddressBytes();
         return Convert.ToHexString(bytes.AsSpan(0, Math.Min(bytes.Length, 8)));

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Bft.Storage;
+using Bft.Wire;
 
 namespace Bft.Node;
 

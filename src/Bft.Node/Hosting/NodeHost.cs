@@ -6,6 +6,7 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Storage;
+using Bft.Wire;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Microsoft.AspNetCore.Builder;

@@ -1,3 +1,4 @@
+using Bft.Wire;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;

@@ -1,4 +1,5 @@
 using Bft.Protocol.Witnessing;
+using Bft.Wire;
 using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;

@@ -1,6 +1,8 @@
+using System.IO.Pipelines;
 using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Client.Tests;
 
@@ -53,6 +55,26 @@ public sealed class ProofTests : DirectoryCluster
             writer.Complete();
             return file.ToArray();
         }
+    }
+
+    [Fact]
+    public async Task A_relay_holds_no_turn_while_it_waits_for_a_reader_and_sends_a_backlog_of_several_turns()
+    {
+        string[] texts = [.. "abcd".Select(letter => new string(letter, 900_000))];
+        await PublishAsync(Listed, Rates, texts);
+        using ProofRelay relay = new(Listed);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        int turns = relay.Readings.CurrentCount;
+        Pipe pipe = new();
+        Task feed = relay.WriteFeedAsync(new Cursor(new Topic(Rates)), pipe.Writer.AsStream(), over.Token);
+
+        pipe.Reader.AdvanceTo((await pipe.Reader.ReadAtLeastAsync(10_000, Token)).Buffer.Start);
+        Assert.Equal(turns, relay.Readings.CurrentCount);
+
+        ExportReader reader = new(pipe.Reader.AsStream(), Listed.Cluster.Committee);
+        Assert.Equal(texts, await Task.Run(() => texts.Select(_ => reader.ReadNext()![0].GetText()).ToArray()).WaitAsync(Token));
+        await over.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => feed);
     }
 
     [Fact]

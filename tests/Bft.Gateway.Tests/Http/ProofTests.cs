@@ -43,6 +43,18 @@ public sealed class ProofTests(GatewayCluster cluster)
         Assert.Equal(HttpStatusCode.NotFound, await gateway.PostAsync("/topics/open", "forged"));
     }
 
+    [Fact]
+    public async Task One_address_cannot_take_the_second_half_of_the_connections()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(
+            options => options with { PublicTopics = [new Topic("open")], Limits = new() { PublicPerAddress = 1, Connections = 2 } });
+
+        using HttpResponseMessage feed = await gateway.Http.GetAsync("/topics/open/proofs", HttpCompletionOption.ResponseHeadersRead);
+
+        Assert.Equal(HttpStatusCode.OK, feed.StatusCode);
+        await Assert.ThrowsAsync<HttpRequestException>(() => StatusAsync(gateway, "/topics/closed/proofs"));
+    }
+
     private static async Task<HttpStatusCode> StatusAsync(LocalGateway gateway, string path)
     {
         using HttpResponseMessage answer = await gateway.Http.GetAsync(path, HttpCompletionOption.ResponseHeadersRead);

@@ -1,3 +1,5 @@
+using Bft.Wire;
+
 namespace Bft.Node.Tests.Core;
 
 public sealed class ByteBudgetTests

@@ -1,5 +1,6 @@
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
+using Bft.Wire;
 
 namespace Bft.Node.Tests.Core;
 

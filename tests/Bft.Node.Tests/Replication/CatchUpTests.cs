@@ -7,6 +7,7 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
+using Bft.Wire;
 using Bft.Wire.Frames;
 using Grpc.Core;
 

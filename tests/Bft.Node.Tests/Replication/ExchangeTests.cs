@@ -7,6 +7,7 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Storage;
+using Bft.Wire;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;

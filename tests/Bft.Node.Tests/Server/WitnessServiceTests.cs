@@ -2,6 +2,7 @@ using Bft.Crypto;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 using Bft.Storage;
+using Bft.Wire;
 using Bft.Wire.Frames;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;

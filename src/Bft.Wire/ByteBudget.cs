@@ -1,4 +1,4 @@
-namespace Bft.Node;
+namespace Bft.Wire;
 
 /// <summary>Bytes that may be under way at a time. Who wants more waits, in order of arrival: that is the back-pressure.</summary>
 /// <param name="max">Unit: bytes. A single request may exceed it when nothing else is under way.</param>
@@ -9,13 +9,24 @@ internal sealed class ByteBudget(long max, ByteBudget? parent = null)
     private readonly Queue<(int Bytes, TaskCompletionSource Granted)> _waiting = new(); // bound: one per call
     private long _used;
 
+    public bool HasWaiters
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _waiting.Count > 0;
+            }
+        }
+    }
+
     /// <returns>To be disposed once, when the bytes are no longer under way.</returns>
     public async ValueTask<IDisposable> TakeAsync(int bytes, CancellationToken cancellationToken)
     {
-        await TakeOwnAsync(bytes, cancellationToken);
+        await TakeOwnAsync(bytes, cancellationToken).ConfigureAwait(false);
         try
         {
-            return new Share(this, bytes, parent is null ? null : await parent.TakeAsync(bytes, cancellationToken));
+            return new Share(this, bytes, parent is null ? null : await parent.TakeAsync(bytes, cancellationToken).ConfigureAwait(false));
         }
         catch (OperationCanceledException)
         {
@@ -41,9 +52,9 @@ internal sealed class ByteBudget(long max, ByteBudget? parent = null)
             _waiting.Enqueue((bytes, granted));
         }
 
-        await using (cancellationToken.UnsafeRegister(static (state, token) => ((TaskCompletionSource)state!).TrySetCanceled(token), granted))
+        using (cancellationToken.UnsafeRegister(static (state, token) => ((TaskCompletionSource)state!).TrySetCanceled(token), granted))
         {
-            await granted.Task;
+            await granted.Task.ConfigureAwait(false);
         }
     }
 
