@@ -7,6 +7,8 @@ export interface Held {
   first?: bigint;
   next: bigint;
   digest: string | undefined;
+  /** Of the last batch's certificate. */
+  epoch: number;
 }
 
 export interface Slots {
@@ -61,6 +63,13 @@ export function checkComplete(round: Round, deletions: Deletions, streams: Reado
     const missing = first <= floor && floor < next ? next : floor;
     check(missing >= end, 'incomplete', `The witnesses store ${slotName(stream, missing)}, but it was left out.`);
   }
+}
+
+/** Retired keys could have made all of a stream that they certify last, unless f + 1 heads name that very batch. */
+export function isUnconfirmed(round: Round, stream: string, { next, digest, epoch }: Held): boolean {
+  if (epoch >= round.epoch) return false;
+  const entries = round.streams.get(stream)?.entries ?? [];
+  return entries.filter(entry => entry?.end === next && entry.digest === digest).length <= round.faults;
 }
 
 /** The witnesses that claim a later purge or more batches than the reader knows of. They may be ahead, or lie. */

@@ -13,6 +13,8 @@ interface Position {
   next: bigint;
   /** Of the batch below `next`, unless that was deleted before it was read. */
   digest: string | undefined;
+  /** Of that batch's certificate. It means nothing without a digest. */
+  epoch: number;
 }
 
 /** What a subscriber has seen. It has the chain, so that a thief of retired keys cannot offer another one later. */
@@ -35,7 +37,9 @@ export class Cursor {
       cursor.purgeCounter = reader.sequence();
       for (let left = reader.u32(); left > 0; left--) {
         const stream = reader.id();
-        const position: Position = { counter: reader.u64(), next: reader.sequence(), digest: reader.id() };
+        const position: Position = {
+          counter: reader.u64(), next: reader.sequence(), digest: reader.id(), epoch: reader.u32(),
+        };
         if (position.digest === noDigest) position.digest = undefined;
         cursor.streams.set(stream, position);
       }
@@ -47,8 +51,8 @@ export class Cursor {
   }
 
   save(): string {
-    const streams = [...this.streams].flatMap(([stream, { counter, next, digest }]) =>
-      [fromHex(stream), u64(counter), u64(next), fromHex(digest ?? noDigest)]);
+    const streams = [...this.streams].flatMap(([stream, { counter, next, digest, epoch }]) =>
+      [fromHex(stream), u64(counter), u64(next), fromHex(digest ?? noDigest), u32(epoch)]);
     return base64url(concat([
       cursorTag, this.cluster.idBytes, topicBytes(this.topic), u32(this.chain.bytes.length), this.chain.bytes,
       u64(this.purgeCounter), u32(this.streams.size), ...streams,

@@ -1,6 +1,6 @@
 import { type Batch, type BatchEvent, batchEvent, type Expectations, publisherFilter } from './batch.js';
 import type { Cluster, Witness } from './cluster.js';
-import { checkComplete, Deletions, type Slots, witnessesAhead } from './completeness.js';
+import { checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead } from './completeness.js';
 import { check } from './errors.js';
 import { Input, type Source } from './input.js';
 import { RecordReader, type VerifiedRecord } from './records.js';
@@ -11,11 +11,15 @@ const roundsMax = 8;
 
 /** What the last round of heads proves (H2). */
 export interface Completeness {
-  /** The file has every batch that all correct witnesses stored at this time, except for what is deleted. */
+  /** There is no purge, no deletion that the file lacks, no witness ahead and no unconfirmed stream. */
+  whole: boolean;
+  /** The file has all that every correct witness stored at this time, except for what is deleted or unconfirmed. */
   asOf: Date;
   /** All batches but the `undated` ones existed by this time. */
   existedBy: Date;
   undated: Slots[];
+  /** Streams that only a retired committee vouches for. Stolen keys could have made them, or a witness lags. */
+  unconfirmed: Slots[];
   epoch: number;
   witnesses: Witness[];
   /** These claim more batches or a later purge, but are too few to be believed. */
@@ -73,6 +77,7 @@ interface Stream {
   first: bigint;
   next: bigint;
   digest: string | undefined;
+  epoch: number;
   messages: number;
 }
 
@@ -126,7 +131,7 @@ class Audit {
     const { publisher, incarnation, link, sequence, previous } = statement;
     const name = slotName(stream, sequence);
     const held = this.streams.get(stream)
-      ?? { publisher, incarnation, link, first: sequence, next: sequence, digest: previous, messages: 0 };
+      ?? { publisher, incarnation, link, first: sequence, next: sequence, digest: previous, epoch, messages: 0 };
     check(!this.listed.has(stream), 'order', `The table of contents lacks ${name}.`);
     check(sequence >= held.next, 'order', `The export has ${name} twice or too late.`);
     check(sequence === held.next, 'gap', `The export lacks ${slotName(stream, held.next)}.`);
@@ -140,6 +145,7 @@ class Audit {
     if (sequence === 0n && (!earliest || isBelow(incarnation, earliest))) this.earliest.set(publisher, incarnation);
     held.next = sequence + 1n;
     held.digest = statement.digest;
+    held.epoch = epoch;
     held.messages += statement.messageCount;
     this.streams.set(stream, held);
     this.epochs.add(epoch);
@@ -186,16 +192,26 @@ class Audit {
       if (next < floor) deleted.push({ stream, publisher, first: next, last: floor - 1n });
     }
     const undated: Slots[] = [];
-    for (const [stream, { publisher, first, next }] of this.streams) {
+    const unconfirmed: Slots[] = [];
+    for (const [stream, held] of this.streams) {
+      const { publisher, first, next } = held;
+      const slots = { stream, publisher, first, last: next - 1n };
       const end = round.streams.get(stream)?.namedEnd ?? 0n;
-      if (end < next) undated.push({ stream, publisher, first: first > end ? first : end, last: next - 1n });
+      if (isUnconfirmed(round, stream, held)) {
+        unconfirmed.push(slots);
+        undated.push(slots);
+      } else if (end < next) {
+        undated.push({ ...slots, first: first > end ? first : end });
+      }
     }
+    const { purgeCounter } = this.deletions;
+    const ahead = witnessesAhead(round, this.deletions, this.streams);
     return {
-      asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, deleted,
+      whole: purgeCounter === 0n && deleted.length === 0 && ahead.length === 0 && unconfirmed.length === 0,
+      asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, unconfirmed, deleted, purgeCounter,
       epoch: round.epoch, witnesses: round.witnesses, appendOnly: this.deletions.unbroken(round.appendOnly),
       deletedBy: new Date(this.deletedBy),
-      witnessesAhead: witnessesAhead(round, this.deletions, this.streams),
-      purgeCounter: this.deletions.purgeCounter,
+      witnessesAhead: ahead,
     };
   }
 }

@@ -1,6 +1,6 @@
 import { type Batch, type BatchEvent, batchEvent, type PublisherFilter } from './batch.js';
 import type { Witness } from './cluster.js';
-import { checkComplete, Deletions, type Slots, witnessesAhead } from './completeness.js';
+import { checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead } from './completeness.js';
 import type { Cursor } from './cursor.js';
 import { check } from './errors.js';
 import type { VerifiedRecord } from './records.js';
@@ -26,6 +26,8 @@ export type FeedEvent =
  */
 export class Feed {
   private readonly deletions: Deletions;
+  /** The batch that kept the last complete round from counting, as a name for messages. */
+  unconfirmed: string | undefined;
 
   constructor(private readonly cursor: Cursor, private readonly isExpected: PublisherFilter) {
     this.deletions = new Deletions(cursor.purgeCounter);
@@ -40,7 +42,7 @@ export class Feed {
 
   private *addBatch(batch: Batch, { incarnation: { counter }, link, previous }: Statement): Generator<FeedEvent, void> {
     const { cursor, deletions } = this;
-    const { stream, sequence, digest } = batch;
+    const { stream, sequence, digest, epoch } = batch;
     const next = cursor.next(stream);
     // An honest relay may still have a batch whose deletion is already reported (X6).
     if (deletions.isPurged(counter) || (sequence < next && sequence < deletions.floor(stream))) return;
@@ -50,7 +52,7 @@ export class Feed {
     const last = cursor.streams.get(stream)?.digest;
     check(last === undefined || last === previous, 'fork',
       `Another batch than the delivered one comes before ${slotName(stream, sequence)}.`);
-    cursor.streams.set(stream, { counter, next: sequence + 1n, digest });
+    cursor.streams.set(stream, { counter, next: sequence + 1n, digest, epoch });
     yield batchEvent(batch, this.isExpected);
   }
 
@@ -60,7 +62,7 @@ export class Feed {
     if (first >= next) return;
     const deleted = this.deletions.floors.get(stream);
     check(deleted && next <= deleted.floor, 'gap', `The relay skipped ${slotName(stream, next - 1n)}.`);
-    this.cursor.streams.set(stream, { counter: deleted.counter, next, digest: undefined });
+    this.cursor.streams.set(stream, { counter: deleted.counter, next, digest: undefined, epoch: 0 });
     yield { kind: 'deleted', stream, publisher: deleted.publisher, first, last: next - 1n };
   }
 
@@ -76,10 +78,22 @@ export class Feed {
     }
     if (!round.complete) return;
     checkComplete(round, deletions, cursor.streams);
+    this.unconfirmed = this.findUnconfirmed(round);
+    // A witness may only lag, so a later round can still confirm the stream.
+    if (this.unconfirmed) return;
     for (const [stream, { floor }] of deletions.floors) yield* this.skipTo(stream, floor);
     const { epoch, witnesses } = round;
     const appendOnly = deletions.unbroken(round.appendOnly);
     const ahead = witnessesAhead(round, deletions, cursor.streams);
     yield { kind: 'complete', asOf: new Date(round.earliest), epoch, witnesses, witnessesAhead: ahead, appendOnly };
+  }
+
+  private findUnconfirmed(round: Round): string | undefined {
+    for (const [stream, held] of this.cursor.streams) {
+      const last = held.next - 1n;
+      const isDeleted = held.digest === undefined || this.deletions.has(stream, held.counter, last);
+      if (!isDeleted && isUnconfirmed(round, stream, held)) return slotName(stream, last);
+    }
+    return undefined;
   }
 }

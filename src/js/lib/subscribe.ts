@@ -151,6 +151,9 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
     } catch (error) {
       const code = error instanceof BftError ? error.code : undefined;
       if (code === 'fork') throw error;
+      const hasEnded = watchdog.expired || code === 'truncated' || code === 'relay';
+      check(!(hasEnded && feed.unconfirmed), 'unconfirmed', `A retired committee certified ${feed.unconfirmed}, `
+        + 'and the present one has not confirmed it. Stolen keys may have forged that stream, or a witness lags.');
       check(!(watchdog.expired && sawOldHeads), 'stale', 'The relay sends old heads, or the clock here is wrong.');
       check(!watchdog.expired, 'stalled', 'The relay has stopped, or is too slow.');
       check(code !== 'truncated', 'relay', 'The relay ended the feed.');

@@ -134,16 +134,22 @@ export class Findings {
   }
 
   private describeCompleteness(report: ExportReport, completeness: Completeness): void {
-    const { asOf, existedBy, undated, deleted, purgeCounter, witnessesAhead, epoch } = completeness;
+    const { asOf, existedBy, undated, unconfirmed, deleted, purgeCounter, witnessesAhead, epoch } = completeness;
     const hasDeletions = purgeCounter > 0n || deleted.length > 0;
     this.addSigners(completeness);
-    this.partial = hasDeletions || witnessesAhead.length > 0 || epoch < report.latestEpoch;
-    const extent = witnessesAhead.length > 0 ? 'with all that every honest witness stored' : 'complete';
-    this.title += `, ${extent} as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
-    if (epoch < report.latestEpoch) this.title += ', according to a retired committee';
-    this.proven.push(`The file has every message of the topic ${quoted(report.topic)} that all honest witnesses `
-      + `stored at ${time(asOf)}${hasDeletions ? ', except for the deleted ones' : ''}.`);
-    if (this.messages > 0) {
+    this.partial = !completeness.whole || epoch < report.latestEpoch;
+    if (unconfirmed.length > 0) {
+      this.title += `, with ${count(unconfirmed.length, 'stream')} that retired keys could have forged`;
+      this.unproven.push(`The file may not be the topic's true history. Only a retired committee vouches for `
+        + `${slots(unconfirmed)}. Stolen keys may have made them, or a witness lagged. Ask for a newer export.`);
+    } else {
+      const extent = witnessesAhead.length > 0 ? 'with all that every honest witness stored' : 'complete';
+      this.title += `, ${extent} as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
+      if (epoch < report.latestEpoch) this.title += ', according to a retired committee';
+      this.proven.push(`The file has every message of the topic ${quoted(report.topic)} that all honest witnesses `
+        + `stored at ${time(asOf)}${hasDeletions ? ', except for the deleted ones' : ''}.`);
+    }
+    if (report.streams.length > unconfirmed.length) {
       const except = undated.length > 0 ? `, except perhaps for ${slots(undated)}` : '';
       this.proven.push(`Its messages existed by ${time(existedBy)}${except}.`);
     }

@@ -61,6 +61,9 @@ test('the page says what an export proves and what it does not', async () => {
   assert.match(await of([c], { entries: [first.entry({ floor: 2 })], purge: 5, age: 86_400, promised: 11 }),
     /^partial: .*except for deleted.*for 1 day.*owner purged.*deleted: batches 0 to 1.*came before.*cover batch 2/s);
   assert.match(await pick({ 'committee.bft': committeeFile(chain(1)) }), /retired committee.*epoch 0 prove nothing/s);
+  const unconfirmed = await of([a, b, c], { epoch: 1, entries: [first.entry({ end: 2 })] });
+  assert.match(unconfirmed, /^partial: .*could have forged.*Only a retired committee vouches for batches 0 to 2/s);
+  assert.doesNotMatch(unconfirmed, /complete|has every message|existed by/);
   assert.match(await of([a, b, c], { entries }), /^invalid: Not valid.*left out/s);
   assert.equal(await page.locator('pre').count(), 0);
 });

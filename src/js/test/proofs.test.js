@@ -120,6 +120,24 @@ test('H3: a head with a purge does not help another to date a batch', async () =
   assert.deepEqual(ranges((await completenessOf(new Writer().batches([a, b, c]).round(heads))).undated), [[1n, 2n]]);
 });
 
+test("H2: a retired committee's stream is whole and dated only if f + 1 heads name its last batch", async () => {
+  const head = { epoch: 1, entries: [first.entry()] };
+  const lagging = { epoch: 1, entries: [first.entry({ end: 2 })] };
+  const old = batches => new Writer().record(5, chain(1)).batches(batches);
+  const judge = async writer => {
+    const { whole, unconfirmed, undated } = await completenessOf(writer);
+    return [whole, ranges(unconfirmed), ranges(undated)];
+  };
+  const doubted = [false, [[0n, 2n]], [[0n, 2n]]];
+  const forged = new Stream().add('x', 'y', 'z').batches;
+  assert.deepEqual(await judge(old([a, b, c]).round([head, head, lagging])), [true, [], []]);
+  assert.deepEqual(await judge(old([a, b]).batches([c], { epoch: 1 }).round(lagging)), [true, [], [[2n, 2n]]]);
+  assert.deepEqual(await judge(old([a, b, c]).round([head, lagging, lagging])), doubted);
+  assert.deepEqual(await judge(old(forged).round(lagging)), doubted);
+  assert.deepEqual(await judge(old(forged).round({ epoch: 1 })), doubted);
+  await refused(old(forged).round(head).finish(), 'fork');
+});
+
 test('a cut file is refused', async () => {
   for (const bytes of [receipt(a), new Writer().batches([a]).finish()]) {
     for (let length = bytes.length - 1; length >= 8; length -= 4) await refused(bytes.subarray(0, length), 'truncated');

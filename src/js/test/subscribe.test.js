@@ -20,6 +20,11 @@ async function follow(t, scripts, options) {
   return subscribe(cluster, 'news', { relays, signal: t.signal, ...options });
 }
 
+/** A relay of epoch 1 that ends its feed, so that no test waits for a timeout. */
+function ending(script) {
+  return (w, { unread, response }) => response.end(script(w.record(5, chain(1)), unread).take());
+}
+
 function backlog(ms) {
   return (w, { unread, every }) => {
     const left = unread(long);
@@ -113,6 +118,30 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
     await assert.rejects(resume(w => w.batches(long.batches.slice(3, 4))), { code: 'fork' });
     await assert.rejects(resume(honest, { cursor: cursor.slice(0, -8) }), { code: 'settings' });
     assert.deepEqual(words(await resume(w => w.round({ entries }), { timeoutMs })), ['stale']);
+  });
+
+  test('is not complete with a stream that retired keys have forged, even from a saved cursor', async t => {
+    const forged = new Stream().add('w', 'x', 'y', 'z');
+    const script = ending((w, unread) => w.batches(unread(forged)).round({ epoch: 1, entries: [first.entry()] }));
+    const subscription = await follow(t, [script]);
+    assert.deepEqual(words(await collect(subscription, isEither)), ['w', 'x', 'y', 'z', 'unconfirmed']);
+    const [{ error }] = await collect(await follow(t, [script], { cursor: subscription.cursor() }), isEither);
+    assert.match(error.message, /retired committee certified batch 3/);
+  });
+
+  test("is complete once a retired committee's stream is confirmed, deleted or continued", async t => {
+    const head = entry => ({ epoch: 1, entries: [first.entry(entry)] });
+    const [a, b, c] = first.batches;
+    for (const [rest, expected] of [
+      [w => w.round(head({ end: 2 })), []],
+      [w => w.round(head({ floor: 3 })), ['deleted']],
+      [w => w.batches([c], { epoch: 1 }).round(head({ end: 1 })), ['c']],
+    ]) {
+      const subscription = await follow(t, [ending(w => rest(w.batches([a, b]).round(head({ end: 1 }))))]);
+      assert.deepEqual(words(await collect(subscription, isProblem)), ['a', 'b', ...expected, 'complete', 'relay']);
+      const resumed = await follow(t, [ending(w => w.round(head({ end: 2 })))], { cursor: subscription.cursor() });
+      assert.deepEqual(words(await collect(resumed, isEither)), ['complete']);
+    }
   });
 
   test('posts a cursor of more than 64 streams', async t => {
