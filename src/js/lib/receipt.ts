@@ -28,6 +28,8 @@ export interface Receipt extends Batch {
   /** A receipt is valid without this, because the witnesses checked the signature before they signed. */
   publisherSignatureIntact: boolean;
   timestamp: Timestamp | undefined;
+  /** The latest epoch that the file so far or committee.bft knows. */
+  latestEpoch: number;
 }
 
 /** Verifies exactly one receipt. */
@@ -101,7 +103,7 @@ async function readReceipt(cluster: Cluster, known: Chain, bytes: Uint8Array) {
   const timestamp = version === 3 ? await readTimestamp(cluster, chain, reader, batch) : undefined;
   reader.end();
   const publisherSignatureIntact = await isSigned(statement.publisher, signed, signature);
-  return { chain, receipt: { ...batch, publisherSignatureIntact, timestamp } };
+  return { chain, receipt: { ...batch, publisherSignatureIntact, timestamp, latestEpoch: chain.epoch } };
 }
 
 async function readProvenChunk(reader: Reader, statement: Statement) {

@@ -78,11 +78,15 @@ export class Findings {
     let dated = 0;
     let existedBy = new Date(0);
     let intact = true;
+    let latestEpoch = 0;
+    let timestampEpoch = Infinity;
     for await (const receipt of readReceipts(this.cluster, file)) {
       this.addBatch(receipt);
+      latestEpoch = receipt.latestEpoch;
       if (!receipt.publisherSignatureIntact) intact = false;
       if (!receipt.timestamp) continue;
       this.addSigners(receipt.timestamp);
+      timestampEpoch = Math.min(timestampEpoch, receipt.timestamp.epoch);
       dated += receipt.messages.length;
       if (receipt.timestamp.existedBy > existedBy) existedBy = receipt.timestamp.existedBy;
     }
@@ -91,12 +95,15 @@ export class Findings {
     if (dated < this.messages) {
       this.unproven.push(`There is no timestamp for ${count(this.messages - dated, 'message')}.`);
     }
+    if (timestampEpoch < latestEpoch) {
+      this.unproven.push('A retired committee signed a timestamp. A thief of its keys could have chosen any time.');
+    }
     if (!intact) {
       this.unproven.push("The publisher's own signature is damaged, so only the witnesses vouch for the publisher.");
     }
     this.unproven.push('A receipt does not show what else is in the topic, or that its messages are still stored.');
     this.describeMessages();
-    this.describeTrust(Math.max(this.cluster.epoch, ...this.epochs));
+    this.describeTrust(latestEpoch);
   }
 
   private async readExport(file: Blob): Promise<void> {

@@ -77,6 +77,8 @@ test('the page takes dropped files, and explains wrong ones', async () => {
   }, [...receipt(a, { epoch: 1, heads: Array(2).fill({ entries, epoch: 1, time: 0 }) })]);
   await page.dispatchEvent('#drop', 'drop', { dataTransfer });
   assert.match(await result(), /^valid: .*existed by 1970.*known only from this file/s);
+  assert.match(await pick({ proof: receipt(a, { epochs: 1, heads: [{ entries }, { entries }] }) }),
+    /retired committee signed a timestamp.*epoch 0 prove nothing/s);
   assert.match(await pick({ 'cluster.yaml': yaml.replace('test', 'other') }), /^invalid: .*another cluster/s);
   assert.match(await pick({ 'cluster.yaml': 'text' }), /^invalid: Nothing was verified.*cluster.yaml is invalid/s);
   assert.match(await pick({ one: receipt(a), two: receipt(b) }), /Choose one/);
