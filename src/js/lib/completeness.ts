@@ -1,5 +1,5 @@
 import { check } from './errors.js';
-import { type AppendOnly, purges, type Round } from './round.js';
+import { type Promised, purges, type Round } from './round.js';
 import { slotName } from './statement.js';
 
 /** The slots of one stream that a reader has, with the last one's digest. A cursor has all from 0. */
@@ -16,6 +16,11 @@ export interface Slots {
   publisher: string;
   first: bigint;
   last: bigint;
+}
+
+export interface AppendOnly extends Promised {
+  /** The promise covers each stream that the reader has. If there is none, its counter is not after `asOf`. */
+  coversAll: boolean;
 }
 
 /** What the rounds so far prove to be deleted. */
@@ -42,11 +47,6 @@ export class Deletions {
     return purges(this.purgeCounter, counter);
   }
 
-  /** A promise whose counter a purge has reached counts as none. */
-  unbroken(promise: AppendOnly | undefined): AppendOnly | undefined {
-    return promise && !this.isPurged(promise.fromCounter) ? promise : undefined;
-  }
-
   has(stream: string, counter: bigint, sequence: bigint): boolean {
     return this.isPurged(counter) || sequence < this.floor(stream);
   }
@@ -70,6 +70,15 @@ export function isUnconfirmed(round: Round, stream: string, { next, digest, epoc
   if (epoch >= round.epoch) return false;
   const entries = round.streams.get(stream)?.entries ?? [];
   return entries.filter(entry => entry?.end === next && entry.digest === digest).length <= round.faults;
+}
+
+/** A2: what the promise means for streams with these counters. One whose counter a purge has reached is none. */
+export function appendOnlyOf(round: Round, deletions: Deletions, counters: bigint[]): AppendOnly | undefined {
+  const { promised } = round;
+  if (!promised || deletions.isPurged(promised.fromCounter)) return undefined;
+  // A correct publisher's next counter is at least its clock in milliseconds.
+  const toCover = counters.length > 0 ? counters : [BigInt(round.earliest)];
+  return { ...promised, coversAll: toCover.every(counter => counter >= promised.fromCounter) };
 }
 
 /** The witnesses that claim a later purge or more batches than the reader knows of. They may be ahead, or lie. */

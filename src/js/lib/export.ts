@@ -1,10 +1,12 @@
 import { type Batch, type BatchEvent, batchEvent, type Expectations, publisherFilter } from './batch.js';
 import type { Cluster, Witness } from './cluster.js';
-import { checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead } from './completeness.js';
+import {
+  type AppendOnly, appendOnlyOf, checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead,
+} from './completeness.js';
 import { check } from './errors.js';
 import { Input, type Source } from './input.js';
 import { RecordReader, type VerifiedRecord } from './records.js';
-import type { AppendOnly, Round } from './round.js';
+import type { Round } from './round.js';
 import { type Incarnation, isBelow, type Link, slotName, type Statement } from './statement.js';
 
 const roundsMax = 8;
@@ -205,11 +207,12 @@ class Audit {
       }
     }
     const { purgeCounter } = this.deletions;
+    const counters = Array.from(this.streams.values(), held => held.incarnation.counter);
     const ahead = witnessesAhead(round, this.deletions, this.streams);
     return {
       whole: purgeCounter === 0n && deleted.length === 0 && ahead.length === 0 && unconfirmed.length === 0,
       asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, unconfirmed, deleted, purgeCounter,
-      epoch: round.epoch, witnesses: round.witnesses, appendOnly: this.deletions.unbroken(round.appendOnly),
+      epoch: round.epoch, witnesses: round.witnesses, appendOnly: appendOnlyOf(round, this.deletions, counters),
       deletedBy: new Date(this.deletedBy),
       witnessesAhead: ahead,
     };

@@ -1,10 +1,12 @@
 import { type Batch, type BatchEvent, batchEvent, type PublisherFilter } from './batch.js';
 import type { Witness } from './cluster.js';
-import { checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead } from './completeness.js';
+import {
+  type AppendOnly, appendOnlyOf, checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead,
+} from './completeness.js';
 import type { Cursor } from './cursor.js';
 import { check } from './errors.js';
 import type { VerifiedRecord } from './records.js';
-import type { AppendOnly, Round } from './round.js';
+import type { Round } from './round.js';
 import { slotName, type Statement } from './statement.js';
 
 export type FeedEvent =
@@ -83,7 +85,7 @@ export class Feed {
     if (this.unconfirmed) return;
     for (const [stream, { floor }] of deletions.floors) yield* this.skipTo(stream, floor);
     const { epoch, witnesses } = round;
-    const appendOnly = deletions.unbroken(round.appendOnly);
+    const appendOnly = appendOnlyOf(round, deletions, Array.from(cursor.streams.values(), held => held.counter));
     const ahead = witnessesAhead(round, deletions, cursor.streams);
     yield { kind: 'complete', asOf: new Date(round.earliest), epoch, witnesses, witnessesAhead: ahead, appendOnly };
   }

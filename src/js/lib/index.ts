@@ -1,7 +1,7 @@
 export type { Batch, BatchEvent, Expectations } from './batch.js';
 export { textOf } from './bytes.js';
 export { Cluster, type Witness } from './cluster.js';
-export type { Slots } from './completeness.js';
+export type { AppendOnly, Slots } from './completeness.js';
 export { BftError, type ErrorCode } from './errors.js';
 export { type Completeness, type ExportEvent, type ExportReport, readExport } from './export.js';
 export { HttpError } from './http.js';
@@ -10,6 +10,5 @@ export type { Header, Message, OpaqueMessage, PlainMessage, UnreadableMessage } 
 export { publish, type Published, type PublishOptions } from './publish.js';
 export { readReceipts, type Receipt, type Timestamp, verifyReceipt } from './receipt.js';
 export { isExport } from './records.js';
-export type { AppendOnly } from './round.js';
 export type { Limits } from './settings.js';
 export { subscribe, type SubscribeOptions, type Subscription, type SubscriptionEvent } from './subscribe.js';

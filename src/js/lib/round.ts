@@ -6,7 +6,7 @@ import { inGroups, leafHash, Tree } from './merkle.js';
 import { Reader } from './reader.js';
 
 /** The witnesses' promise to delete nothing of the streams whose incarnation counter is at least `fromCounter`. */
-export interface AppendOnly {
+export interface Promised {
   fromCounter: bigint;
   /** How long each message stays. Infinity means for ever. */
   seconds: number;
@@ -29,7 +29,7 @@ export interface Round {
   earliest: number;
   latest: number;
   purgeCounter: bigint;
-  appendOnly: AppendOnly | undefined;
+  promised: Promised | undefined;
   streams: Map<string, ListedStream>;
 }
 
@@ -46,7 +46,7 @@ function credible(values: bigint[], faults: number): bigint {
   return ascending(values).at(-1 - faults)!;
 }
 
-function promiseOf(heads: Head[], faults: number): AppendOnly | undefined {
+function promiseOf(heads: Head[], faults: number): Promised | undefined {
   const age = credible(heads.map(head => head.promisedAge), faults);
   if (age === 0n) return undefined;
   const counters = heads.filter(head => head.promisedAge !== 0n).map(head => head.promisedCounter);
@@ -119,7 +119,7 @@ export class RoundReader {
       earliest: Math.min(...heads.map(head => head.time)),
       latest: Math.max(...heads.map(head => head.time)),
       purgeCounter: credible(heads.map(head => head.purgeCounter), faults),
-      appendOnly: promiseOf(heads, faults),
+      promised: promiseOf(heads, faults),
     };
   }
 }

@@ -99,7 +99,14 @@ test('H2: deleted and undated slots and the promise are reported', async () => {
   const found = await completenessOf(new Writer().batches([b, c])
     .round([{ ...head, age: -1, promised: 6 }, { ...head, age: 60, promised: 8 }, head]));
   assert.deepEqual([ranges(found.deleted), ranges(found.undated), found.purgeCounter], [[[0n, 0n]], [[2n, 2n]], 5n]);
-  assert.deepEqual(found.appendOnly, { fromCounter: 8n, seconds: 60 });
+  assert.deepEqual(found.appendOnly, { fromCounter: 8n, seconds: 60, coversAll: true });
+});
+
+test('A2: a promise covers all if no stream lies below its counter, or without streams if it has begun', async () => {
+  const covers = async (writer, promised) =>
+    (await completenessOf(writer.round({ age: -1, promised, time: 50 }))).appendOnly.coversAll;
+  assert.deepEqual([await covers(everything(), 10), await covers(everything(), 11)], [true, false]);
+  assert.deepEqual([await covers(new Writer(), 50), await covers(new Writer(), 51)], [true, false]);
 });
 
 test("H2: a retired committee's round excuses nothing that the last round names", async () => {

@@ -144,6 +144,13 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
     }
   });
 
+  test('says whether the promise covers its streams', async t => {
+    for (const [promised, expected] of [[10, true], [11, false]]) {
+      const script = w => w.batches(first.batches).round({ entries: [first.entry()], age: -1, promised });
+      assert.equal((await collect(await follow(t, [script]), isEither)).at(-1).appendOnly.coversAll, expected);
+    }
+  });
+
   test('posts a cursor of more than 64 streams', async t => {
     const many = Array.from({ length: 65 }, (_, i) => new Stream({ counter: i + 1 }).add('x'));
     const requests = [];
