@@ -84,6 +84,19 @@ export async function compareFixtures(t, count) {
   }
 }
 
+/** Compares what `bft verify --json` says about the heads of a valid signed export. Returns whether it is whole. */
+export async function compareHeads(bytes) {
+  const { completeness } = (await verify(await Cluster.parse(signer.yaml), bytes)).report;
+  const { whole, unconfirmed, undated, purgeCounter, deleted } = completeness;
+  const { stdout } = await run(program(),
+    ['verify', newFile('export', bytes), '--cluster', newFile('cluster.yaml', signer.yaml), '--json']);
+  const theirs = JSON.parse(stdout);
+  assert.deepEqual([theirs.whole, theirs.purged], [whole, purgeCounter > 0n || deleted.length > 0]);
+  assert.deepEqual(theirs.heads.unconfirmed.toSorted(), unconfirmed.map(slots => slots.stream).sort());
+  assert.equal(theirs.heads.unnamedBatches, undated.reduce((sum, it) => sum + Number(it.last - it.first) + 1, 0));
+  return whole;
+}
+
 export function compareScenarios(t, count) {
   return compare(t, signer.yaml, count, random =>
     random.oneIn(3) ? mutate(random, [scenario(random), scenario(random)]) : scenario(random));
