@@ -37,6 +37,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(200700781).Run().Checkers.Violation);
 
     [Fact]
+    public void A_member_whose_last_record_was_deleted_is_dropped_when_its_journal_passes_on() =>
+        Assert.Null(new GroupRun(846712481).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());

@@ -156,7 +156,15 @@ internal sealed class Membership(ulong run, MemberClock clock)
         // The stream's journal has passed to a new process, so the old one is dead.
         foreach (Peer replaced in _peers.Values.Where(peer => peer.Stream == from && peer.Run != state.Run).ToArray())
         {
-            Remove(replaced.Run, isClean: false);
+            if (isLive)
+            {
+                // A member that has missed the old one's records cannot see that, so this one's next record says it.
+                Drop(replaced.Run);
+            }
+            else
+            {
+                Remove(replaced.Run, isClean: false);
+            }
         }
 
         if (state.Run == Run)
