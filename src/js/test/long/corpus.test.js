@@ -54,8 +54,8 @@ describe('a real cluster', () => {
     assert.deepEqual(words(await collect(follow('trimmed'), settles)), ['deleted', 'y'.repeat(200), 'complete']);
   });
 
-  test('makes proofs whose 85,000 mutations both verifiers judge alike', async t => {
+  test('makes proofs whose 95,000 mutations both verifiers judge alike', async t => {
     await live.stop();
-    await compareMutations(t, live.yaml, filesOf(proofs), 85_000);
+    await compareMutations(t, live.yaml, filesOf(proofs), 95_000);
   });
 });
