@@ -41,6 +41,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(846712481).Run().Checkers.Violation);
 
     [Fact]
+    public void Retention_may_delete_a_record_that_a_crashed_member_never_finished() =>
+        Assert.Null(new GroupRun(173401661).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());

@@ -99,13 +99,9 @@ internal sealed class GroupLog
 
     public LogEntry OnMessage(GroupMessage message)
     {
-        LogEntry entry = Read(message);
-        if (!_assembler.IsInRecord(message.Stream))
-        {
-            _heard[message.Stream] = message.Sequence + 1;
-        }
-
-        return entry;
+        // A member that crashes may never finish its record, so snapshots must cover the beginning too.
+        _heard[message.Stream] = message.Sequence + 1;
+        return Read(message);
     }
 
     /// <summary>Returns a snapshot of every topic whose progress is whole. Encode it before the next change.</summary>
@@ -142,6 +138,13 @@ internal sealed class GroupLog
             return IsSubject(message.Subject) && HasRoomFor([message.Subject]) && GroupRecord.TryParse(message.Payload.ToArray()) is { } old
                 ? Apply(message, old)
                 : new LogEntry(IsMalformed: true);
+        }
+
+        if (part.Number > 0 && _floors.TryGetValue(message.Stream, out ulong floor) && message.Sequence <= floor
+            && !_assembler.Continues(message.Stream, message.Sequence, part))
+        {
+            // The record's beginning is deleted, so only a snapshot that covers its end has what it says.
+            OnGap(message.Stream, message.Sequence + 1);
         }
 
         return _assembler.Add(message.Stream, message.Sequence, part) is not { } joined ? default

@@ -6,11 +6,14 @@ internal sealed class RecordAssembler
     private readonly Dictionary<StreamKey, Unfinished> _unfinished = []; // bound: twice RecordCodec.BytesMax in all
     private long _bytes;
 
-    public bool IsInRecord(StreamKey stream) => _unfinished.ContainsKey(stream);
+    /// <summary>Tells whether a part is the next one of the stream's unfinished record.</summary>
+    public bool Continues(StreamKey stream, ulong sequence, RecordPart part) =>
+        _unfinished.TryGetValue(stream, out Unfinished? record) && part.Number == record.Parts && sequence <= record.Sequence + 1;
 
     /// <summary>Returns the record's bytes with its last part. Parts whose record began before a gap are left out.</summary>
     public byte[]? Add(StreamKey stream, ulong sequence, RecordPart part)
     {
+        bool isNext = Continues(stream, sequence, part);
         Unfinished? record = Remove(stream);
 #if PLANTED
         if (part.Number == 0 && record is not null && Crypto.Planted.Is("group-joins-two-records"))
@@ -23,7 +26,7 @@ internal sealed class RecordAssembler
         {
             record = new Unfinished();
         }
-        else if (record is null || part.Number != record.Parts || sequence > record.Sequence + 1)
+        else if (record is null || !isNext)
         {
             return null;
         }
