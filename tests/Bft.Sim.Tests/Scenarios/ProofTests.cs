@@ -2,6 +2,12 @@ namespace Bft.Sim.Tests.Scenarios;
 
 public sealed class ProofTests
 {
+    [Theory]
+    [InlineData(973089370UL)] // A purge ends a call while the reader still looks for its start.
+    [Trait("Category", "CI")]
+    public void Seeds_that_exposed_a_defect_pass(ulong seed) =>
+        Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Proofs, seed))).Violation);
+
     [Fact]
     [Trait("Category", "CI")]
     public void H2_A3_seeds_pass_in_which_an_auditor_exports_topics_that_are_purged_or_append_only()

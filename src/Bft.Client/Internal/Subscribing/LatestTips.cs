@@ -10,6 +10,7 @@ namespace Bft.Client;
 internal sealed class LatestTips(Committee committee, AckVerifier verifier)
 {
     private readonly OrderedDictionary<StreamId, QuorumCertificate>[] _tips = [.. Enumerable.Range(0, committee.IndexEnd).Select(_ => new OrderedDictionary<StreamId, QuorumCertificate>())]; // by witness
+    private readonly HashSet<(WitnessIndex, StreamId)> _ofEndedCalls = []; // bound: the tips
     private WitnessSet _complete;
 
     public bool IsComplete => _complete.Count >= committee.Size.Responsive;
@@ -23,6 +24,9 @@ internal sealed class LatestTips(Committee committee, AckVerifier verifier)
     /// <summary>Streams that it has shown.</summary>
     public int CountOf(WitnessIndex witness) => _tips[witness.Value].Count;
 
+    /// <summary>R4: tells whether the witness's next digest covers a tip. After a purge, a new call lists fewer streams.</summary>
+    public bool IsOfPresentCall(WitnessIndex witness, StreamId stream) => !_ofEndedCalls.Contains((witness, stream));
+
     /// <summary>Its call is over: if it had not shown all, it begins anew.</summary>
     public void OnClosed(WitnessIndex witness)
     {
@@ -30,6 +34,8 @@ internal sealed class LatestTips(Committee committee, AckVerifier verifier)
         {
             _tips[witness.Value].Clear();
         }
+
+        _ofEndedCalls.UnionWith(_tips[witness.Value].Keys.Select(stream => (witness, stream)));
     }
 
     /// <summary>False when the tip proves nothing.</summary>
@@ -40,6 +46,7 @@ internal sealed class LatestTips(Committee committee, AckVerifier verifier)
             return false;
         }
 
+        _ofEndedCalls.Remove((from, tip.Batch.Stream));
         if (!_tips[from.Value].TryAdd(tip.Batch.Stream, tip))
         {
             _tips[from.Value][tip.Batch.Stream] = tip;

@@ -34,7 +34,7 @@ internal sealed partial class ReceiverDriver
             Begin(start);
             foreach ((WitnessIndex from, QuorumCertificate tip) in latest.Shown)
             {
-                OnTip(from, SubscriptionChannel.Tips, tip);
+                PassOnTip(from, tip, isListed: latest.IsOfPresentCall(from, tip.Batch.Stream));
             }
 
             foreach (WitnessIndex gone in _committee.Members.Where(witness => _watched.LinkOf(witness) is null))

@@ -408,14 +408,19 @@ internal sealed partial class ReceiverDriver
             return;
         }
 
-        if (channel == SubscriptionChannel.Tips)
+        PassOnTip(from, tip, isListed: channel == SubscriptionChannel.Tips);
+    }
+
+    private void PassOnTip(WitnessIndex from, QuorumCertificate tip, bool isListed)
+    {
+        if (isListed)
         {
-            _role.OnTold(from, tip.Batch);
+            _role!.OnTold(from, tip.Batch);
         }
 
         if (_search?.IsOpen(tip.Batch.Stream) != false)
         {
-            _tips.OnTip(from, tip, _role, _effects);
+            _tips.OnTip(from, tip, _role!, _effects);
         }
     }
 
