@@ -35,7 +35,10 @@ public sealed record RetentionPolicy
 
         // A batch can be newer than its stored time by a step of the clock.
         TimeSpan? promised = promise.Age + TimeSpan.FromMilliseconds(WitnessJournal.ClockStep);
-        return this with { IsPromised = true, Bytes = null, Age = Age is null || Age > promised ? Age : promised };
+        TimeSpan? age = Age is null || Age > promised ? Age : promised;
+
+        // History goes only after its bodies. An age that can never apply would make an idle witness record its clock for ever.
+        return this with { IsPromised = true, Bytes = null, Age = age, HistoryAge = age is null ? null : HistoryAge };
     }
 }
 

@@ -4,6 +4,7 @@ public sealed class ProofTests
 {
     [Theory]
     [InlineData(973089370UL)] // A purge ends a call while the reader still looks for its start.
+    [InlineData(973089781UL)] // A topic that is kept for ever has an age for its history.
     [Trait("Category", "CI")]
     public void Seeds_that_exposed_a_defect_pass(ulong seed) =>
         Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Proofs, seed))).Violation);
