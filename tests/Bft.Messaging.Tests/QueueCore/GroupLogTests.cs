@@ -43,12 +43,25 @@ public sealed class GroupLogTests
     }
 
     [Fact]
-    public void A_snapshot_does_not_cover_a_record_that_is_half_read()
+    public void A_half_deleted_record_is_missed_only_if_its_rest_follows()
     {
-        Read(_log, Other, 0, Changes(First));
-        _log.OnMessage(new GroupMessage(Other, 1, First, RecordCodec.Encode(Changes(Second), payloadBytesMax: 30)[0], 30));
+        GroupMessage[] parts = [.. RecordCodec.Encode(Changes(Second), payloadBytesMax: 30)
+            .Select((part, sequence) => new GroupMessage(Other, (ulong)sequence, First, part, 30))];
+        GroupLog newcomer = new();
+        _log.OnMessage(parts[0]);
+        newcomer.OnGap(Other, floor: 1);
+        Read(newcomer, Writer, 0, _log.Snapshot(new MemberState()));
+        Assert.True(newcomer.IsWhole(Second));
 
-        Assert.Equal(1UL, _log.Snapshot(new MemberState()).Snapshot!.Covers[Other]);
+        foreach (GroupMessage part in parts[1..])
+        {
+            _log.OnMessage(part);
+            newcomer.OnMessage(part);
+        }
+
+        Assert.False(newcomer.IsWhole(Second));
+        Read(newcomer, Writer, 1, _log.Snapshot(new MemberState()));
+        Assert.True(newcomer.IsWhole(Second) && newcomer.ProgressOf(Second).IsFinished(Job));
     }
 
     [Fact]
