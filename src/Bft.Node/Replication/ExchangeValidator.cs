@@ -202,7 +202,9 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         {
             Tips = tips,
             Bytes = tips?.Bytes ?? 0,
-            OlderPeer = frame.Question is null ? peer : null,
+
+            // A3: a heartbeat without digests only keeps the call open, and looks the same in all versions.
+            OlderPeer = frame is { TipsDigest: not null, Question: null } ? peer : null,
         };
     }
 
