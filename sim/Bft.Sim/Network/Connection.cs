@@ -16,7 +16,10 @@ internal sealed class Connection(Party client, Party server, ChannelKind kind, b
     public bool IsOrdered { get; } = isOrdered || kind is ChannelKind.Bodies or ChannelKind.Tips or ChannelKind.Fetch or ChannelKind.Listing;
 
     /// <summary>A frame was lost. Later ones may arrive before the call breaks, and make no sense without it.</summary>
-    public bool HasGap { get; set; }
+    public bool HasGap => FirstLost is not null;
+
+    /// <summary>The number of the first message that was lost.</summary>
+    public long? FirstLost { get; set; }
 
     /// <summary>Whatever the server keeps for it.</summary>
     public object? ServerState { get; set; }

@@ -124,7 +124,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         simulation.Note(TraceKind.Send, from.Id, text, to.Id, message, hash);
         if (simulation.Choices.IsRemoved(existence))
         {
-            connection.HasGap = true;
+            connection.FirstLost ??= message;
             simulation.Note(TraceKind.Drop, to.Id, text, from.Id, message);
             return;
         }
@@ -140,7 +140,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail && connection.Client is not (AuditorParty or AdminParty);
         if (IsCut(from.Id, to.Id) || isLost)
         {
-            connection.HasGap = true;
+            connection.FirstLost ??= message;
             simulation.Choices.Record(lot.Id, $"loss {from.Name}→{to.Name}");
             simulation.Note(TraceKind.Drop, to.Id, text, from.Id, message);
             if (connection.IsOrdered)
@@ -257,6 +257,12 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         if (to == connection.Client)
         {
             connection.BytesToClient -= arrival.Bytes.Length;
+        }
+
+        if (to is AuditorParty && arrival.Message > connection.FirstLost)
+        {
+            // A real call breaks where a frame is lost, so a list cannot lose its middle.
+            Close(connection);
         }
 
         if (!connection.IsOpen || to.Life != arrival.Life || !to.IsUp)

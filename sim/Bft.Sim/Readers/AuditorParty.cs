@@ -52,17 +52,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
 
     public override void OnClosed(Connection connection) => Step(calls => calls.OnClosed(connection));
 
-    public override void OnMessage(Connection connection, byte[] bytes)
-    {
-        if (connection.HasGap)
-        {
-            // A real call breaks where a frame is lost, so a list cannot lose its middle.
-            Cluster.Network.Close(connection);
-            return;
-        }
-
-        Step(calls => calls.OnMessage(connection, bytes));
-    }
+    public override void OnMessage(Connection connection, byte[] bytes) => Step(calls => calls.OnMessage(connection, bytes));
 
     Task<Listings> IHistoryHost.ListAsync(QueryFrame query, CancellationToken cancellationToken) =>
         Begin(new AuditorListing(Cluster, this, query)).Result.Task;
