@@ -17,7 +17,7 @@ internal sealed class RepairValidator(ClusterFile cluster, ISignatureScheme sche
     private readonly AwaitedBodies _bodies = new(batches);
 
     /// <inheritdoc/>
-    public FetchFrame Request { get; } = new(order.Stream, order.From, order.To, order.WithBodies, null);
+    public FetchFrame Request { get; } = new(order.Stream, order.From, order.To, order.WithBodies, order.Batch);
 
     /// <inheritdoc/>
     public bool IsComplete { get; private set; }
@@ -31,6 +31,8 @@ internal sealed class RepairValidator(ClusterFile cluster, ISignatureScheme sche
                 return OnCertified(certified);
             case BodyFrame body:
                 return OnBody(body);
+            case BatchFrame batch:
+                return OnBatch(batch.Batch);
             case FetchedFrame:
                 IsComplete = true;
                 return default;
@@ -68,7 +70,20 @@ internal sealed class RepairValidator(ClusterFile cluster, ISignatureScheme sche
         return ValidatedFrame.Of(new RepairRangeInput(order, certificate, statements) { Bytes = FrameBytes.Of(frame) });
     }
 
+    private ValidatedFrame OnBatch(SignedBatch signed)
+    {
+        if (Sha256.Hash(signed.Statement.Span) != order.Batch)
+        {
+            return ValidatedFrame.Lied(RejectReason.OtherDigest);
+        }
+
+        return batches.TryVerify(signed, out VerifiedBatch? batch, out RejectReason reason) ? Accept(batch) : ValidatedFrame.Lied(reason);
+    }
+
+    private ValidatedFrame Accept(VerifiedBatch batch) =>
+        ValidatedFrame.Of(new RepairBodyInput(order, batch) { Bytes = batch.Body.Length + batch.Statement.Statement.Bytes.Length });
+
     private ValidatedFrame OnBody(BodyFrame frame) => _bodies.TryTake(frame, out VerifiedBatch? batch, out RejectReason reason)
-        ? ValidatedFrame.Of(new RepairBodyInput(order, batch) { Bytes = frame.Body.Length + batch.Statement.Statement.Bytes.Length })
+        ? Accept(batch)
         : ValidatedFrame.Lied(reason);
 }

@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -15,6 +16,9 @@ namespace Bft.Node;
 /// <param name="Id">Tells one from another.</param>
 internal sealed record RepairOrder(StreamId Stream, Sequence From, Sequence To, bool IsCertificate, bool WithBodies, WitnessIndex Peer, int Id)
 {
+    /// <summary>The digest of the one batch that is wanted, which the peer may have without a certificate (W6).</summary>
+    public Digest? Batch { get; init; }
+
     public bool Holds(Sequence sequence) => sequence >= From && sequence <= To;
 }
 
@@ -139,7 +143,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         if (_mended == 0)
         {
             _turn++;
-            if (++_tries < peers().Count)
+            if (++_tries < (order.WithBodies ? 2 : 1) * peers().Count)
             {
                 return;
             }
@@ -174,6 +178,12 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
             WitnessIndex peer = peers()[_turn % peers().Count];
             (_age, _mended, _next) = (0, 0, from);
             _running = new RepairOrder(first.Stream, from, to, first.IsCertificate, withBodies, peer, _id++);
+            if (withBodies && _tries >= peers().Count && log.KnownDigest(to) is { } digest)
+            {
+                // This witness may be the only one with the certificate. The slot above names the last damaged batch.
+                _running = _running with { From = to, Batch = digest };
+            }
+
             outputs.Repair(_running);
             return;
         }

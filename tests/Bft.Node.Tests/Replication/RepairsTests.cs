@@ -43,20 +43,22 @@ public sealed class RepairsTests : IDisposable
         Tick(1);
         Tick(1501);
         Assert.Equal(_orders.Asked[0], Assert.Single(_orders.Abandoned));
-        for (int i = 0; i < 2; i++)
+        for (int i = 0; i < 5; i++)
         {
             Tick(1);
             _repairs.OnEnded(_orders.Asked[^1]);
         }
 
-        Assert.Equal([1, 2, 3], _orders.Asked.Select(order => order.Peer.Value).Order());
+        Assert.Equal([1, 1, 2, 2, 3, 3], _orders.Asked.Select(order => order.Peer.Value).Order());
+        Assert.All(_orders.Asked.Take(3), order => Assert.Null(order.Batch));
+        Assert.All(_orders.Asked.Skip(3), order => Assert.Equal(_stream[2].Reference.Digest, order.Batch));
         Assert.All(_orders.Asked, order => Assert.Equal((new Sequence(2), new Sequence(2), false, true), (order.From, order.To, order.IsCertificate, order.WithBodies)));
         foreach (int pause in new[] { 50, 100, 200 })
         {
             Tick(pause - 1);
             int asked = _orders.Asked.Count;
-            Assert.Equal(0, asked % 3);
-            for (int i = 0; i < 3; i++)
+            Assert.Equal(0, asked % 6);
+            for (int i = 0; i < 6; i++)
             {
                 Tick(1);
                 Assert.Equal(asked + i + 1, _orders.Asked.Count);
@@ -70,7 +72,7 @@ public sealed class RepairsTests : IDisposable
     {
         Damage(1);
         Damage(3);
-        for (int peer = 1; peer < 4; peer++)
+        for (int order = 0; order < 6; order++)
         {
             Tick(1);
             _repairs.OnEnded(_orders.Asked[^1]);
@@ -78,7 +80,7 @@ public sealed class RepairsTests : IDisposable
 
         Tick(50);
 
-        Assert.Equal([1UL, 1UL, 1UL, 3UL], _orders.Asked.Select(order => order.From.Value));
+        Assert.Equal([1UL, 1UL, 1UL, 1UL, 1UL, 1UL, 3UL], _orders.Asked.Select(order => order.From.Value));
     }
 
     /// <summary>Else what nobody had an hour ago would keep what was found now waiting.</summary>
@@ -93,15 +95,15 @@ public sealed class RepairsTests : IDisposable
         _repairs.OnScrubbed(new Scrubbed(1, Segment: 1, "The test says so."));
 
         AskAll();
-        Assert.Equal(9, _orders.Asked.Count);
+        Assert.Equal(18, _orders.Asked.Count);
         Tick(49);
-        Assert.Equal(9, _orders.Asked.Count);
+        Assert.Equal(18, _orders.Asked.Count);
         Tick(1);
-        Assert.Equal(10, _orders.Asked.Count);
+        Assert.Equal(19, _orders.Asked.Count);
 
         void AskAll()
         {
-            for (int peer = 1; peer < 4; peer++)
+            for (int order = 0; order < 6; order++)
             {
                 Tick(1);
                 _repairs.OnEnded(_orders.Asked[^1]);

@@ -113,6 +113,10 @@ public sealed class SliceTests(ITestOutputHelper output)
         Assert.Null(Run.Perform(new RunRequest(356336730, Sim.Profiles.Draw("swarm", 356336730))).Violation);
 
     [Fact]
+    public void W9_a_batch_is_repaired_from_peers_that_have_no_certificate_of_it() =>
+        Assert.Null(Run.Perform(new RunRequest(844059922, Sim.Profiles.Draw("swarm", 844059922))).Violation);
+
+    [Fact]
     public void P9_a_run_links_to_its_own_stream_until_it_hears_of_the_purge() =>
         Assert.Null(Run.Perform(new RunRequest(296251647, Sim.Profiles.Draw(Sim.Profiles.Directory, 296251647))).Violation);
 
