@@ -45,6 +45,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(173401661).Run().Checkers.Violation);
 
     [Fact]
+    public void A_member_that_takes_its_partitions_again_after_a_snapshot_causes_no_further_one() =>
+        Assert.Null(new GroupRun(322120394).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());
