@@ -24,7 +24,7 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
         ExportRun run = new(this, new ExportWriter(file, cluster.Cluster, topic), topic);
         bool isProven = await run.RunAsync(new SubscriptionOptions { UntilEnd = true }, withHeads: true).ConfigureAwait(false) is not null;
         ExportReader reader = Verify(file);
-        if (reader.Problems.Count > 0 || (isProven && reader.Completeness is null))
+        if (reader.Problems.Count > 0 || (isProven && reader.Completeness is not { Unconfirmed: [] }))
         {
             _checker.OnTrueExportRejected(string.Join(' ', reader.Problems.Select(problem => problem.Description)));
         }

@@ -32,6 +32,9 @@ internal sealed class ExportAudit
     public IEnumerable<ExportedSpan> Spans =>
         _streams.Values.Where(part => part.Header is not null).Select(part => new ExportedSpan(part.Header!, part.First, part.Last, part.Messages));
 
+    public IEnumerable<LastBatch> LastBatches => _streams.Values.Where(part => part.Header is not null)
+        .Select(part => new LastBatch(new BatchRef(part.Header!.Id, part.Last, part.Digest ?? default), part.Epoch));
+
     public IEnumerable<ExportedLink> OutsideLinks =>
         _links.All.Where(link => !_streams.TryGetValue(link.Target.Id, out Part? part) || link.Sequence < part.First);
 
@@ -41,9 +44,6 @@ internal sealed class ExportAudit
         _streams.TryGetValue(stream, out Part? part) ? new SlotRange(part.First, part.Last.Following) : default;
 
     public Digest? LastDigestOf(StreamId stream) => _streams.GetValueOrDefault(stream)?.Digest;
-
-    /// <summary>Returns the epoch of the certificate of a stream's last batch.</summary>
-    public Epoch LastEpochOf(StreamId stream) => _streams[stream].Epoch;
 
     public void Report(ExportProblemKind kind, Slot? slot, long offset, string sentence) =>
         _problems.Add(new ExportProblem(kind, slot, offset, sentence));

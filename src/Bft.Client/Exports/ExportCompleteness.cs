@@ -19,12 +19,7 @@ public sealed class ExportCompleteness
             stream => new SlotRange(Sequence.Zero, deletions.FloorOf(stream.Header)).Without(file.RangeOf(stream.Header.Id)),
             (stream, slots) => new SlotsSkipped(stream.Header.Id, slots.First, slots.End))];
         Dissenters = [.. deletions.DissentersIn(round, file.RangeOf).Select(one => one.Head.Witness)];
-
-        IEnumerable<StreamId> confirmed = round.Heads.SelectMany(one => one.Entries)
-            .Where(entry => entry.End == file.RangeOf(entry.Id).End && entry.Tip == file.LastDigestOf(entry.Id))
-            .CountBy(entry => entry.Id).Where(heads => heads.Value >= Committee.Size.OneCorrect).Select(heads => heads.Key);
-        Unconfirmed = [.. file.Spans.Select(span => span.Header.Id)
-            .Where(stream => file.LastEpochOf(stream).Value < Committee.Epoch.Value).Except(confirmed)];
+        Unconfirmed = [.. round.UnconfirmedOf(file.LastBatches)];
 
         Dictionary<StreamId, Sequence> ends = round.Streams.ExceptBy(Unconfirmed, stream => stream.Header.Id)
             .ToDictionary(stream => stream.Header.Id, stream => stream.End);

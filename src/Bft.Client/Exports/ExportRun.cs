@@ -46,7 +46,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
     private async Task<HeadRound?> TryProveAsync(HeadRound heads, SubscriptionOptions options)
     {
         List<HeadRound> later = [];
-        for (int readings = 1; LacksAnything(heads); readings++)
+        for (int readings = 1; !IsProvenBy(heads); readings++)
         {
             if (readings == ReadingsMax)
             {
@@ -54,9 +54,20 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
             }
 
             await ReadAsync(options with { StartAt = _next.Copy() }).ConfigureAwait(false);
-            if (LacksAnything(heads) && await host.TryGetHeadsAsync().ConfigureAwait(false) is { } round)
+            if (IsProvenBy(heads) || await host.TryGetHeadsAsync().ConfigureAwait(false) is not { } round)
+            {
+                continue;
+            }
+
+            if (ConfirmsAll(heads))
             {
                 later.Add(round);
+            }
+            else
+            {
+                // A witness lagged after a change of committee, so the proof begins again with newer heads.
+                heads = round;
+                later.Clear();
             }
         }
 
@@ -67,7 +78,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 
         // A liar's invented tip would cast doubt on every export, so its head goes if the others prove as much.
         HeadRound agreeing = heads.Without(Deletions.Of([heads, .. later]).DissentersIn(heads, writer.RangeOf));
-        if (agreeing.Promise == heads.Promise && agreeing.PurgedUpTo == heads.PurgedUpTo && !LacksAnything(agreeing))
+        if (agreeing.Promise == heads.Promise && agreeing.PurgedUpTo == heads.PurgedUpTo && IsProvenBy(agreeing))
         {
             heads = agreeing;
         }
@@ -75,8 +86,10 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
         writer.Write(heads, isComplete: true);
         return heads;
 
-        bool LacksAnything(HeadRound last) => Deletions.Of([last, .. later]).MissingOf(last, writer.RangeOf).Any();
+        bool IsProvenBy(HeadRound last) => ConfirmsAll(last) && !Deletions.Of([last, .. later]).MissingOf(last, writer.RangeOf).Any();
     }
+
+    private bool ConfirmsAll(HeadRound heads) => !heads.UnconfirmedOf(writer.LastBatches).Any();
 
     private async Task ReadAsync(SubscriptionOptions options)
     {

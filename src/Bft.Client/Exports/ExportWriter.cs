@@ -13,7 +13,7 @@ public sealed class ExportWriter
 {
     private readonly Stream _output;
     private readonly Topic _topic;
-    private readonly Dictionary<StreamId, (Sequence First, Sequence Last)> _streams = []; // bound: the topic's streams
+    private readonly Dictionary<StreamId, (Sequence First, LastBatch Last)> _streams = []; // bound: the topic's streams
     private readonly ExportLinks _links = new();
     private HeadEntry[] _list = [];
     private ulong _batches;
@@ -30,6 +30,8 @@ public sealed class ExportWriter
     }
 
     internal WaitingProofs Proofs { get; init; } = new();
+
+    internal IEnumerable<LastBatch> LastBatches => _streams.Values.Select(stream => stream.Last);
 
     /// <summary>The streams that end below a batch to which another one links. A reader rejects such a file.</summary>
     internal IEnumerable<StreamId> ShortTargets => _links.All
@@ -51,9 +53,9 @@ public sealed class ExportWriter
     /// <summary>Writes the table of contents. A file without it counts as truncated.</summary>
     public void Complete()
     {
-        foreach ((StreamId id, (Sequence first, Sequence last)) in _streams)
+        foreach ((StreamId id, (Sequence first, LastBatch last)) in _streams)
         {
-            WriteSlot(ExportFormat.Span, id, first.Value, last.Value, []);
+            WriteSlot(ExportFormat.Span, id, first.Value, last.Batch.Sequence.Value, []);
         }
 
         foreach (ExportedLink link in _links.OverMissingStreams)
@@ -66,21 +68,24 @@ public sealed class ExportWriter
     }
 
     internal SlotRange RangeOf(StreamId stream) =>
-        _streams.TryGetValue(stream, out (Sequence First, Sequence Last) span) ? new SlotRange(span.First, span.Last.Following) : default;
+        _streams.TryGetValue(stream, out (Sequence First, LastBatch Last) span)
+            ? new SlotRange(span.First, span.Last.Batch.Sequence.Following)
+            : default;
 
     internal void Write(ReceivedBatch covered)
     {
         Slot slot = covered.Batch.Reference.Slot;
-        if (Proofs.Take(slot) is null)
+        if (Proofs.Take(slot) is not { } proof)
         {
-            WriteRange(covered.Range, slot.Sequence);
+            proof = covered.Range;
+            WriteRange(proof, slot.Sequence);
             Proofs.Take(slot);
         }
 
-        bool isKnown = _streams.TryGetValue(slot.Stream, out (Sequence First, Sequence Last) stream);
+        bool isKnown = _streams.TryGetValue(slot.Stream, out (Sequence First, LastBatch Last) stream);
         _links.Add(covered.Batch.Statement.Statement);
         WriteSlot(ExportFormat.Batch, slot.Stream, slot.Sequence.Value, _batches++, covered.Batch.Body.Span);
-        _streams[slot.Stream] = (isKnown ? stream.First : slot.Sequence, slot.Sequence);
+        _streams[slot.Stream] = (isKnown ? stream.First : slot.Sequence, new LastBatch(covered.Batch.Reference, proof.Certificate.Epoch));
     }
 
     /// <summary>The witnesses' lists are nearly equal, so each head comes with only the changes since the one before.</summary>

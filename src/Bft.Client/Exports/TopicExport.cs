@@ -65,7 +65,7 @@ public sealed class TopicExport(BftClient client)
         }
         else if (withHeads)
         {
-            WhyNoHeads = host.Failure ?? "The heads name batches that the witnesses neither serve nor show as deleted.";
+            WhyNoHeads = host.Failure ?? "The witnesses' heads do not match the batches that they serve. Try again later.";
         }
     }
 

@@ -11,6 +11,9 @@ namespace Bft.Client;
 /// <param name="Due">A complete file has the slots below this one, unless they are deleted.</param>
 internal readonly record struct CredibleStream(StreamHeader Header, Sequence Floor, Sequence End, Sequence Due);
 
+/// <summary>A stream's last batch in a file, and the epoch of its certificate there.</summary>
+internal readonly record struct LastBatch(BatchRef Batch, Epoch Epoch);
+
 /// <summary>H2: the heads of at least n − f members of one committee, and what they prove together. It never changes.</summary>
 internal sealed class HeadRound
 {
@@ -42,6 +45,16 @@ internal sealed class HeadRound
     public bool HasOutlier => Heads.Any(IsOutlier);
 
     public static bool IsPurged(Incarnation incarnation, ulong purgedUpTo) => purgedUpTo > 0 && incarnation.Counter <= purgedUpTo;
+
+    /// <summary>Returns the streams whose last batch has a certificate of an earlier epoch, and is the tip of at most f heads.</summary>
+    public IEnumerable<StreamId> UnconfirmedOf(IEnumerable<LastBatch> file)
+    {
+        BatchRef[] older = [.. file.Where(last => last.Epoch.Value < Committee.Epoch.Value).Select(last => last.Batch)];
+        IEnumerable<BatchRef> confirmed = Heads.SelectMany(one => one.Entries).Where(entry => !entry.End.IsFirst)
+            .CountBy(entry => new BatchRef(entry.Id, entry.End.Preceding, entry.Tip))
+            .Where(heads => heads.Value >= Committee.Size.OneCorrect).Select(heads => heads.Key);
+        return older is [] ? [] : older.Except(confirmed).Select(batch => batch.Stream);
+    }
 
     /// <summary>Leaves out as many outliers as the round can spare, the farthest in time first.</summary>
     public HeadRound WithoutOutliers() => Without(Heads.Where(IsOutlier).OrderByDescending(SkewOf));
