@@ -31,7 +31,7 @@ internal sealed class StoreScrub(SimulatedDisk disk, Journal journal, BatchStore
     }
 
     /// <summary>Flips a bit of a statement, body or certificate that is stored, in a segment that nothing is written to any more.</summary>
-    public static bool TryRot(WitnessParty witness, Journal journal, ref Lot lot)
+    public static bool TryRot(WitnessParty witness, Journal journal, IEnumerable<WitnessParty> correctPeers, ref Lot lot)
     {
         StreamLog[] logs = [.. witness.Store.Streams.Where(log => log.End > log.FirstKept)];
         if (logs.Length == 0)
@@ -41,7 +41,7 @@ internal sealed class StoreScrub(SimulatedDisk disk, Journal journal, BatchStore
 
         StreamLog log = lot.Of(logs);
         JournalPosition at = PlaceOf(log, ref lot);
-        if (at.Segment >= journal.DurableSegment || at.Length == 0)
+        if (at.Segment >= journal.DurableSegment || at.Length == 0 || IsOnlyCertificate(at, log, correctPeers))
         {
             return false;
         }
@@ -62,6 +62,20 @@ internal sealed class StoreScrub(SimulatedDisk disk, Journal journal, BatchStore
     {
         using StoreWaiting waiting = StoreWaiting.Allow();
         return _scrub.Next();
+    }
+
+    /// <summary>A certificate may hold a faulty witness's secret ack, so the loss of its only copy is beyond the model.</summary>
+    private static bool IsOnlyCertificate(JournalPosition at, StreamLog log, IEnumerable<WitnessParty> correctPeers)
+    {
+        Sequence copied = correctPeers.Select(peer => peer.Store.TryFind(log.Header.Id, out StreamLog? copy) ? copy.End : default)
+            .Append(log.FirstKept).Max();
+        StoredRange? range = log.RangeFrom(copied);
+        while (range is { } uncopied && uncopied.Certificate != at)
+        {
+            range = log.RangeFrom(uncopied.To.Following);
+        }
+
+        return range is not null;
     }
 
     private static JournalPosition PlaceOf(StreamLog log, ref Lot lot)

@@ -82,7 +82,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     public int ScrubRounds => _scrub?.Rounds ?? -1;
 
     /// <summary>A bit of what it stores flips; false when nothing is there yet.</summary>
-    public bool Rot(ref Lot lot) => StoreScrub.TryRot(this, _journal, ref lot);
+    public bool Rot(ref Lot lot) =>
+        StoreScrub.TryRot(this, _journal, Cluster.Witnesses.Where(peer => peer != this && peer.IsUp && !peer.IsByzantine), ref lot);
 
     /// <summary>S2: it makes a checkpoint as soon as it may.</summary>
     public void WantCheckpoint() => _driver.IsCheckpointWanted = true;
