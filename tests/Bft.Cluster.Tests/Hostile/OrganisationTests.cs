@@ -60,6 +60,10 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
                 edit.SetTopic(new DirectoryTopic("acme/open", ["*"], ["*@acme"]));
             },
             ProcessCluster.Deadline);
+
+        // The runtime compiles these steps on their first use, which is no delay that the other organisation causes.
+        await AddAndRemoveAsync(admin, "rehearsal");
+        _times.Clear();
         ChildProcess greedy = _cluster.Start(
             Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet",
             ["exec", typeof(OrganisationTests).Assembly.Location, _cluster.Folder.Root, GreedyOrganisation.Name]);
@@ -116,19 +120,28 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
     {
         for (int number = 0; !IsOver; number++)
         {
-            string name = $"visitor{number}";
-            await TimeAsync("addition", () => admin.Directory.ChangeAsync(edit => edit.AddClient(EntryOf(name)), ProcessCluster.Deadline));
-            await using BftClient visitor = Connect(name);
-            await TimeAsync("first publish of a new client", () => VisitAsync(visitor));
-
-            // The command goes on after the key has lost its rights, because it also purges the client's mailboxes.
-            await Task.WhenAll(
-                TimeAsync("whole command of a removal", () =>
-                    admin.Directory.ChangeAsync(edit => edit.RemoveClient(name), ProcessCluster.Deadline)),
-                TimeAsync("removal", () => WhenRefusedAsync(name)));
-            await Assert.ThrowsAnyAsync<BftException>(() => VisitAsync(visitor));
+            await AddAndRemoveAsync(admin, $"visitor{number}");
             await Task.Delay(2000);
         }
+    }
+
+    private async Task AddAndRemoveAsync(BftClient admin, string name)
+    {
+        await TimeAsync("addition", () => admin.Directory.ChangeAsync(edit => edit.AddClient(EntryOf(name)), ProcessCluster.Deadline));
+        await using BftClient visitor = Connect(name);
+        await TimeAsync("first publish of a new client", () => VisitAsync(visitor));
+
+        TaskCompletionSource[] opened = [.. ClusterFolder.Witnesses.Select(_ => new TaskCompletionSource())];
+        Task refused = WhenRefusedAsync(name, opened);
+        await Task.WhenAny(refused, Task.WhenAll(opened.Select(call => call.Task)));
+        Assert.False(refused.IsCompleted, $"The calls of {name} have ended before its removal. {refused.Exception}");
+
+        // The command goes on after the key has lost its rights, because it also purges the client's mailboxes.
+        await Task.WhenAll(
+            TimeAsync("whole command of a removal", () =>
+                admin.Directory.ChangeAsync(edit => edit.RemoveClient(name), ProcessCluster.Deadline)),
+            TimeAsync("removal", () => refused));
+        await Assert.ThrowsAnyAsync<BftException>(() => VisitAsync(visitor));
 
         static async Task VisitAsync(BftClient visitor)
         {
@@ -137,8 +150,8 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
         }
     }
 
-    /// <summary>Waits until n - f witnesses have ended a client's call or refused it.</summary>
-    private async Task WhenRefusedAsync(string name)
+    /// <summary>Opens a call of a client at each witness, and waits until n - f witnesses have ended theirs.</summary>
+    private async Task WhenRefusedAsync(string name, TaskCompletionSource[] opened)
     {
         await foreach (Task refused in Task.WhenEach(ClusterFolder.Witnesses.Select(WaitAsync)).Take(ProcessCluster.Count - 1))
         {
@@ -152,8 +165,10 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
             RpcException ended = await Assert.ThrowsAsync<RpcException>(async () =>
             {
                 using RawCall<IFetchRequest, IFetchReply> call = await client.OpenAsync(client.Witness.Fetch(default), key);
+                opened[witness].SetResult();
                 await call.NextAsync<FetchedFrame>();
             });
+            opened[witness].TrySetResult();
             Assert.True(ended.StatusCode == StatusCode.PermissionDenied, ended.Message);
         }
     }
