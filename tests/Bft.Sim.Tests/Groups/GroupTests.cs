@@ -49,6 +49,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(322120394).Run().Checkers.Violation);
 
     [Fact]
+    public void A_running_job_that_retention_has_deleted_holds_back_no_job_without_a_key() =>
+        Assert.Null(new GroupRun(142317437).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());

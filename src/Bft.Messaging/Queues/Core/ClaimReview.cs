@@ -57,7 +57,7 @@ internal sealed class ClaimReview(TopicProgress progress, ProgressChanges change
             }
         }
 
-        jobs.SetAssignable(owned & ~unread);
+        jobs.SetAssignable(owned, unread);
         return awaited;
     }
 

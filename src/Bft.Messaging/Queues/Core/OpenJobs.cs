@@ -22,17 +22,18 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     private readonly int[] _readyIn = new int[Partitions.Count];
     private readonly ContentCache _cache = new(settings.CacheBytesMax);
     private long _order;
+    private ulong _owned;
 
     /// <summary>This member's run.</summary>
     public ulong Run { get; private set; }
 
-    /// <summary>The partitions whose jobs this member may claim or lend.</summary>
+    /// <summary>The partitions in which this member may claim or lend any job.</summary>
     public ulong Assignable { get; private set; }
 
-    /// <summary>The unclaimed jobs of those partitions that could run, in order.</summary>
+    /// <summary>The unclaimed jobs that could run and that this member may assign, in order.</summary>
     public SortedSet<OpenJob> Ready => _ready;
 
-    /// <summary>Those of the other partitions.</summary>
+    /// <summary>Those that it may not assign.</summary>
     public SortedSet<OpenJob> ReadyElsewhere => _readyElsewhere;
 
     public long ReadyBytes { get; private set; }
@@ -160,13 +161,16 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         }
     }
 
-    public void SetAssignable(ulong partitions)
+    /// <param name="owned">This member's partitions.</param>
+    /// <param name="unread">Those with a claimed job whose key it does not know.</param>
+    public void SetAssignable(ulong owned, ulong unread)
     {
-        if (partitions != Assignable)
+        if (owned != _owned || (owned & ~unread) != Assignable)
         {
             OpenJob[] ready = [.. _ready, .. _readyElsewhere];
             Array.ForEach(ready, job => Count(job, -1));
-            Assignable = partitions;
+            _owned = owned;
+            Assignable = owned & ~unread;
             Array.ForEach(ready, job => Count(job, +1));
         }
     }
@@ -241,10 +245,12 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
             : Stage.Blocked;
     }
 
+    private bool MayAssign(OpenJob job) => ((job.Facts.Key == 0 ? _owned : Assignable) & job.PartitionBit) != 0;
+
     private SortedSet<OpenJob>? SetOf(OpenJob job) => job.Stage switch
     {
         Stage.Delayed => _delayed,
-        Stage.Ready => (Assignable & job.PartitionBit) != 0 ? _ready : _readyElsewhere,
+        Stage.Ready => MayAssign(job) ? _ready : _readyElsewhere,
         Stage.ClaimedAhead => _ahead,
         Stage.Claimed => _claimed,
         Stage.Running or Stage.Dying => _running,
@@ -259,7 +265,15 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         if (job.Stage == Stage.Ready)
         {
             long bytes = sign * job.Facts.Bytes;
-            _ = (Assignable & job.PartitionBit) != 0 ? ReadyBytes += bytes : ReadyElsewhereBytes += bytes;
+            if (MayAssign(job))
+            {
+                ReadyBytes += bytes;
+            }
+            else
+            {
+                ReadyElsewhereBytes += bytes;
+            }
+
             _readyIn[job.Facts.Partition] += sign;
             ReadyPartitions = _readyIn[job.Facts.Partition] > 0 ? ReadyPartitions | job.PartitionBit : ReadyPartitions & ~job.PartitionBit;
         }
