@@ -30,13 +30,19 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + TripsMs : 0);
         foreach (JobStory story in unsaved)
         {
-            story.WaitingSinceMs = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsKey(story, unsaved, processes) ? story.WaitingSinceMs ?? NowMs : null;
+            bool couldRun = !isExcused && story.IsOpen && IsDue(story)
+                && !IsBehindItsKey(story, unsaved, processes) && !IsBehindUnknownKey(story, unsaved);
+            story.WaitingSinceMs = couldRun ? story.WaitingSinceMs ?? NowMs : null;
             if (NowMs - Math.Max(sinceMs, story.WaitingSinceMs ?? NowMs) > limitMs)
             {
                 Fail($"Job {story.Job} has waited for more than {limitMs} ms beside an idle worker.");
             }
         }
     }
+
+    /// <summary>A partition's new owner cannot read the key of a claimed job that retention has deleted.</summary>
+    private static bool IsBehindUnknownKey(JobStory story, JobStory[] unsaved) => story.Job.Facts.Key != 0 && Array.Exists(
+        unsaved, other => other.Job.IsDeleted && other.Mark.Holder != 0 && other.Job.Facts.Partition == story.Job.Facts.Partition);
 
     /// <summary>A newcomer may know a member that is gone only from old records, and then it needs a roll call too.</summary>
     private bool MayBeMissed(ProcessLife process) =>
