@@ -23,6 +23,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private readonly SortedDictionary<int, Connection> _handOvers = [];
     private readonly SortedSet<long> _untaken = []; // the deliveries, by the time at which each is taken
     private readonly Queue<(long After, Purge Purge)> _purges = new();
+    private readonly HashSet<StreamId> _servedStreams = [];
     private ReceiverDriver _driver = null!;
     private Committee _known = cluster.Committee;
     private ReceiverValidator _validator = null!;
@@ -87,10 +88,10 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
         foreach (Checker check in Cluster.ChecksOf(this))
         {
-            // R3: the last frame that is read, and the body that a stream needs next, may each exceed a limit.
+            // R3: the last frame that is read, and the body that each stream needs next, may exceed a limit.
             long batchBytes = ((long)Cluster.Plan.PayloadBytes * Cluster.Plan.MessagesPerBatch) + BatchOverheadBytes;
             check.OnAmount(Id, "bytes before the application", _driver.Credit.Bytes,
-                (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax + (2 * batchBytes));
+                (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax + ((1 + Math.Max(1, _servedStreams.Count)) * batchBytes));
             check.OnWatching(Id, watched);
             check.OnAmount(Id, "milliseconds of waiting for a silent witness", silence, SilenceMs);
             check.OnAmount(Id, "statements of a stream", _driver.BufferedSlotsMax, (2 * Cluster.Plan.WindowSlots) - 1);
@@ -380,6 +381,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             ISubscribeReply frame = FrameCodec.Decode<ISubscribeReply>(new ReadOnlySequence<byte>(bytes));
             _wasSlow |= frame is EndFrame { Reason: EndReason.SlowConsumer };
             call.HeardAt = SteadyMs;
+            if (frame is BodyFrame body)
+            {
+                _servedStreams.Add(body.Slot.Stream);
+            }
+
             if (Cluster.Plan.HasRealTimeouts)
             {
                 // Both calls to a witness share one connection, so bytes on either excuse silence on the other.
