@@ -27,6 +27,10 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         bool isExcused = Array.Exists(unsaved, MustRunAlone) || Array.Exists(processes, process => process is { IsVersion1: true, EndedAtMs: null });
         long sinceMs = Math.Max(topic.Generation - GroupPlan.EpochMs, processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max());
         sinceMs = Math.Max(sinceMs, processes.Min(process => process.IdleSinceMs) ?? NowMs);
+
+        // A worker that has fetched a job and found it deleted was not idle.
+        IEnumerable<JobStory> fetched = topic.Stories.Where(story => story is { Job.IsDeleted: true, Calls: [], Holders.Count: > 0 });
+        sinceMs = Math.Max(sinceMs, fetched.Max(story => story.SavedAtMs) ?? 0);
         long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + TripsMs : 0);
         foreach (JobStory story in unsaved)
         {
