@@ -28,6 +28,9 @@ internal sealed class RecordTopic(GroupRetention retention)
 
     public List<RecordStream> Streams { get; } = [];
 
+    /// <summary>When retention last deleted a stream's newest record while that still gave its writer a lease.</summary>
+    public long? LeaseDeletedAtMs { get; private set; }
+
     public void Append(RecordStream stream, string subject, byte[] payload, bool joinsBatch, long nowMs)
     {
         if (stream.Messages.Count == 0)
@@ -48,6 +51,10 @@ internal sealed class RecordTopic(GroupRetention retention)
         {
             _bytes -= stream.Messages[stream.Floor++].Message.Bytes;
             _oldestFirst.Dequeue();
+            if (stream.Floor == stream.Messages.Count && nowMs - stream.Messages[^1].AtMs <= GroupPlan.SilenceMs / 2)
+            {
+                LeaseDeletedAtMs = nowMs;
+            }
         }
     }
 

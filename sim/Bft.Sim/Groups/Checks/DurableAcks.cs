@@ -6,8 +6,10 @@ internal sealed class DurableAcks(GroupRun run) : GroupChecker(run, "no-duplicat
     public override void OnDelivered(HandlerCall call)
     {
         // A member that was cut off may miss a late acknowledgement, but then it knows that the job has run before.
+        // That needs the others to know of it, which a newcomer does only from its records.
+        bool mayBeUnknown = NowMs - Run.Records.LeaseDeletedAtMs <= GroupPlan.SilenceMs;
         if (call is { Number: 1, Story.Calls.Count: > 0, Process.IsVersion1: false } && call.Story.Generation == call.Process.Topic.Generation
-            && NowMs - call.Story.SavedAtMs > Plan.HeardWithinMs)
+            && !mayBeUnknown && NowMs - call.Story.SavedAtMs > Plan.HeardWithinMs)
         {
             Fail($"Job {call.Story.Job} came again without a mark, long after its acknowledgement was saved.");
         }
