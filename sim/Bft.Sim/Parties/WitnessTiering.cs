@@ -12,12 +12,18 @@ internal sealed class WitnessTiering(SimulatedCluster cluster, WitnessParty witn
 
     private readonly SegmentMover _mover = new(tier, cluster.Plan.SegmentBytes);
     private (TierPlan, TierManifest)? _done;
+    private TierManifest? _audited;
     private int _ticks;
 
     public SegmentTier Tier => tier;
 
     /// <summary>The audits that began after the chaos and found nothing else to do.</summary>
-    public int QuietAudits { get; private set; }
+    /// <remarks>A segment that has moved since the last one leaves work for the next.</remarks>
+    public int QuietAudits
+    {
+        get => tier.Manifest == _audited ? field : 0;
+        private set;
+    }
 
     public static SegmentTier? Open(SimulatedCluster cluster, WitnessParty witness, SimulatedDisk disk)
     {
@@ -54,6 +60,7 @@ internal sealed class WitnessTiering(SimulatedCluster cluster, WitnessParty witn
             {
                 damaged = new TierAudit(tier, _mover, store).Run();
                 QuietAudits = cluster.IsHealed && _done is not null && damaged.Count == 0 ? QuietAudits + 1 : 0;
+                _audited = tier.Manifest;
             }
         }
         catch (ObjectStoreException)
