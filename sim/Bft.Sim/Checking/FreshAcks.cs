@@ -191,7 +191,8 @@ internal sealed class FreshAcks : Checker
                 Fail($"{NameOf(party)} came back and forgot that the publisher of {stream} is proven faulty (W10).", party);
             }
 
-            if (memory.IsRetired(stream) && !Facts.KnowsRetired(party, header) && !Facts.Purges.IsPurgedAt(party, stream))
+            if (memory.IsRetired(stream) && !Facts.KnowsRetired(party, header) && !Facts.Purges.IsPurgedAt(party, stream)
+                && !HasRejoinedAtStart(party, header))
             {
                 Fail($"{NameOf(party)} came back and forgot that {stream} is retired (W11).", party);
             }
@@ -280,6 +281,11 @@ internal sealed class FreshAcks : Checker
             memory.Linked.Add((reference, new StreamHeader(header.Cluster, header.Publisher, header.Topic, link.Incarnation).Id, link));
         }
     }
+
+    /// <summary>W11: a start lists a retired incarnation again for a kept batch, and remembers the retirement.</summary>
+    private bool HasRejoinedAtStart(int witness, StreamHeader header) =>
+        Facts.ContentsOf(witness)?.Role is { } role && role.IsRetired(header)
+        && role.Find(header.Id)?.NextToAck is { } next && _kept.Contains((witness, next));
 
     private bool MayRejoin(int witness, StreamId stream) =>
         _mayRejoin.Contains((witness, stream)) || _kept.Any(kept => kept.Witness == witness && kept.Batch.Stream == stream)
