@@ -17,6 +17,7 @@ internal sealed class Proofs : Checker
     private readonly Dictionary<(StreamId Stream, int Witness), ulong> _endsAtBegin = [];
     private readonly Dictionary<StreamId, ulong> _floors = [];
     private readonly List<(SeenRecord Record, long CompleteAt)> _promises = [];
+    private readonly List<(int Witness, long At)> _starts = [];
     private Topic _topic;
 
     public override string Name => "proofs";
@@ -45,6 +46,8 @@ internal sealed class Proofs : Checker
 
     public override void OnChangeComplete(int admin, Slot change) =>
         _promises.AddRange(Published.Where(record => record.Slot == change).Select(record => (record, Facts.Now)));
+
+    public override void OnReplayed(int witness, ulong mark, bool isDiskLost) => _starts.Add((witness, Facts.Now));
 
     public override void OnClock(int witness, long milliseconds) => ReadFloors(witness);
 
@@ -148,7 +151,9 @@ internal sealed class Proofs : Checker
         }
 
         long certifiedAt = stream.CertifiedAt.ElementAtOrDefault((int)floor - 1);
-        long age = Facts.Plan.HasClockJumps || Facts.Plan.PausePpm > 0 ? long.MaxValue : Facts.Now - certifiedAt;
+        int starts = _starts.Where(start => start.At > certifiedAt).CountBy(start => start.Witness)
+            .Select(witness => witness.Value).DefaultIfEmpty().Max();
+        long age = Facts.Plan.HasClockJumps || Facts.Plan.PausePpm > 0 ? long.MaxValue : Facts.Now - certifiedAt + (starts * Second);
         if (_promises.Exists(one => one.Record.Name == stream.Header!.Topic.Name && one.CompleteAt < certifiedAt
             && (one.Record.Seconds == 0 || age < (long)one.Record.Seconds * Second)))
         {
