@@ -61,6 +61,22 @@ public sealed class NewestValueTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_writer_repeats_another_runs_deletion_after_its_own_last_copy()
+    {
+        await using MessageBus service = Host("alice", "service");
+        PublishedMessage put = await service.PutAsync("short", "k", Text("old"));
+        await using (Publisher once = await Cluster.Connect("alice").OpenPublisherAsync("short"))
+        {
+            await once.PublishAsync(new Envelope { Time = DateTimeOffset.UtcNow, IsDelete = true }.Wrap(Text("", "k")));
+        }
+
+        ReceivedMessage deletion = await Cluster.CreateBus("bob").ReadAsync("short")
+            .FirstAsync(message => message.Envelope.IsDelete && message.Counter == put.Batch.Header.Incarnation.Counter, Limit);
+
+        Assert.Equal("k"u8.ToArray(), deletion.Key.ToArray());
+    }
+
+    [Fact]
     public async Task An_encoder_that_can_no_longer_read_the_keys_fails()
     {
         await Cluster.CreateBus("bob").PublishEncryptionKeyAsync();

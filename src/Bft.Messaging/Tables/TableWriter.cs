@@ -156,19 +156,23 @@ internal sealed class TableWriter : IAsyncDisposable
 
         _hasTakenOver = true;
         await table.DisposeAsync().ConfigureAwait(false);
-        await Task.WhenAll(table.WritesOf(_bus.Client.Identity).Select(last => InTurn(Encoding.UTF8.GetString(last.Value.Key.Span), row =>
+        await Task.WhenAll(table.WritesOf(_bus.Client.Identity).Select(last => InTurn(Encoding.UTF8.GetString(last.Value.Key.Span), async row =>
         {
             if (row.Position is not { } own || IsPurged(row) || table.HasPassed(own))
             {
                 // A copy keeps the time that counted for the original, or it would count as new as this stream.
                 Envelope envelope = last.Value.Envelope;
                 envelope = envelope with { Time = envelope.Time ?? DateTimeOffset.FromUnixTimeMilliseconds(last.Write.StartMs) };
+                if (envelope.IsDelete && row.Value is not null)
+                {
+                    // The last copy may be younger than the deletion, and would count again when that expires.
+                    await _bus.Publishers.SendAsync(_topic, envelope.Wrap(last.Value.Content), _ending.Token).ConfigureAwait(false);
+                }
+
                 row.Position = null;
                 row.Value = envelope.IsDelete || envelope.IsSealed ? null : envelope.Wrap(last.Value.Content);
                 row.Counter = last.Value.Counter;
             }
-
-            return Task.CompletedTask;
         }))).ConfigureAwait(false);
     }
 
