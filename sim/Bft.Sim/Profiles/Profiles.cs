@@ -52,6 +52,12 @@ internal static class Profiles
             return Draw(Default, seed) with { CarriesCertificates = true };
         }
 
+        if (name == Default && seed % 16 == 14)
+        {
+            // Some faults need the directory together with a change of committee, or with tiering.
+            return Draw(Directory, seed);
+        }
+
         PlanLot lot = new(seed);
         if (name == Releases)
         {

@@ -22,9 +22,10 @@ public sealed class DirectoryTests
     {
         RunPlan[] plans = [.. Enumerable.Range(1, 1000).Select(seed => Sim.Profiles.Draw("swarm", (ulong)seed))];
 
-        Assert.InRange(plans.Count(plan => plan.AdminCommands > 0), 200, 300);
+        Assert.InRange(plans.Count(plan => plan.AdminCommands > 0), 250, 350);
         Assert.InRange(plans.Count(plan => plan.HasPurges), 100, 250);
         Assert.InRange(plans.Count(plan => plan.Replicas > 0), 80, 170);
         Assert.Contains(plans, plan => plan.HasPurges && plan.Replicas > 0);
+        Assert.Contains(plans, plan => plan.AdminCommands > 0 && plan.Changes > 0);
     }
 }
