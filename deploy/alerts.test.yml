@@ -213,6 +213,7 @@ tests:
       - {series: 'bft_offenders{job="bft"}', values: 0x4 1x20}
       - {series: 'bft_damaged_records{job="bft"}', values: 0x4 2x20}
       - {series: 'bft_disk_free_bytes{job="bft"}', values: 50000000000x4 500000000x20}
+      - {series: 'bft_disk_full{job="bft"}', values: 0x4 1x20}
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="0.001"}', values: 0+100x4 400x20}
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="0.128"}', values: 0+100x25}
       - {series: 'bft_disk_flush_seconds_bucket{job="bft",le="+Inf"}', values: 0+100x25}
@@ -232,6 +233,7 @@ tests:
           - {labels: '{alertname="BftEvidence"}', value: 1}
           - {labels: '{alertname="BftDamagedRecords"}', value: 1}
           - {labels: '{alertname="BftDiskFilling"}', value: 1}
+          - {labels: '{alertname="BftDiskFull"}', value: 1}
           - {labels: '{alertname="BftSlowDisk"}', value: 1}
           - {labels: '{alertname="BftObjectStoreFailing"}', value: 1}
           - {labels: '{alertname="BftUploadsBehind"}', value: 1}

@@ -60,11 +60,20 @@ groups:
           summary: This witness has damaged records that no peer has repaired.
 
       - alert: BftDiskFilling
-        expr: bft_disk_free_bytes < 1e9 or predict_linear(bft_disk_free_bytes[1h], 6 * 3600) < 0
+        expr: >-
+          bft_disk_room_bytes < 0.2 * bft_disk_size_bytes
+          or bft_disk_free_bytes < 1e9 or predict_linear(bft_disk_free_bytes[1h], 6 * 3600) < 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: This witness has under 1 GB of disk space, or will have none in six hours. It stops when the disk is full.
+          summary: This witness has under a fifth or 1 GB of its disk left, or will have none in six hours.
+
+      - alert: BftDiskFull
+        expr: bft_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: This witness takes no new messages, because its disk is full. `bft status` names the largest topics.
 
       - alert: BftSlowDisk
         expr: histogram_quantile(0.99, rate(bft_disk_flush_seconds_bucket[5m])) > 0.05

@@ -49,7 +49,11 @@ public sealed record IncarnationOpened(Topic Topic, Incarnation Incarnation, str
 /// <param name="Topic">The publisher's topic.</param>
 /// <param name="Reason">Sentences that name the witnesses and the cause.</param>
 /// <param name="IsLasting">Whether f + 1 witnesses report data loss, which stops publishing for two days.</param>
-public sealed record WitnessesNotAcknowledging(Topic Topic, string Reason, bool IsLasting) : ClientNotice;
+public sealed record WitnessesNotAcknowledging(Topic Topic, string Reason, bool IsLasting) : ClientNotice
+{
+    /// <summary>Whether the witnesses have no room. The publisher goes on by itself when they have.</summary>
+    public bool IsOutOfRoom { get; init; }
+}
 
 /// <summary>
 /// A starting publisher is waiting for witnesses to say what they hold of its streams. It keeps asking.

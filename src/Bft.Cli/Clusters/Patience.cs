@@ -98,7 +98,7 @@ internal sealed class Patience : IAsyncDisposable
             TimeSpan waited = Stopwatch.GetElapsedTime(since);
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
-            bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached;
+            bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {

@@ -16,6 +16,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly ConcurrentDictionary<int, ClockAhead> _holdingBack = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _wrongPins = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _outages = new(); // of the witnesses that were reported lost
+    private readonly FailureCauses _withoutRoom = new();
     private readonly Lock _connections = new(); // Several calls to one witness begin and end at the same moment.
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private int _everReached;
@@ -114,6 +115,11 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 break;
             case WitnessesNotAcknowledging stalled:
                 _notAcknowledging = stalled;
+                if (stalled.IsOutOfRoom && _withoutRoom.IsNews(stalled.Topic.Name, Environment.TickCount64))
+                {
+                    Note(LogLevel.Warning, $"Publishing in '{stalled.Topic}' waits. {stalled.Reason}");
+                }
+
                 break;
             case JournalTrouble trouble:
                 Note(LogLevel.Warning, trouble.What);

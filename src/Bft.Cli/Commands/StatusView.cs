@@ -17,15 +17,18 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
     /// <summary>Most streams in the table; --json has all that the witnesses list.</summary>
     private const int StreamsShown = 20;
 
+    private const int ShownBytesMin = 1_000_000;
+
     private readonly int _answering = answers.Count(answer => answer.Status is not null);
     private readonly int _serving = answers.Count(answer => answer.Status is { State: WitnessState.Serving });
+    private readonly int _full = answers.Count(answer => answer.Status is { State: WitnessState.Serving, IsDiskFull: true });
     private readonly int _refusing = answers.Count(answer => answer.IsRefusal);
 
     /// <summary>Whether what is published now can be certified, as far as this client is told.</summary>
     public ExitCode Code =>
         IsRefused ? ExitCode.Invalid
         : _answering == 0 ? ExitCode.Unreachable
-        : _serving < Quorum ? ExitCode.UnderQuorum
+        : _serving - _full < Quorum ? ExitCode.UnderQuorum
         : ExitCode.Ok;
 
     private int Quorum => cluster.Committee.Size.Quorum;
@@ -58,9 +61,17 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             : _serving < Quorum
                 ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answered and {_serving} can acknowledge batches, "
                     + $"but a quorum is {Quorum}. Nothing can be published until more are serving."
-            : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving} can acknowledge batches; "
+            : _serving - _full < Quorum
+                ? $"[red]✗[/] The disk is full at {_full} of {answers.Length} witnesses. Readers go on, and publishers wait for room."
+            : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving - _full} can acknowledge batches; "
                 + $"a quorum is {Quorum}.");
         console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  The committee is in epoch {cluster.Committee.Epoch.Value}."));
+        if (LargestTopics().Where(size => size.Bytes >= ShownBytesMin).Take(3).ToArray() is [_, ..] largest)
+        {
+            IEnumerable<string> sizes = largest.Select(size => $"{PlainText.Escape(size.Topic.Name)} ({Amounts.Size(size.Bytes)})");
+            console.WriteLine($"  The largest topics that this identity may see: {string.Join(", ", sizes)}.");
+        }
+
         foreach (WitnessHealth telling in answers.Where(answer => answer.Status is { Text.Length: > 0 }))
         {
             console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {PlainText.Escape(telling.Status!.Text).EscapeMarkup()}.[/]"));
@@ -93,8 +104,20 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             fields.WriteNumber("serving", _serving);
             fields.WriteNumber("quorum", Quorum);
             fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
+            fields.WriteObjects("largestTopics", LargestTopics(), size =>
+            {
+                fields.WriteString("topic", size.Topic.Name);
+                fields.WriteNumber("bytes", size.Bytes);
+            });
         });
     }
+
+    /// <summary>Each size is one that f + 1 witnesses reach, so that a liar cannot point an operator to the wrong topic.</summary>
+    private IEnumerable<TopicSize> LargestTopics() => answers
+        .SelectMany(answer => answer.Status?.LargestTopics.DistinctBy(size => size.Topic) ?? [])
+        .GroupBy(size => size.Topic)
+        .SelectMany(topic => topic.OrderByDescending(size => size.Bytes).Skip(cluster.Committee.Size.FaultyMax).Take(1))
+        .OrderByDescending(size => size.Bytes);
 
     private string AddressOf(WitnessHealth answer) => PlainText.Escape(cluster.EntryOf(answer.Witness)!.Address.Authority);
 
@@ -143,7 +166,8 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             table.AddRow(
                 Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)),
                 Cut(AddressOf(answer), longest),
-                new Markup(status.State == WitnessState.Serving ? "[green]serving[/]" : $"[yellow]{StateOf(status)}[/]"),
+                new Markup(status.IsDiskFull ? "[red]disk full[/]"
+                    : status.State == WitnessState.Serving ? "[green]serving[/]" : $"[yellow]{StateOf(status)}[/]"),
                 Text(status.Mark.Value.ToString("N0", CultureInfo.InvariantCulture)),
                 Text(status.StreamCount.ToString("N0", CultureInfo.InvariantCulture)),
                 Text(Amounts.Size(status.JournalBytes)),
@@ -218,6 +242,8 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         fields.WriteNumber("allocatedBytes", status.Work.AllocatedBytes);
         fields.WriteNumber("behindBatches", status.Load.BehindBatches);
         fields.WriteNumber("queueLength", status.Load.QueueLength);
+        fields.WriteBoolean("diskFull", status.IsDiskFull);
+        fields.WriteNumber("roomBytes", status.RoomBytes);
         fields.WriteObjects("peers", status.Peers, peer =>
         {
             fields.WriteNumber("witness", peer.Witness.Value);

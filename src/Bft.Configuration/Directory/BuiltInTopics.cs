@@ -36,6 +36,9 @@ internal static class BuiltInTopics
     /// <summary>Tells whether clients of every organisation can fill a topic without its owner's consent.</summary>
     public static bool IsMail(string topic) => Split(topic) is (Inbox or Reply, _);
 
+    /// <summary>Tells whether a topic holds what a group or gateway must write in order to finish messages.</summary>
+    public static bool IsOfConsumer(string topic) => Split(topic) is (Progress or Dead or Gateway or GatewayStatus, _);
+
     public static string[] OfClient(string name) => [Inbox + name, Reply + name, Gateway + name, GatewayStatus + name];
 
     public static string[] OfGroup(string name) => [Progress + name, Dead + name];

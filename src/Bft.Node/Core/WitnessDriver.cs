@@ -46,6 +46,7 @@ internal sealed class WitnessDriver
         Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
         _heldAcks = new HeldAcks(store);
         _replicatedEnd = role.ReplicatedEnd;
+        role.FetchOnlyIf(stream => Space?.HasRoomFor(stream) != false);
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;
@@ -84,6 +85,9 @@ internal sealed class WitnessDriver
         get;
         init => _role.Directory = field = value;
     }
+
+    /// <summary>Null if the disk never fills.</summary>
+    public DiskSpace? Space { get; init; }
 
     public GrowthWatch Growth { get; }
 
@@ -176,7 +180,11 @@ internal sealed class WitnessDriver
         }
 
         _sync?.OnInput(input);
-        input.Apply(_role, _effects);
+        if (input is not BatchInput offered || HasRoomFor(offered))
+        {
+            input.Apply(_role, _effects);
+        }
+
         Perform();
         if (input.Answer(_store) is { } answer)
         {
@@ -198,6 +206,11 @@ internal sealed class WitnessDriver
 
         input.Release();
     }
+
+    /// <summary>S5: a batch without room counts as lost on its way, so it is sent or fetched again.</summary>
+    private bool HasRoomFor(BatchInput input) =>
+        Space?.HasRoomFor(input.Batch.Statement.Statement.Header, isForTakeOver: input.Use == BatchUse.ToKeep) != false
+        || _store.IsStored(input.Batch.Reference.Slot);
 
     /// <summary>The host calls this after each wait and before it applies anything. Unit: milliseconds since 1970.</summary>
     public void OnAwake(long nowMs) => _journal.AdvanceClock(nowMs);
@@ -225,6 +238,7 @@ internal sealed class WitnessDriver
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
         _sync?.OnTick();
+        Space?.OnTick(_journal);
         _journal.OnTick(nowMs, _replicatedEnd);
         _repairs.OnTick();
         Growth.OnTick();
@@ -372,6 +386,7 @@ internal sealed class WitnessDriver
             {
                 _open.Add(batch);
                 Recorded.OnRecorded(batch);
+                Space?.OnRecorded(batch.Statement.Statement.Header, batch.Body.Length);
             }
             else if (record is PurgeRecord purge)
             {

@@ -160,6 +160,22 @@ internal static partial class LogEvents
         "Failed to repair stream {Stream} from peer {Peer}, starting at batch {Batch}: {Reason}")]
     public static partial void RepairFailed(this ILogger log, string stream, int peer, ulong batch, string reason);
 
+    [LoggerMessage(510, LogLevel.Error,
+        "The disk is full: {FreeMiB} MiB are free, and the witness reserves {ReserveMiB} MiB. It serves readers, but takes no new "
+        + "messages until there is room. `bft status` names the largest topics.")]
+    public static partial void DiskFull(this ILogger log, long freeMiB, long reserveMiB);
+
+    [LoggerMessage(511, LogLevel.Information, "The disk has room for {RoomMiB} MiB of new messages again.")]
+    public static partial void DiskHasRoom(this ILogger log, long roomMiB);
+
+    [LoggerMessage(512, LogLevel.Error, "The disk has no space left, not even the reserve. The witness waits until you free some.")]
+    public static partial void WaitingForRoom(this ILogger log);
+
+    [LoggerMessage(513, LogLevel.Warning,
+        "The organisations' retainBytes add up to {SharesMiB} MiB, but the disk holds only {UsableMiB} MiB. One of them can fill "
+        + "it for all.")]
+    public static partial void SharesExceedDisk(this ILogger log, long sharesMiB, long usableMiB);
+
     [LoggerMessage(600, LogLevel.Error,
         "Segments stay on the local disk until the object store works again. {Reason}")]
     public static partial void StoreFailing(this ILogger log, string reason);
@@ -181,7 +197,7 @@ internal static partial class LogEvents
     public static partial void EarlierObjects(this ILogger log, string folder, string store);
 
     [LoggerMessage(605, LogLevel.Warning,
-        "The disk has only {FreeMiB} MiB free, so the witness moves segments to the object store before it starts.")]
+        "The disk has only {FreeMiB} MiB free, so the witness moves segments to the object store before it takes messages.")]
     public static partial void MakingRoom(this ILogger log, long freeMiB);
 
     [LoggerMessage(606, LogLevel.Information, "Downloading segment {Number} of {Count} from the object store.")]

@@ -52,7 +52,10 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
         Counter("bft_certified_batches_total", "Batches stored with a quorum certificate.", () => recorded.Certified);
         Counter("bft_commits_total", "Journal commits flushed to disk, including those before the last restart.", () => (long)_status.Mark.Value);
         Gauge("bft_journal_bytes", "Total size of the files in the data directory.", () => _status.JournalBytes);
-        Gauge("bft_disk_free_bytes", "Free space on the data directory's file system. The witness stops when none is left.", () => report.FreeBytes);
+        Gauge("bft_disk_free_bytes", "Free space on the data directory's file system.", () => report.FreeBytes);
+        Gauge("bft_disk_size_bytes", "The size of that file system.", () => report.Space.TotalBytes);
+        Gauge("bft_disk_room_bytes", "The free space above the witness's reserve.", () => _status.RoomBytes);
+        Gauge("bft_disk_full", "1 while the witness takes no new messages for lack of space, otherwise 0.", () => _status.IsDiskFull ? 1 : 0);
     }
 
     private IEnumerable<Measurement<int>> States()

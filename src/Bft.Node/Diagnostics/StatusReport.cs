@@ -13,7 +13,6 @@ internal sealed class StatusReport(
     StallDetector stalls, ConfigurationReload reload,
     NodeLoad load)
 {
-    internal const long LowSpace = 256L * 1024 * 1024; // free bytes from which on it is told
     internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
     private readonly long _startedUnixMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
@@ -33,6 +32,8 @@ internal sealed class StatusReport(
 
     public GrowthWatch Growth => driver.Growth;
 
+    public DiskSpace Space => driver.Space!;
+
     public long IgnoredRecords => driver.Directory?.Ignored ?? 0;
 
     public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
@@ -50,6 +51,13 @@ internal sealed class StatusReport(
         {
             Streams = [.. streams.Take(FrameLimits.StatusStreamsMax)],
             IsStreamsTruncated = streams.Length > FrameLimits.StatusStreamsMax,
+            LargestTopics =
+            [
+                .. store.TopicNames.Select(topic => new TopicSize(topic, store.StoredIn(topic).Sum(log => log.StoredBytes)))
+                    .OrderByDescending(size => size.Bytes)
+                    .Where(size => identity.Committee.IndexOf(key) is not null || identity.Cluster.MayList(size.Topic, key))
+                    .Take(StatusFrame.LargestTopicsMax),
+            ],
         };
     }
 
@@ -57,10 +65,12 @@ internal sealed class StatusReport(
     public StatusFrame Summary()
     {
         (WitnessState state, bool hasReloadFailed) = (State, reload.HasFailed);
-        return new StatusFrame(identity.Index, state, TextOf(state, FreeBytes, hasReloadFailed, Tiering?.Warning ?? "", Growth.Warning))
+        return new StatusFrame(identity.Index, state, TextOf(state, Space.Warning, hasReloadFailed, Tiering?.Warning ?? "", Growth.Warning))
         {
             HasReloadFailed = hasReloadFailed || Tiering?.Reload.HasFailed == true,
             Load = load.Now,
+            IsDiskFull = Space.IsFull,
+            RoomBytes = Math.Max(0, Space.RoomBytes),
             Epoch = identity.Committee.Epoch,
             Run = run,
             Mark = driver.DurableMark,
@@ -77,7 +87,7 @@ internal sealed class StatusReport(
 
     /// <summary>What an operator should know, as a sentence without its full stop; nothing when all is well.</summary>
     internal static string TextOf(
-        WitnessState state, long freeBytes, bool hasReloadFailed = false, string tiering = "", string growth = "") => string.Join(". ", ((string[])
+        WitnessState state, string disk, bool hasReloadFailed = false, string tiering = "", string growth = "") => string.Join(". ", ((string[])
     [
         state switch
         {
@@ -100,9 +110,7 @@ internal sealed class StatusReport(
             : "",
         tiering,
         growth,
-        freeBytes < LowSpace
-            ? $"Only {freeBytes >> 20} MiB of disk space is left. The witness stops when the disk is full"
-            : "",
+        disk,
     ]).Where(sentence => sentence.Length > 0));
 
     internal static long FreeBytesIn(string directory) => Measured(() => new DriveInfo(directory).AvailableFreeSpace);

@@ -87,7 +87,15 @@ public static class NodeHost
             MayPublish = stream => identity.Cluster.MayPublish(stream.Topic, stream.Publisher),
         };
         IDisk disk = options.Disk(options.DataDirectory);
-        using Tiering? tiering = await Tiering.OpenAsync(options, identity, disk, log, cancellationToken);
+        Ballast ballast = new(FileDisk.At(options.DataDirectory), log, lifetime.Stopping);
+        DiskSpace space = new(options.DiskSize ?? ballast.Measure, () => identity.Cluster, log) { IsTiered = options.TieringFile is not null };
+        ballast.Start(space.BallastBytes);
+        long segmentBytes = Math.Min(options.Edge.JournalSegmentBytes, ballast.Measure().SegmentBytes);
+        options = options with { Edge = options.Edge with { JournalSegmentBytes = segmentBytes } };
+
+        // The mover must never wait for room, because its uploads make it.
+        using Tiering? tiering = await Tiering.OpenAsync(options, identity, new RetryingDisk(disk, ballast.TryShrink), log, cancellationToken);
+        disk = new RetryingDisk(disk, ballast.TryShrinkOrWait);
         long begun = Stopwatch.GetTimestamp();
         JournalOptions journalOptions = new()
         {
@@ -105,7 +113,7 @@ public static class NodeHost
             log.CheckpointsDamaged();
         }
 
-        tiering?.MakeRoom();
+        ballast.MayWait = true;
         identity.MoveTo(role.Committee);
         IndexShares indexShares = new(store, () => identity.Cluster, options.IndexBytesMax);
         DirectoryKeeper keeper = new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log)
@@ -138,6 +146,7 @@ public static class NodeHost
         {
             Decided = instruments.OnDecided,
             Directory = keeper,
+            Space = space,
         };
         peers.NeedsLeavers = () => !driver.IsServingReaders;
         move.SaveCopy();
@@ -169,6 +178,7 @@ public static class NodeHost
             {
                 IsServingReaders = () => driver.IsServingReaders,
                 Keeper = keeper,
+                Space = space,
                 StoreBytes = () => tiering?.BytesRead ?? 0,
             },
             new PeerService(identity, options.Edge, sessions, store, mailbox, input, peers, driver.Recorded, lifetime));
@@ -181,7 +191,7 @@ public static class NodeHost
         [
             inPlace,
             scrub.RunAsync(lifetime.Stopping),
-            tiering?.RunAsync(journal.Journal, store, mailbox, lifetime) ?? Task.CompletedTask,
+            tiering?.RunAsync(journal.Journal, store, space, mailbox, lifetime) ?? Task.CompletedTask,
             offers.RunAsync(mailbox, lifetime.Stopping),
             peers.RunAsync(lifetime.Stopping),
             lifetime.EverySecondAsync(limiter.Sweep),
@@ -198,6 +208,7 @@ public static class NodeHost
             }),
             lifetime.EverySecondAsync(slowReaders.Relieve),
             lifetime.EverySecondAsync(indexShares.OnSecond),
+            lifetime.EverySecondAsync(_ => ballast.Refill(space.BallastBytes)),
             lifetime.EverySecondAsync(_ => clock.OnSecond()),
             lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),
             lifetime.EverySecondAsync(_ =>

@@ -43,6 +43,8 @@ internal sealed class PublishValidator(
 
     public IndexShares? Index { get; init; }
 
+    public DiskSpace? Space { get; init; }
+
 #if PLANTED
     private ClusterFile? _beforeRemoval;
 #endif
@@ -123,6 +125,11 @@ internal sealed class PublishValidator(
                 statement.Reference.Slot, RefusalReason.Retired, Text: "the topic's owner has closed this stream; start a new one"));
         }
 
+        if (WhyNoRoom(statement.Header) is { } why && !store.IsStored(statement.Reference.Slot))
+        {
+            return Refuse(signed, new Refusal(statement.Reference.Slot, RefusalReason.NoRoom, Text: why));
+        }
+
         return batches.TryVerify(signed, out VerifiedBatch? batch, out reason)
             ? OnVerified(signed, batch)
             : Refuse(
@@ -131,6 +138,10 @@ internal sealed class PublishValidator(
                     Text: $"the batch fails verification: {RejectSentence.Of(reason)}"),
                 reason == RejectReason.BadSignature ? "sent batches with invalid signatures" : null);
     }
+
+    private string? WhyNoRoom(StreamHeader stream) => Space?.Admits(stream) == false
+        ? "the disk is full; `bft status` names the largest topics"
+        : null;
 
     private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
         batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Rules.Directory.IsUsed

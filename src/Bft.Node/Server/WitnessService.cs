@@ -42,6 +42,8 @@ internal sealed class WitnessService(
 
     public required DirectoryKeeper Keeper { get; init; }
 
+    public DiskSpace? Space { get; init; }
+
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
 
     public override Task Publish(IAsyncStreamReader<IPublishRequest> requestStream, IServerStreamWriter<IPublishReply> responseStream, ServerCallContext context) =>
@@ -172,6 +174,7 @@ internal sealed class WitnessService(
             Present = () => identity.Cluster,
             Directory = Keeper,
             Index = Keeper?.Index,
+            Space = Space,
         };
         WaitingMemory waiting = _waitingShares.ShareOf(session.Client) is { } share ? new(limits.WaitingBytesMax, share) : _waiting;
         PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, waiting);

@@ -19,11 +19,8 @@ internal sealed class DiskThrottle(long segmentBytes)
     private readonly Lock _lock = new();
     private long? _credit;
 
-    /// <summary>With more free space than this, nothing is limited.</summary>
-    public long StartBytes => 16 * segmentBytes;
-
-    /// <summary>This space is kept for checkpoints, the next segment, and what has been admitted already.</summary>
-    public long StopBytes => 4 * segmentBytes;
+    /// <summary>With more room than this, nothing is limited.</summary>
+    public long StartBytes => 12 * segmentBytes;
 
     public bool IsLimiting => Credit is not null;
 
@@ -41,15 +38,17 @@ internal sealed class DiskThrottle(long segmentBytes)
     }
 
     /// <param name="isBehind">Uploads can free space, but have not yet.</param>
-    /// <param name="freeBytes">The disk's free space.</param>
+    /// <param name="roomBytes">See <see cref="DiskSpace.RoomBytes"/>.</param>
     /// <param name="uploadTime">How long a round of uploads takes. The space must last that long, as it returns all at once.</param>
-    public void Update(bool isBehind, long freeBytes, TimeSpan uploadTime)
+    public void Update(bool isBehind, long roomBytes, TimeSpan uploadTime)
     {
         TimeSpan horizon = uploadTime > HorizonMin ? uploadTime : HorizonMin;
-        long share = (long)(Math.Max(0, freeBytes - StopBytes) * (Interval / horizon));
+        long share = (long)(Math.Max(roomBytes, segmentBytes) * (Interval / horizon));
         lock (_lock)
         {
-            _credit = isBehind && freeBytes < StartBytes ? Math.Min(_credit ?? 0, 0) + share : null;
+            // S5: a full disk refuses batches, and a purge must not wait behind those.
+            long credit = roomBytes > 0 ? Math.Min(_credit ?? 0, 0) + share : long.MaxValue;
+            _credit = isBehind && roomBytes < StartBytes ? credit : null;
         }
     }
 

@@ -16,8 +16,6 @@ internal sealed class Tiering : IDisposable
     private readonly S3ObjectStore _store;
     private readonly CancellationTokenSource _stop;
     private readonly string _directory;
-    private readonly DiskReserve _reserve;
-    private readonly SegmentMover _mover;
     private readonly MoverThread _thread;
     private readonly ILogger _log;
     private readonly CauseLog _readFailures;
@@ -41,13 +39,12 @@ internal sealed class Tiering : IDisposable
             ReadFailed = OnReadFailed,
         });
         Throttle = new DiskThrottle(SegmentBytes);
-        _reserve = new DiskReserve(disk, SegmentBytes);
-        _mover = new SegmentMover(Tier, SegmentBytes)
+        SegmentMover mover = new(Tier, SegmentBytes)
         {
             FoundEarlierFolder = folder => log.EarlierObjects(folder, _store.Location),
             DeletionRefused = new CauseLog(log.DeletionRefused, TimeProvider.System).Report,
         };
-        _thread = new MoverThread(Tier, _mover, log);
+        _thread = new MoverThread(Tier, mover, log);
     }
 
     public SegmentTier Tier { get; }
@@ -82,7 +79,6 @@ internal sealed class Tiering : IDisposable
             if (tiering is not null && !options.TurnsTieringOff)
             {
                 await tiering.RefuseForeignPrefixAsync();
-                tiering._reserve.Release();
                 isOn = true;
                 return tiering;
             }
@@ -108,39 +104,15 @@ internal sealed class Tiering : IDisposable
         }
     }
 
-    /// <summary>If the disk is nearly full, uploads before the witness takes any more batches.</summary>
-    /// <exception cref="NodeFailure">The disk is nearly full and the store fails.</exception>
-    public void MakeRoom()
+    public async Task RunAsync(Journal journal, BatchStore batches, DiskSpace space, CoreMailbox core, NodeLifetime lifetime)
     {
-        try
+        if (space.IsFull)
         {
-            if (FreeBytes < 4 * SegmentBytes)
-            {
-                _log.MakingRoom(FreeBytes >> 20);
+            _log.MakingRoom(FreeBytes >> 20);
+        }
 
-                // The rest of a backlog may take hours, and is uploaded while the witness serves.
-                while (FreeBytes < 2 * Throttle.StopBytes && _mover.Step())
-                {
-                }
-            }
-        }
-        catch (ObjectStoreException failure)
-        {
-            _stop.Token.ThrowIfCancellationRequested();
-            throw new NodeFailure(NodeExitCode.Disk,
-                $"The disk is full, and no segment can be moved. {failure.Message} Start the witness again when the store "
-                + "works, or enlarge the disk.", failure);
-        }
-        finally
-        {
-            _reserve.Take(FreeBytes);
-        }
-    }
-
-    public async Task RunAsync(Journal journal, BatchStore batches, CoreMailbox core, NodeLifetime lifetime)
-    {
         await using CancellationTokenRegistration ending = lifetime.Stopping.Register(_stop.Cancel);
-        await Task.WhenAll(_thread.RunAsync(journal, batches, core, _stop.Token), WatchDiskAsync(), WatchReadsAsync());
+        await Task.WhenAll(_thread.RunAsync(journal, batches, core, _stop.Token), WatchDiskAsync(space), WatchReadsAsync());
     }
 
     public void Register(Meter meter)
@@ -202,7 +174,7 @@ internal sealed class Tiering : IDisposable
         }
     }
 
-    private async Task WatchDiskAsync()
+    private async Task WatchDiskAsync(DiskSpace space)
     {
         CauseLog throttling = new(_ => _log.Throttling(FreeBytes >> 20), TimeProvider.System);
         bool wasFailing = false;
@@ -210,13 +182,13 @@ internal sealed class Tiering : IDisposable
         for (long tick = 0; await timer.WaitForNextTickAsync(_stop.Token); tick++)
         {
             // Measuring the whole directory ten times a second is worth its cost only on a nearly full disk.
-            long free = FreeBytes;
-            if (free < Throttle.StartBytes || tick % 10 == 0)
+            long room = space.RoomBytes;
+            if (room < Throttle.StartBytes || tick % 10 == 0)
             {
-                WatchBacklog();
+                WatchBacklog(room);
             }
 
-            Throttle.Update(_isBehind, free, _thread.StepTime);
+            Throttle.Update(_isBehind, room, _thread.StepTime);
             if (Throttle.IsLimiting)
             {
                 throttling.Report("");
@@ -235,11 +207,11 @@ internal sealed class Tiering : IDisposable
         }
     }
 
-    private void WatchBacklog()
+    private void WatchBacklog(long room)
     {
         long local = Tier.LocalBytes;
         long excess = _thread.IsIdle ? 0 : StatusReport.BytesIn(_directory) - local;
-        bool isBehind = excess > (_isBehind ? 0 : Math.Clamp(FreeBytes - Throttle.StopBytes, 0, local / 2));
+        bool isBehind = excess > (_isBehind ? 0 : Math.Clamp(room, 0, local / 2));
         if (isBehind && !_isBehind)
         {
             _log.UploadsBehind(excess >> 20, FreeBytes >> 20);

@@ -8,6 +8,8 @@ namespace Bft.Node;
 /// <summary>Starts a witness without tiering on a data directory that has used it.</summary>
 internal static class TieringOff
 {
+    private const long SpareBytes = 256L << 20;
+
     /// <summary>The SDK repeats a request, but not a download that is cut half-way.</summary>
     private static readonly ResiliencePipeline Retrying = new ResiliencePipelineBuilder()
         .AddRetry(new RetryStrategyOptions
@@ -28,11 +30,11 @@ internal static class TieringOff
         }
 
         long bytes = segments.Sum(segment => tier.Manifest.Segments[segment].Length);
-        if (bytes + StatusReport.LowSpace > freeBytes)
+        if (bytes + SpareBytes > freeBytes)
         {
             throw new NodeFailure(NodeExitCode.Settings,
                 $"Tiering cannot be turned off: the object store holds {bytes >> 20} MiB of segments, and the disk has "
-                + $"only {freeBytes >> 20} MiB free. Enlarge the disk until {StatusReport.LowSpace >> 20} MiB are left over, "
+                + $"only {freeBytes >> 20} MiB free. Enlarge the disk until {SpareBytes >> 20} MiB are left over, "
                 + "or start without --tiering-off.");
         }
 
@@ -80,7 +82,7 @@ internal static class TieringOff
         }
 
         disk.FlushDirectory();
-        foreach (string name in PinnedRecords.Segments(disk).Select(PinnedRecords.NameOf).Append(TierFiles.Temporary).Append(DiskReserve.Name).ToArray())
+        foreach (string name in PinnedRecords.Segments(disk).Select(PinnedRecords.NameOf).Append(TierFiles.Temporary).ToArray())
         {
             disk.DeleteIfPresent(name);
         }

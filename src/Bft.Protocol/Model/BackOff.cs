@@ -18,6 +18,15 @@ internal struct BackOff(int firstTicks, int maxTicks)
         _at = now + _delay;
     }
 
+    /// <summary>Brings the next try forward, if it is more than so many ticks away.</summary>
+    public void Limit(long now, int ticks)
+    {
+        if (_at > now + ticks)
+        {
+            Reset(now, ticks);
+        }
+    }
+
     /// <summary>Tried: wait, and longer the next time.</summary>
     public void Postpone(long now)
     {

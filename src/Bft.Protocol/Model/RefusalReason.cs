@@ -57,6 +57,9 @@ public enum RefusalReason : byte
 
     /// <summary>The topic matches no entry in the witness's cluster.yaml.</summary>
     UnknownTopic = 14,
+
+    /// <summary>The witness has no room for the batch. The publisher waits, and tries again (S5).</summary>
+    NoRoom = 15,
 }
 
 /// <summary>What a publisher makes of a reason.</summary>

@@ -25,6 +25,9 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
     /// <summary>P5: a tip takes about as long.</summary>
     private int HandOverPatienceTicks => (int)Math.Clamp(_answerTicks, patience.HandOverTicks, patience.ResendMaxTicks);
 
+    /// <summary>S5: the lowest slot for which the witness had no room, until it acks that or a later one.</summary>
+    public Sequence? NoRoomFrom { get; set; }
+
     public bool IsResendDue(long now) => IsConnected && _resend.IsDue(now);
 
     public bool IsHandOverDue(long now) => IsConnected && _handOver.IsDue(now);
@@ -36,6 +39,17 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
         long took = now - Math.Max(sent.DurableAt ?? now, Math.Max(_connectedAt, _resentAt));
         _answerTicks = Math.Max(took, ((7 * _answerTicks) + took) / 8);
         _resend.Reset(now, PatienceTicks);
+    }
+
+    /// <summary>S5: the witness is alive, so the next try does not wait longer than the last.</summary>
+    public void OnNoRoom(Sequence refused, long now)
+    {
+        if (!(NoRoomFrom < refused))
+        {
+            NoRoomFrom = refused;
+        }
+
+        _resend.Limit(now, patience.ResendFirstTicks);
     }
 
     public void OnResent(long now)

@@ -47,7 +47,18 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
 
     public void OnDisconnected(WitnessIndex witness) => LinkOf(witness).IsConnected = false;
 
-    public void OnAck(WitnessIndex witness, SentBatch sent, long now) => LinkOf(witness).OnAck(sent, now);
+    public void OnAck(WitnessIndex witness, SentBatch sent, long now, PublisherEffects effects)
+    {
+        WitnessLink link = LinkOf(witness);
+        link.OnAck(sent, now);
+        if (link.IsConnected && link.NoRoomFrom <= sent.Batch.Sequence)
+        {
+            link.NoRoomFrom = null;
+            OnConnected(witness, now, effects);
+        }
+    }
+
+    public void OnNoRoom(WitnessIndex witness, Sequence refused, long now) => LinkOf(witness).OnNoRoom(refused, now);
 
     public void OnTip(WitnessIndex witness, Sequence tip, long now)
     {
@@ -120,6 +131,12 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
             if (sent.DurableAt + link.PatienceTicks <= now)
             {
                 Send(sent, link, effects);
+            }
+
+            // S5: one batch is enough to learn whether there is room again.
+            if (link.NoRoomFrom is not null && effects.Sends.Count > before)
+            {
+                break;
             }
         }
 

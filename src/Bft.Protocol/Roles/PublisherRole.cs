@@ -265,7 +265,7 @@ public sealed class PublisherRole
             _acks.OnAck(ack, out _);
             SentBatch sent = _window.Find(ack.Batch.Sequence)!;
             sent.Acked = sent.Acked.With(ack.Witness);
-            _links.OnAck(ack.Witness, sent, _now);
+            _links.OnAck(ack.Witness, sent, _now, effects);
             hasCounted = true;
         }
 
@@ -388,6 +388,10 @@ public sealed class PublisherRole
             {
                 effects.Refused.Add(verdict);
             }
+        }
+        else if (reason == RefusalReason.NoRoom)
+        {
+            _links.OnNoRoom(witness, sent.Batch.Sequence, _now);
         }
         else if (reason.CallsForNewIncarnation())
         {

@@ -57,6 +57,9 @@ public sealed partial class WitnessRole
         set => _streams.IsDamaged = value;
     }
 
+    /// <summary>S5: lets the witness fetch only the streams for which its disk has room.</summary>
+    internal void FetchOnlyIf(Predicate<StreamHeader> hasRoom) => _fetches.HasRoomFor = hasRoom;
+
     /// <summary>E1, E5: moves to a later committee, whose chain was verified against this one's. An earlier one changes nothing.</summary>
     public void OnCommittee(Committee next, WitnessEffects effects)
     {

@@ -35,4 +35,11 @@ public sealed class DiskException : IOException
 
     /// <summary>There is no such place, or this user may not write there: nothing is wrong with the disk.</summary>
     public bool IsWrongPlace => Errno is 1 or 2 or 13 or 20 or 30; // EPERM, ENOENT, EACCES, ENOTDIR, EROFS
+
+    /// <summary>Tells whether an error or one of its causes is a full disk or an exhausted quota.</summary>
+    internal static bool IsNoRoom(Exception? error) => error is not null
+        && (IsNoRoom(error is DiskException disk ? disk.Errno : error.HResult) || IsNoRoom(error.InnerException));
+
+    // ENOSPC, Linux's EDQUOT, and Windows's ERROR_DISK_FULL.
+    private static bool IsNoRoom(int code) => code is 28 or 122 or unchecked((int)0x80070070);
 }

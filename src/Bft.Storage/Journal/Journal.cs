@@ -317,6 +317,9 @@ public sealed class Journal : IDisposable
     /// <summary>The segment that the last durable commit went to: nothing is written to lower ones. On any thread.</summary>
     internal long DurableSegment => _durable.Segment;
 
+    /// <summary>What is appended and may not have reached the disk yet.</summary>
+    internal long UnwrittenBytes => PendingBytes + (_outstanding?.Bytes ?? 0);
+
     internal SegmentTier? Tier { get; }
 
     /// <summary>A snapshot of <see cref="Archive"/>. On any thread.</summary>

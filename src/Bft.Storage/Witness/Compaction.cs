@@ -156,6 +156,46 @@ internal sealed class Compaction(BatchStore store, Journal journal)
             leaving.Add(segment);
         }
 
+        return Empty(leaving) && room < 0;
+    }
+
+    /// <summary>S5: returns about how many bytes <see cref="Reclaim"/> would give back in the end.</summary>
+    public long ReclaimableBytes(long freeBytes) => Sparse(freeBytes).Sum(sparse => sparse.Unused);
+
+    /// <summary>S5: does what <see cref="Run"/> does, but for less gain, and only as far as the free space allows.</summary>
+    public bool Reclaim(long segmentBytes, long freeBytes)
+    {
+        long moved = 0;
+        foreach ((long segment, long live, _) in Sparse(freeBytes).Where(one => one.Segment < journal.CurrentSegment && one.Live > 0))
+        {
+            moved += live;
+            if (Wanted.Count > 0 && moved > Math.Min(segmentBytes, freeBytes / 2))
+            {
+                return Empty([.. Wanted]);
+            }
+
+            Wanted.Add(segment);
+        }
+
+        Empty([.. Wanted]);
+        return false;
+    }
+
+    /// <summary>Returns the local segments of which an eighth is unused and whose rest has room, the emptiest first.</summary>
+    private IEnumerable<(long Segment, long Live, long Unused)> Sparse(long freeBytes)
+    {
+        SortedDictionary<long, long> live = Live();
+        return journal.Archive.Concat(journal.Segments.Select(one => one.Segment))
+            .Except(PageSegments()).Except(journal.CheckpointSegments).Where(segment => !journal.IsEvicted(segment))
+            .Select(segment => (Segment: segment, Live: live.GetValueOrDefault(segment)))
+            .Select(one => (one.Segment, one.Live, Unused: journal.LengthOf(one.Segment) - one.Live))
+            .Where(one => one.Unused > (one.Live / 7) + BlockHeader.Alignment && one.Live <= freeBytes / 2)
+            .OrderBy(one => one.Live);
+    }
+
+    /// <summary>Moves all that is needed out of some segments, and returns whether that was anything.</summary>
+    private bool Empty(HashSet<long> leaving)
+    {
         List<Action> moved = [];
         foreach (StreamLog log in leaving.Count == 0 ? [] : store.Streams)
         {
@@ -164,7 +204,7 @@ internal sealed class Compaction(BatchStore store, Journal journal)
 
         Commit();
         moved.ForEach(apply => apply());
-        return room < 0 && moved.Count > 0;
+        return moved.Count > 0;
     }
 
     /// <summary>Adds up the old segments that nothing needs, and the unused parts of those that are at least half empty.</summary>

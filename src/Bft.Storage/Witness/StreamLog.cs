@@ -206,8 +206,11 @@ public sealed class StreamLog : IOfStream
     /// About how much of the journal the stream keeps from being deleted. For the thread that owns the journal.
     /// </summary>
     internal long JournalBytes =>
-        BodyBytes + Candidates().Sum(candidate => (long)candidate.Slot.BodyLength + BlockHeader.Alignment)
-        + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
+        StoredBytes + Candidates().Sum(candidate => (long)candidate.Slot.BodyLength + BlockHeader.Alignment);
+
+    /// <summary>The same without the batches above the tip. Any thread may read it.</summary>
+    internal long StoredBytes =>
+        BodyBytes + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
 
     internal int StatementLength => _statementLength;
 

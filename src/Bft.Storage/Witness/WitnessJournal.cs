@@ -32,7 +32,8 @@ public sealed class WitnessJournal : IDisposable
     private long _storedSinceLook;
     private long _cutBytes;
     private long _purgedBytes;
-    private int _purgeCheckpoints; // that are still due
+    private int _compactingCheckpoints; // that are still due
+    private long _scarceLookAt;
     private readonly SortedSet<long> _superseded; // segments of earlier checkpoints, some of which hold pages that are named still; bound: the archive
     private HashSet<long> _named = []; // segments with pages that the last checkpoint names
     private bool _isCopyLost;
@@ -87,7 +88,7 @@ public sealed class WitnessJournal : IDisposable
     /// </summary>
     internal Func<IEnumerable<byte[]>> Directory { get; set; }
 
-    private bool IsCompactionDue => _purgeCheckpoints > 0 || _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes);
+    private bool IsCompactionDue => _compactingCheckpoints > 0 || _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes);
 
     /// <summary>Opens or creates the journal of a directory; its records rebuild the role and the store (W9).</summary>
     /// <param name="disk">The directory.</param>
@@ -270,6 +271,7 @@ public sealed class WitnessJournal : IDisposable
             AppendClock();
         }
 
+        ReclaimIfScarce();
         if (_retention is null)
         {
             return;
@@ -300,6 +302,9 @@ public sealed class WitnessJournal : IDisposable
             RecordClock();
         }
     }
+
+    /// <summary>S5: the free space while the disk is nearly full, and otherwise null.</summary>
+    internal long? ScarceBytes { get; set; }
 
     internal SharedRetention? SharedRetention { get; set; }
 
@@ -340,12 +345,12 @@ public sealed class WitnessJournal : IDisposable
         Compaction compaction = new(_store, Journal);
         Journal.Tier?.HasArrivals = false;
         _hasAll &= !IsCompactionDue;
-        if (!_hasAll && !compaction.Run(_segmentBytes))
+        if (!_hasAll && !(ScarceBytes is { } free ? compaction.Reclaim(_segmentBytes, free) : compaction.Run(_segmentBytes)))
         {
             _cutBytes = 0;
         }
 
-        _purgeCheckpoints = Math.Max(0, _purgeCheckpoints - 1);
+        _compactingCheckpoints = Math.Max(0, _compactingCheckpoints - 1);
         _wanted = compaction.Wanted;
         compaction.MergePages();
         _superseded.UnionWith(Journal.CheckpointSegments);
@@ -401,7 +406,25 @@ public sealed class WitnessJournal : IDisposable
         _purgedBytes += bytes;
         if (_purgedBytes >= Math.Max(_segmentBytes / 64, 4 * Journal.CheckpointBytes))
         {
-            (_purgedBytes, _purgeCheckpoints) = (0, 2);
+            _purgedBytes = 0;
+            _compactingCheckpoints = 2;
+        }
+    }
+
+    /// <summary>S5: a full disk gets too few new bytes for the usual checkpoints, and cannot spare half-empty segments.</summary>
+    private void ReclaimIfScarce()
+    {
+        if (ScarceBytes is not { } free || _clock.Elapsed < _scarceLookAt)
+        {
+            return;
+        }
+
+        // A look reads the whole index, so a large journal gets fewer.
+        _scarceLookAt = _clock.Elapsed + (ClockStep * (1 + (Journal.Archive.Count / 256)));
+        long gainMin = (Math.Min(_segmentBytes, free) / 8) + (4 * (Journal.CheckpointBytes + BlockHeader.Alignment));
+        if (new Compaction(_store, Journal).ReclaimableBytes(free) > gainMin)
+        {
+            _compactingCheckpoints = 2;
         }
     }
 

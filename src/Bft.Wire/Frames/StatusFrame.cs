@@ -67,12 +67,17 @@ public readonly record struct WorkCounts(long Signatures, long Verifications, lo
 public readonly record struct LoadCounts(
     long RecordedMessages, long TimedBatches, long CertificationMicroseconds, long QueueLength, long BehindBatches);
 
+/// <summary>About how many bytes a topic takes in a witness's journal.</summary>
+internal readonly record struct TopicSize(Topic Topic, long Bytes);
+
 /// <summary>A witness's health, for operators.</summary>
 /// <param name="Witness">Its index.</param>
 /// <param name="State">What it does.</param>
 /// <param name="Text">For people; cut at <see cref="FrameLimits.TextBytesMax"/> when it is sent.</param>
 public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, string Text = "") : IStatusReply
 {
+    internal const int LargestTopicsMax = 8;
+
     /// <summary>Tags, lengths and values of a stream's id, the shortest topic, the key and the incarnation.</summary>
     private const int StreamBytesMin = 2 + Digest.Length + 3 + 2 + PublicKey.Length + 2 + Incarnation.Length;
 
@@ -118,6 +123,14 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>The newest epoch that the witness knows.</summary>
     public Epoch Epoch { get; init; }
 
+    /// <summary>Whether the witness takes no new messages because its disk is full. It still serves readers.</summary>
+    public bool IsDiskFull { get; init; }
+
+    /// <summary>What publishers can still fill of the disk. Older witnesses report zero.</summary>
+    internal long RoomBytes { get; init; }
+
+    internal IReadOnlyList<TopicSize> LargestTopics { get; init; } = [];
+
     FrameKind IFrame.Kind => FrameKind.Status;
 
     void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Status
@@ -148,6 +161,9 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         QueueLength = (ulong)Load.QueueLength,
         BehindBatches = (ulong)Load.BehindBatches,
         Epoch = Epoch.Value,
+        DiskFull = IsDiskFull,
+        RoomBytes = (ulong)RoomBytes,
+        LargestTopics = { LargestTopics.Select(size => new V1.TopicSize { Topic = size.Topic.Name, Bytes = (ulong)size.Bytes }) },
     });
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -155,8 +171,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         ReadOnlySequence<byte> text = default;
         int state = 0, witness = 0, epoch = 0;
         ulong run = 0, mark = 0, started = 0, journal = 0, evidence = 0, streamCount = 0, damaged = 0, repaired = 0, signatures = 0, verifications = 0, flushes = 0, pause = 0, allocated = 0;
-        bool truncated = false, reloadFailed = false;
-        long recorded = 0, timed = 0, certifying = 0, queued = 0, behind = 0;
+        bool truncated = false, reloadFailed = false, diskFull = false;
+        long recorded = 0, timed = 0, certifying = 0, queued = 0, behind = 0, room = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
@@ -167,7 +183,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 || reader.Number(22, ref signatures) || reader.Number(23, ref verifications) || reader.Number(24, ref flushes) || reader.Number(25, ref pause)
                 || reader.Number(26, ref allocated) || reader.Flag(27, ref reloadFailed)
                 || reader.Number(28, ref recorded) || reader.Number(29, ref timed) || reader.Number(30, ref certifying)
-                || reader.Number(31, ref queued) || reader.Number(32, ref behind) || reader.Number(33, ref epoch);
+                || reader.Number(31, ref queued) || reader.Number(32, ref behind) || reader.Number(33, ref epoch)
+                || reader.Flag(34, ref diskFull) || reader.Number(35, ref room);
         }
 
         return reader.IsWhole
@@ -177,6 +194,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
             && Math.Max(Math.Max(signatures, verifications), Math.Max(flushes, Math.Max(pause, allocated))) <= long.MaxValue
             && bytes.TryList(10, FrameLimits.StatusPeersMax, 0, TryPeer, out PeerStatus[] peers)
             && bytes.TryList(11, FrameLimits.StatusStreamsMax, StreamBytesMin, TryStream, out StreamStatus[] streams)
+            && bytes.TryList(36, LargestTopicsMax, 0, TrySize, out TopicSize[] largest)
             ? new StatusFrame(index, (WitnessState)state, words)
             {
                 Run = new Run(run),
@@ -194,6 +212,9 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 HasReloadFailed = reloadFailed,
                 Load = new LoadCounts(recorded, timed, certifying, queued, behind),
                 Epoch = new Epoch((uint)epoch),
+                IsDiskFull = diskFull,
+                RoomBytes = room,
+                LargestTopics = largest,
             }
             : null;
     }
@@ -217,6 +238,21 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         }
 
         return message;
+    }
+
+    private static bool TrySize(in ReadOnlySequence<byte> bytes, out TopicSize size)
+    {
+        ReadOnlySequence<byte> topic = default;
+        long length = 0;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
+        {
+            _ = reader.Bytes(1, ref topic) || reader.Number(2, ref length);
+        }
+
+        bool read = reader.IsWhole & topic.TryTopic(out Topic name);
+        size = new TopicSize(name, length);
+        return read;
     }
 
     private static bool TryPeer(in ReadOnlySequence<byte> bytes, out PeerStatus peer)

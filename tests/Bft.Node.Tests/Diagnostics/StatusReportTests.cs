@@ -58,11 +58,11 @@ public sealed class StatusReportTests
     }
 
     [Theory]
-    [InlineData(WitnessState.Serving, 1000, "")]
-    [InlineData(WitnessState.Serving, 200, "Only 200 MiB of disk space is left. The witness stops when the disk is full")]
-    [InlineData(WitnessState.Recovering, 1000, "The witness acknowledges no batches until enough peers have answered its start-up rollback check. If this lasts, check that the other witnesses are running and reachable")]
-    [InlineData(WitnessState.NotAcking, 1, "The witness has lost data and acknowledges no batches for two days. See docs/operations.md, 'A disk rolled back, a witness wiped'. Only 1 MiB of disk space is left. The witness stops when the disk is full")]
-    public void It_says_what_an_operator_should_know(WitnessState state, long freeMebibytes, string text) => Assert.Equal(text, StatusReport.TextOf(state, freeMebibytes << 20));
+    [InlineData(WitnessState.Serving, "", "")]
+    [InlineData(WitnessState.Serving, "The disk is full", "The disk is full")]
+    [InlineData(WitnessState.Recovering, "", "The witness acknowledges no batches until enough peers have answered its start-up rollback check. If this lasts, check that the other witnesses are running and reachable")]
+    [InlineData(WitnessState.NotAcking, "The disk is full", "The witness has lost data and acknowledges no batches for two days. See docs/operations.md, 'A disk rolled back, a witness wiped'. The disk is full")]
+    public void It_says_what_an_operator_should_know(WitnessState state, string disk, string text) => Assert.Equal(text, StatusReport.TextOf(state, disk));
 
     private static long BytesOf(LocalCluster cluster) => StatusReport.BytesOf(new DirectoryInfo(cluster.DataDirectory(1)).EnumerateFiles());
 }

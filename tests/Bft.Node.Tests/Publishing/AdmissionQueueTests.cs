@@ -48,13 +48,14 @@ public sealed class AdmissionQueueTests
     public async Task Nothing_is_admitted_until_uploads_have_freed_a_full_disk()
     {
         DiskThrottle throttle = new(segmentBytes: 1 << 20);
-        throttle.Update(isBehind: true, throttle.StopBytes, TimeSpan.Zero);
+        throttle.Update(isBehind: true, roomBytes: 1, TimeSpan.Zero);
+        throttle.Take(32 << 10);
         AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Throttle = throttle };
 
         using AdmissionQueue.Admission admission = await admissions.AskAsync(_keys[0], new PublishCost(1, 1), null, CancellationToken.None);
 
         Assert.False(admission.Given.IsCompleted);
-        throttle.Update(isBehind: true, 2 * throttle.StopBytes, TimeSpan.Zero);
+        throttle.Update(isBehind: true, roomBytes: 4 << 20, TimeSpan.Zero);
         await admission.Given.WaitAsync(Patience);
     }
 

@@ -118,7 +118,7 @@ public sealed class CatchUpTests : IAsyncDisposable
         PeerDialer dialer = new(_identity, EdgeLimits.Default, _log);
         using PeerChannel channel = dialer.ChannelTo(Order.Peer);
         DiskThrottle throttle = new(segmentBytes: 1 << 20);
-        throttle.Update(isBehind: true, 2 * throttle.StopBytes, TimeSpan.Zero);
+        throttle.Update(isBehind: true, roomBytes: 4 << 20, TimeSpan.Zero);
         PeerFetches fetches = new(dialer, _core, new ByteBudget(long.MaxValue), EdgeLimits.Default) { Throttle = throttle };
         Taking Batch() => new(ValidatedFrame.Of(new PeerConnectedInput(Order.Peer) { Bytes = 1 << 20 }));
 

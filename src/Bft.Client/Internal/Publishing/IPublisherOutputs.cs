@@ -9,6 +9,11 @@ namespace Bft.Client;
 /// <summary>What a <see cref="PublisherDriver"/> asks of whoever runs it; called on the driver's thread, in the middle of an input.</summary>
 internal interface IPublisherOutputs
 {
+    /// <summary>One witness has refused a batch, which may explain why nothing is certified.</summary>
+    void Refused(WitnessIndex by, Refusal refusal)
+    {
+    }
+
     /// <summary>May be lost: whatever matters is sent again.</summary>
     void Send(WitnessIndex to, IPublishRequest frame);
 

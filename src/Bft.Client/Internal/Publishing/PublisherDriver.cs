@@ -182,6 +182,7 @@ internal sealed partial class PublisherDriver
                 On(certificate.Batch.Stream, (role, effects) => role.OnAnswer(witness, certificate, effects));
                 break;
             case RefusalReply { Refusal: { } refusal }:
+                _outputs.Refused(witness, refusal.Refusal);
                 _recovery.OnShown(witness, refusal.Live, _role?.Header.Id);
                 On(refusal.Refusal.Slot.Stream, (role, effects) => role.OnRefusal(witness, refusal, effects));
                 break;

@@ -314,6 +314,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
+    void IPublisherOutputs.Refused(WitnessIndex by, Refusal refusal) => StallCheck?.OnRefusal(by, refusal, Environment.TickCount64);
+
     void IPublisherOutputs.Asking(int answers, int needed) => _notify(new WitnessesAsked(_topic, answers, needed));
 
     void IPublisherOutputs.Opened(StreamHeader stream, string why)

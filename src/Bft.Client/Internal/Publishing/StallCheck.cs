@@ -11,14 +11,24 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
 {
     private const long FirstWaitMs = 2000;
     private const long WaitMsMax = 60_000;
+    private const long RefusalLastsMs = 10_000;
 
     // Overload stalls all publishers of a process at once, so they share one question.
     private static readonly ConcurrentDictionary<ClusterId, Asked> Latest = new(); // bound: clusters that the process publishes to
 
+    private readonly Dictionary<WitnessIndex, (string Text, long AtMs)> _withoutRoom = []; // bound: the committee
     private long? _dueMs;
     private long _waitMs;
 
     public void OnCertified() => _dueMs = null;
+
+    public void OnRefusal(WitnessIndex witness, Refusal refusal, long nowMs)
+    {
+        if (refusal.Reason == RefusalReason.NoRoom)
+        {
+            _withoutRoom[witness] = (refusal.Text, nowMs);
+        }
+    }
 
     /// <summary>Is called by the publisher's loop, at least once in each tick.</summary>
     public void Look(bool isWaiting, long nowMs)
@@ -35,7 +45,9 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
         {
             _waitMs = Math.Min(2 * _waitMs, WaitMsMax);
             _dueMs = nowMs + _waitMs;
-            _ = Task.Run(() => CheckAsync(nowMs));
+            Dictionary<WitnessIndex, string> full = _withoutRoom.Where(one => nowMs - one.Value.AtMs < RefusalLastsMs)
+                .ToDictionary(one => one.Key, one => one.Value.Text);
+            _ = Task.Run(() => CheckAsync(full, nowMs));
         }
     }
 
@@ -67,18 +79,33 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
 
         WitnessIndex[] In(WitnessState state) =>
             [.. answers.Where(answer => answer.Status?.State == state).Select(answer => answer.Witness)];
-
-        static string Names(WitnessIndex[] witnesses) =>
-            $"witness{(witnesses.Length > 1 ? "es" : "")} {string.Join(", ", witnesses.Select(witness => witness.Value))}";
     }
 
-    private async Task CheckAsync(long nowMs)
+    private static string Names(WitnessIndex[] witnesses) =>
+        $"witness{(witnesses.Length > 1 ? "es" : "")} {string.Join(", ", witnesses.Select(witness => witness.Value))}";
+
+    /// <summary>S5: returns a notice if the witnesses without room are needed for a quorum.</summary>
+    private WitnessesNotAcknowledging? ExplainRoom(Dictionary<WitnessIndex, string> full, WitnessHealth[] answers)
+    {
+        int others = answers.Count(answer => answer.Status?.State == WitnessState.Serving && !full.ContainsKey(answer.Witness));
+        if (full.Count == 0 || others >= committee.Size.Quorum)
+        {
+            return null;
+        }
+
+        string text = full.Values.CountBy(one => one, StringComparer.Ordinal).MaxBy(same => same.Value).Key;
+        string reason = $"There is no room at {Names([.. full.Keys.Order()])}: {PlainText.Escape(text)}.";
+        return new WitnessesNotAcknowledging(topic, reason, IsLasting: false) { IsOutOfRoom = true };
+    }
+
+    private async Task CheckAsync(Dictionary<WitnessIndex, string> full, long nowMs)
     {
         Asked fresh = new(nowMs, new Lazy<Task<WitnessHealth[]>>(askStatus));
         Asked asked = Latest.AddOrUpdate(committee.Cluster, fresh, (_, last) => last.IsUsable(nowMs) ? last : fresh);
         try
         {
-            if (Explain(committee.Size, topic, await asked.Answers.Value.ConfigureAwait(false)) is { } notice)
+            WitnessHealth[] answers = await asked.Answers.Value.ConfigureAwait(false);
+            if ((Explain(committee.Size, topic, answers) ?? ExplainRoom(full, answers)) is { } notice)
             {
                 notify(notice);
             }

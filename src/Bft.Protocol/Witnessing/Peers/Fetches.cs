@@ -56,6 +56,9 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     /// <summary>E6: publishers wait for the take-over, so each peer is asked once without the usual delay.</summary>
     public bool IsHurried { get; set; }
 
+    /// <summary>S5: tells whether the disk has room for more of a stream.</summary>
+    public Predicate<StreamHeader> HasRoomFor { get; set; } = static _ => true;
+
     /// <summary>The stream has taken a batch. Where large ones come by themselves and in order, the next is on its way for longer: to fetch it meanwhile would bring it twice to a witness that is slow already.</summary>
     public void OnBatch(KnownStream stream, VerifiedBatch batch)
     {
@@ -206,6 +209,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         return pursuit.Running.Count switch
         {
             _ when !pursuit.IsKnownElsewhere => false,
+            _ when pursuit.Stream.Witness.Header is { } header && !HasRoomFor(header) => false,
             _ when pursuit.Batch is not null && _busy.Sum(busy => busy.Batch is null ? 0 : busy.Running.Count) >= AckedAtOnceMax + (2 * pursuit.Running.Count) => false,
             0 => _tick - pursuit.Since > Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(roster.Committee))
                 || (IsHurried && pursuit.Tries < roster.Sources.Count),

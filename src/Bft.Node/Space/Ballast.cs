@@ -1,0 +1,114 @@
+using Bft.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Node;
+
+/// <summary>A file that keeps some space from other programs, and shrinks when the witness needs that. Thread-safe.</summary>
+internal sealed class Ballast(FileDisk disk, ILogger log, CancellationToken stopping)
+{
+    private const string Name = "ballast";
+    private const string FormerName = "tiering.reserve";
+    private const long StepBytes = 256 << 10;
+    private const long BytesMin = 2 << 20;
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+
+    private readonly Lock _lock = new();
+    private readonly CauseLog _waits = new(_ => log.WaitingForRoom(), TimeProvider.System);
+    private long _bytes;
+
+    /// <summary>Whether a write waits for room once the ballast is used up. A start fails instead.</summary>
+    public bool MayWait { get; set; }
+
+    /// <summary>Returns the disk's figures, with the ballast as a part of the free space.</summary>
+    public DiskSize Measure()
+    {
+        lock (_lock)
+        {
+            return new DiskSize(FreeBytes() + _bytes, StatusReport.Measured(() => new DriveInfo(disk.Directory).TotalSize));
+        }
+    }
+
+    /// <summary>Makes the file anew, because its length does not show how much an earlier run has left of it.</summary>
+    public void Start(long bytesMax)
+    {
+        lock (_lock)
+        {
+            Remove(FormerName);
+            Resize(WantedOf(bytesMax));
+        }
+    }
+
+    public void Refill(long bytesMax)
+    {
+        lock (_lock)
+        {
+            if (_bytes < bytesMax && FreeBytes() > bytesMax && WantedOf(bytesMax) is var wanted && _bytes < wanted * 3 / 4)
+            {
+                Resize(wanted);
+            }
+        }
+    }
+
+    public bool TryShrink(long bytes)
+    {
+        lock (_lock)
+        {
+            bool hasSome = _bytes > 0;
+            if (hasSome)
+            {
+                Resize(_bytes - bytes - StepBytes);
+            }
+
+            return hasSome;
+        }
+    }
+
+    public bool TryShrinkOrWait(long bytes)
+    {
+        if (TryShrink(bytes))
+        {
+            return true;
+        }
+
+        if (!MayWait)
+        {
+            return false;
+        }
+
+        _waits.Report("");
+        return !stopping.WaitHandle.WaitOne(RetryDelay);
+    }
+
+    private long FreeBytes() => StatusReport.FreeBytesIn(disk.Directory);
+
+    /// <summary>Neither a start nor a compaction copies more than the journal holds, so a small one needs little.</summary>
+    private long WantedOf(long bytesMax) => Math.Min(bytesMax, BytesMin + StatusReport.BytesIn(disk.Directory));
+
+    private void Resize(long bytes)
+    {
+        try
+        {
+            _bytes = 0;
+            Remove(Name);
+            bytes = Math.Max(0, Math.Min(bytes, FreeBytes() - StepBytes));
+            disk.Create(Name, bytes).Dispose();
+            _bytes = bytes;
+        }
+        catch (DiskException)
+        {
+            // The witness can run without it, and the journal reports a failing disk.
+        }
+    }
+
+    /// <summary>A deletion alone would give the space back only a moment later.</summary>
+    private void Remove(string name)
+    {
+        if (File.Exists(Path.Combine(disk.Directory, name)))
+        {
+            using IDiskFile file = disk.Open(name);
+            file.Truncate(0);
+            disk.Delete(name);
+        }
+    }
+}
