@@ -64,6 +64,9 @@ public sealed partial class BftClient
             : (await History.ResolveAsync(topic, options with { UntilEnd = false }, isResumed: false, cancellationToken).ConfigureAwait(false)).StartAt;
     }
 
+    internal Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) =>
+        new HistoryHost(this).ListAsync(query, cancellationToken);
+
     private sealed class HistoryHost(BftClient client) : IHistoryHost
     {
         public long MonotonicMs => Environment.TickCount64;

@@ -271,7 +271,7 @@ public sealed partial class BftClient : IBftClient
     {
         string? journal = options.KeepJournal && _options.DataFolder is { } folder ? DataFolders.JournalOf(folder, Committee.Cluster, Identity, topic) : null;
         PublisherFolder? kept = journal is not null
-            ? PublisherFolder.TryOpen(journal, damage => Notify(new JournalTrouble(topic, damage)))
+            ? PublisherFolder.TryOpenFor(topic, journal, trouble => Notify(new JournalTrouble(topic, trouble)))
             : null;
         MemoryShare memory = JoinMemory();
         (ClusterLimits limits, options) = WithinRates(options);

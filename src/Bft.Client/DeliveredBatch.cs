@@ -42,6 +42,22 @@ public sealed class DeliveredBatch
         FirstPosition = NextSelected(Math.Min(firstPosition, Count));
     }
 
+    /// <summary>U4: a batch of which only the messages of a receipt are left.</summary>
+    internal DeliveredBatch(VerifiedReceipt receipt, ClusterLimits limits)
+    {
+        _covered = new ReceivedBatch(new VerifiedBatch(receipt.Statement, default, null) { Selection = receipt.Selection }, receipt.Range!);
+        _limits = limits;
+        _selected = [.. receipt.Messages.Select(message => message.Position)];
+        _messages = new DecodedMessage[Count];
+        Array.Fill(_messages, new DecodedMessage(default, DecodeError.NotSelected));
+        foreach (ProvenMessage message in receipt.Messages)
+        {
+            _messages[message.Position] = message.Content;
+        }
+
+        FirstPosition = NextSelected(0);
+    }
+
     /// <summary>The stream that the batch belongs to.</summary>
     public StreamHeader Header => _covered.Batch.Statement.Statement.Header;
 

@@ -78,7 +78,7 @@ public sealed class JournalLostException(Topic topic, JournalLost proof) : Publi
 
 /// <summary>The publisher cannot write its journal, so it signs nothing more. The inner exception is the cause.</summary>
 public sealed class PublisherJournalException(Topic topic, Exception cause) : PublishException(
-    $"Topic '{topic}': the publisher's journal cannot be used: {cause.Message} Repair the disk or choose another data "
+    $"Topic '{topic}': the publisher's journal cannot be used: {cause.Message} Free space, repair the disk or choose another data "
     + "directory, then open the publisher again.",
     cause);
 

@@ -75,6 +75,37 @@ public sealed partial class ClusterFile
     internal bool MayList(Topic topic, PublicKey key) =>
         MayRead(topic, key) || (Directory.ManagedBy(key) is { } managed && Directory.OwnerOf(topic) == managed);
 
+    /// <summary>D8: returns the organisation that a stream counts for, or null if its key is not known yet.</summary>
+    /// <remarks>The clients of cluster.yaml count as the topic's owner's.</remarks>
+    internal string? SenderOf(StreamHeader stream) => Directory.OrganisationOf(stream.Publisher)
+        ?? (Directory.Organisations.Count == 1 || NameOf(stream.Publisher) is not null ? Directory.OwnerOf(stream.Topic)?.Name : null);
+
+    /// <summary>U2: tells whether a key may say how far a consumer is done.</summary>
+    internal bool ActsFor(string consumer, PublicKey key) => ClientsOf(consumer) is { } names && new ClientSet(this, names).Contains(key);
+
+    /// <summary>Returns a warning with the command that helps, if retention can delete what a consumer needs.</summary>
+    internal string? WhyAtRisk(Topic topic, string consumer)
+    {
+        if (PolicyFor(topic) is not ({ RetainBytes: not null } or { RetainAge: not null }) || BuiltInTopics.Includes(topic.Name)
+            || PolicyFor(topic)!.UntilDone.Contains(consumer, StringComparer.Ordinal))
+        {
+            return null;
+        }
+
+        string entry = EntryFor(topic, out PolicySource source)!.Name;
+        string verb = source == PolicySource.Directory && entry == topic.Name ? "edit" : "add";
+        string first = !Directory.IsUsed || (source == PolicySource.File && entry != "*") ? " once the topic is in the directory" : "";
+        return PlainText.Escape(
+            $"The retention of '{topic}' can delete messages that {consumer} has not finished. An admin prevents that{first} with "
+            + $"`bft topic {verb} {ShellWord(topic.Name)} --until-done {ShellWord(string.Join(',', PolicyFor(topic)!.UntilDone.Append(consumer)))}`.");
+
+        static string ShellWord(string text) => text.All(one => char.IsAsciiLetterOrDigit(one) || one is '/' or '@' or ',' or '.' or '-' or '_')
+            ? text
+            : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+    }
+
+    internal bool HasConsumer(string consumer) => Topic.WhyIllegal(BuiltInTopics.ParkedOf("", consumer)) is null && ClientsOf(consumer) is not null;
+
     /// <summary>Returns the entry that applies to a topic, with its lists of names, or null if none does.</summary>
     internal DirectoryTopic? EntryFor(Topic topic, out PolicySource source)
     {
@@ -122,7 +153,36 @@ public sealed partial class ClusterFile
     private bool Overrules(Topic topic, AppendOnlyPromise promise) => ListedFor(topic) is { Pattern: not "*" } listed
         && (listed.RetainBytes is not null || listed.RetainAge < (promise.Age ?? TimeSpan.MaxValue));
 
-    private TopicPolicy? CombinedFor(Topic topic) => EntryFor(topic, out _) is { } entry ? PolicyOf(entry) : null;
+    private TopicPolicy? CombinedFor(Topic topic) => EntryFor(topic, out PolicySource source) is { } entry
+        ? PolicyOf(entry) with { UntilDone = ConsumersOf(topic, entry, source) }
+        : null;
+
+    /// <summary>U1: a consumer that could lose its own state or its copies could never free its backlog.</summary>
+    private IReadOnlyList<string> ConsumersOf(Topic topic, DirectoryTopic entry, PolicySource source)
+    {
+        OrganisationEntries? entries = Directory.EntriesOf(Directory.OwnerOf(topic)?.Name);
+        if (BuiltInTopics.ConsumerOf(topic.Name) is { } own)
+        {
+            return BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Parked, _) || entries?.NamesConsumer(own) == true ? [own] : [];
+        }
+
+        bool isOfEntry = source == PolicySource.Directory && !BuiltInTopics.Includes(topic.Name);
+        return isOfEntry && entries?.Find(EntryKind.Consumers, entry.Name) is TopicConsumers held ? held.Consumers : [];
+    }
+
+    /// <summary>Returns the list of the clients that act for a consumer, or null if there is no such consumer.</summary>
+    private IReadOnlyList<string>? ClientsOf(string consumer)
+    {
+        if (!TopicConsumers.IsGroup(consumer))
+        {
+            return ClientWithName(consumer) is null ? null : [consumer];
+        }
+
+        return EntryFor(new Topic(consumer), out PolicySource source) is { } state
+            && (source != PolicySource.BuiltIn || Directory.GroupOf(consumer[BuiltInTopics.Progress.Length..]) is not null)
+                ? state.Publishers
+                : null;
+    }
 
     private TopicPolicy? CachedFor(Topic topic)
     {
@@ -141,6 +201,9 @@ public sealed partial class ClusterFile
         BuiltInTopics.Split(topic) switch
         {
             null => topic == BuiltInTopics.Keys.Name ? BuiltInTopics.Keys : wider,
+            (BuiltInTopics.Parked, _) => BuiltInTopics.ConsumerOf(topic) is { } consumer && ClientsOf(consumer) is { } names
+                ? new DirectoryTopic(topic, names, names)
+                : null,
             (var prefix and (BuiltInTopics.Inbox or BuiltInTopics.Reply), var name) when ClientWithName(name) is not null =>
                 BuiltInTopics.Mailbox(prefix, name),
             (var prefix and (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus), var name) when ClientWithName(name) is { } client =>

@@ -25,6 +25,9 @@ public sealed record TopicPolicy(string Pattern, IReadOnlySet<PublicKey> Publish
     /// <value>At least <see cref="RetainAge"/>. The default, null, means forever.</value>
     public TimeSpan? RetainHistoryAge { get; init; }
 
+    /// <summary>The clients, and the groups as <c>group/NAME</c>, that must be done with a message before it is deleted.</summary>
+    public IReadOnlyList<string> UntilDone { get; internal init; } = [];
+
     /// <summary>The lists as cluster.yaml has them, because they may name clients of the directory.</summary>
     internal IReadOnlyList<string>? PublisherNames { get; init; }
 

@@ -12,6 +12,9 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
     /// <summary>Tells whether a name that is not under <c>clients</c> may stand for clients of the directory.</summary>
     public Predicate<string> IsOfDirectory { get; init; } = _ => false;
 
+    /// <summary>Only the directory can name consumers.</summary>
+    public bool AllowsConsumers { get; init; }
+
     /// <summary>All warnings, in file order.</summary>
     public List<string> Warnings { get; } = [];
 
@@ -23,11 +26,12 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
     private TopicPolicy Policy(YamlNode key, YamlNode value)
     {
         string pattern = Pattern(key);
-        YamlFields fields = yaml.Fields(value, Keys, $"topic '{pattern}'");
+        YamlFields fields = yaml.Fields(value, AllowsConsumers ? [.. Keys, "untilDone"] : Keys, $"topic '{pattern}'");
         TopicPolicy policy = new(pattern, Parties(fields, "publish"), Parties(fields, "read"))
         {
             PublisherNames = fields.Texts("publish"),
             ReaderNames = fields.Texts("read"),
+            UntilDone = AllowsConsumers ? fields.Texts("untilDone") : [],
         };
         return WithRetention(policy, fields);
     }

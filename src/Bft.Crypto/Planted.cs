@@ -142,6 +142,10 @@ public static class Planted
         new("retention-misses-promise", "retention deletes without asking the peers about the directory"),
         new("promise-forgets-consent", "a witness confirms a promise below a purge that it has signed"),
         new("promised-topic-purged", "a witness consents to the purge of an append-only topic"),
+        new("done-by-one-consumer", "a message is deleted when one of its consumers is done with it"),
+        new("done-by-any-reader", "a witness takes a consumer's position from any client"),
+        new("retention-ignores-consumers", "retention deletes what a consumer needs"),
+        new("cut-misses-new-consumer", "a witness deletes what it had chosen before it learned of a consumer"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),
         new("purge-without-consent", "a purge counts without the signatures of a quorum"),
         new("purge-of-former-admin-stays", "a purge does not spread once its admin's key is removed"),
@@ -170,6 +174,8 @@ public static class Planted
         new("group-crash-uncounted", "a repeated delivery that a crash ends is not counted"),
         new("group-senders-share-one-limit", "one sender's waiting jobs stop the reading of all others"),
         new("group-joins-two-records", "the parts that a crashed member has left are joined with those of the next record"),
+        new("group-copy-frees-batch", "the copy of one job frees the other jobs of its batch"),
+        new("group-reports-unsaved", "a member tells the witnesses of jobs that no record shows as finished"),
         new("group-one-delivery-more", "a job is delivered once more than MaxDeliver allows"),
     ];
 

@@ -52,7 +52,7 @@ internal static class GatewayHost
         [
             hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
             hub.Run(() => TidyAsync(hub, broker, api)), hub.Run(hub.Directory.RunAsync),
-            amqp is null ? Task.CompletedTask : hub.Run(amqp.RunAsync),
+            amqp is null ? hub.Run(() => hub.Holds.RunAsync(null)) : hub.Run(amqp.RunAsync),
         ];
         try
         {

@@ -41,6 +41,12 @@ public enum BusNoticeKind
 
     /// <summary>A reader remembers fewer ids of another organisation's clients, so their duplicates may be delivered.</summary>
     WindowShortened,
+
+    /// <summary>The retention of a topic can delete jobs that the group has not finished.</summary>
+    JobsAtRisk,
+
+    /// <summary>A group could not tell the witnesses what it has finished, so they keep more. It tries again.</summary>
+    NotReleased,
 }
 
 /// <summary>Tells of something that the bus has skipped, or that holds a consumer up.</summary>

@@ -22,7 +22,7 @@ public static class ProgressExtensions
         Topic jobs = new(topic);
         GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
         history.ThrowIfLost(jobs);
-        return await LagAsync(bus, jobs, history.Log, cancellationToken).ConfigureAwait(false);
+        return await LagAsync(bus, jobs, history.Group, history.Log, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Returns the same for a consumer without a group, whose progress is in this client's data directory. It may be running.</summary>
@@ -48,7 +48,7 @@ public static class ProgressExtensions
             }
         }
 
-        return await LagAsync(bus, jobs, log, cancellationToken).ConfigureAwait(false);
+        return await LagAsync(bus, jobs, group: null, log, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Returns those of some topics that a group has worked on. A name that is no group's gives none.</summary>
@@ -96,8 +96,10 @@ public static class ProgressExtensions
         return [.. topics.Where(topic => history.Log.Knows(GroupTopic.SubjectOf(topic)))];
     }
 
-    private static async Task<IReadOnlyList<StreamInfo>?> LagAsync(MessageBus bus, Topic jobs, GroupLog log, CancellationToken cancellationToken) =>
+    private static async Task<IReadOnlyList<StreamInfo>?> LagAsync(
+        MessageBus bus, Topic jobs, string? group, GroupLog log, CancellationToken cancellationToken) =>
         GroupTopic.SubjectOf(jobs) is var subject && log.Knows(subject)
-            ? (await Backlog.CountAsync(bus, jobs, log.ProgressOf(subject), Backlog.DefaultReadBytesMax, cancellationToken).ConfigureAwait(false)).Streams
+            ? (await Backlog.CountAsync(bus, jobs, group, log.ProgressOf(subject), Backlog.DefaultReadBytesMax, cancellationToken)
+                .ConfigureAwait(false)).Streams
             : null;
 }

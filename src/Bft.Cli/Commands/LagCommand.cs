@@ -58,6 +58,14 @@ internal static class LagCommand
         CommandException.ThrowIf(session.Get(Group) is "" || session.Get(Name) is "", "--group and --name must not be empty.");
         await using Connection connection = Connection.OpenToAsk(session);
         (BftClient client, Topic topic) = (connection.Client, connection.ReadableTopic(session.Get(TopicName)));
+        await ShowReadersAsync(session, connection, topic);
+        await client.Directory.CheckAsync(cluster => !cluster.Directory.IsUsed, session.Interrupted);
+        await HoldView.ShowAsync(session, client, topic);
+    }
+
+    private static async Task ShowReadersAsync(Session session, Connection connection, Topic topic)
+    {
+        BftClient client = connection.Client;
         if (session.Get(Group) is { } group)
         {
             group = connection.Group(group);

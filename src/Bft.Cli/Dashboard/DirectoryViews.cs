@@ -30,7 +30,7 @@ internal sealed class DirectoryViews(BftClient client)
             ["rights"] = Page(EntryFields.TopicsOf(cluster).Concat(GroupsOf(cluster)).Select(one => (string[])
             [
                 one.Entry.Name, EntryFields.List(one.Entry.Publishers), EntryFields.List(one.Entry.Readers),
-                EntryFields.RetentionOf(one.Entry, cluster.PromiseOf(new Topic(one.Entry.Name))),
+                EntryFields.RetentionOf(one.Entry, cluster, new Topic(one.Entry.Name)),
                 EntryFields.NameOf(one.Source),
             ])),
             ["history"] = Page(events.Reverse().Select(one => (string[])

@@ -28,6 +28,12 @@ internal sealed class TopicViews(BftClient client)
         readers.AddRange((await groups.ReadAsync(cancellationToken)).Groups.SelectMany(group => (group.Status?.Topics ?? []).Select(
             jobs => new Reader(jobs.Topic, "group", PlainText.Escape(group.Name), jobs.IsProgressLost ? null : jobs.Open))));
         double?[] rates = await Task.WhenAll(page.Topics.Select(topic => _rates.MeasureAsync(topic, cancellationToken)));
+        Dictionary<Topic, string> holds = [];
+        foreach (Topic topic in shown)
+        {
+            holds[topic] = string.Concat((await client.GetHoldsAsync(topic, cancellationToken)).Select(hold => $" · {HoldView.TextOf(hold)}"));
+        }
+
         return new JsonObject
         {
             ["next"] = page.Next,
@@ -42,7 +48,7 @@ internal sealed class TopicViews(BftClient client)
                 ["rate"] = rate,
                 ["policy"] = client.Cluster.EntryFor(topic.Topic, out _) is not { } entry ? "" : PlainText.Escape(
                     $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} "
-                    + $"· keeps {EntryFields.RetentionOf(entry, client.Cluster.PromiseOf(topic.Topic))}"),
+                    + $"· keeps {EntryFields.RetentionOf(entry, client.Cluster, topic.Topic)}{holds[topic.Topic]}"),
                 ["ageSeconds"] = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
                 ["readers"] = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new JsonObject
                 {

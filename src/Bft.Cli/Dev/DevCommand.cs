@@ -111,12 +111,33 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
                     stop),
                 Show)));
             await WaitAsync(Task.WhenAll(_witnesses.Select(witness => witness.Ready)));
+            await WaitAsync(SetUpQueuesAsync(cluster));
             await RunClientsAsync(cluster);
         }
         finally
         {
             await Task.WhenAll(_witnesses.Select(witness => witness.StopAsync()));
         }
+    }
+
+    /// <summary>Lets a new cluster delete what its queues have finished. The marker outlasts a first start that fails.</summary>
+    private async Task SetUpQueuesAsync(ClusterFile cluster)
+    {
+        string marker = DevFolder.NewMarkerOf(folder);
+        if (!File.Exists(marker))
+        {
+            return;
+        }
+
+        await using BftClient admin = BftClient.Connect(new BftClientOptions { Cluster = cluster, KeyFile = folder.AdminKey });
+        await admin.Directory.ChangeAsync(
+            edit =>
+            {
+                edit.SetTopic(new DirectoryTopic(AmqpTopic, ["*"], ["*"]));
+                edit.KeepUntilDone(AmqpTopic, [DevFolder.Gateway]);
+            },
+            stopping);
+        File.Delete(marker);
     }
 
     /// <summary>The gateway stops before the witnesses, because it publishes its clients' wills.</summary>

@@ -37,6 +37,7 @@ internal static class DevFolder
                 [.. Enumerable.Range(first, Witnesses).Select(one => new Uri($"https://127.0.0.1:{one}"))],
                 [Client, Gateway]);
             File.WriteAllText(folder.DefaultFile, Client + "\n");
+            File.WriteAllText(NewMarkerOf(folder), "");
             session.Say($"Created a cluster in {folder.Root}.");
         }
 
@@ -52,6 +53,8 @@ internal static class DevFolder
             $"--port applies only to a new cluster. To move this one, change the addresses in {folder.ClusterFilePath}.");
         return folder;
     }
+
+    public static string NewMarkerOf(ClusterFolder folder) => Path.Combine(folder.Root, ".new");
 
     public static bool IsFree(int port)
     {

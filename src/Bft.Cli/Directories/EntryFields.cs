@@ -33,6 +33,9 @@ internal static class EntryFields
                 fields.WriteStrings("members", group.Members);
                 fields.WriteStrings("read", group.Readers);
                 break;
+            case TopicConsumers held:
+                fields.WriteStrings("untilDone", held.Consumers);
+                break;
             case TopicPromise promise:
                 fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise.Promise.Age?.TotalSeconds);
                 break;
@@ -66,8 +69,18 @@ internal static class EntryFields
     public static string List(IEnumerable<string> names, string ifEmpty = "nobody") =>
         string.Join(", ", names.DefaultIfEmpty(ifEmpty));
 
-    public static string RetentionOf(DirectoryTopic topic, AppendOnlyPromise? promise) =>
-        promise is null ? RetentionOf(topic) : $"{RetentionOf(topic)}; append-only {TopicPromise.TermOf(promise)}";
+    public static string RetentionOf(DirectoryTopic topic, ClusterFile cluster, Topic name)
+    {
+        string kept = RetentionOf(topic);
+        AppendOnlyPromise? promise = cluster.PromiseOf(name);
+        if (cluster.PolicyFor(name)?.UntilDone is [_, ..] consumers)
+        {
+            string until = $"until done by {List(consumers)}";
+            kept = promise is null && topic is { RetainAge: null, RetainBytes: null } ? until : $"{kept}; at least {until}";
+        }
+
+        return promise is null ? kept : $"{kept}; append-only {TopicPromise.TermOf(promise)}";
+    }
 
     public static string RetentionOf(DirectoryTopic topic) => Join(
         "everything",

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Bft.Cli.Clusters;
 using Bft.Cli.Commands;
 using Bft.Cli.Output;
 using Bft.Configuration;
@@ -32,7 +33,14 @@ internal static class TopicCommand
             + "It inherits no retention. You cannot take this back.",
     };
 
-    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option, AppendOnly];
+    private static readonly Option<string[]> UntilDone = new("--until-done")
+    {
+        HelpName = "NAMES",
+        Description = "Keep each message until these groups and gateways are done with it, separated by commas, or none. "
+            + "Without another retention, it is deleted then.",
+    };
+
+    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option, UntilDone, AppendOnly];
 
     public static Command Create()
     {
@@ -45,6 +53,7 @@ internal static class TopicCommand
                     Examples:
                       bft topic add acme/orders --publish alice --read 'bob,*@globex' --retain-age 30d
                       bft topic add 'acme/logs/*' --publish '*@acme' --read ops --retain-bytes 1GB
+                      bft topic add acme/jobs --publish alice --read bob --until-done mill
                       bft topic add acme/rates --publish alice --read '*' --append-only --retain-age 10y
 
                     Only one entry applies to a topic: the one with its name, or else the longest prefix. What you leave out
@@ -63,7 +72,7 @@ internal static class TopicCommand
                 Takes = [.. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft topic list --json",
             },
-            new Subcommand("show", "Show the entry that applies to a topic.", DirectoryRun.Reading(Show))
+            new Subcommand("show", "Show the entry that applies to a topic.", ShowAsync)
             {
                 Takes = [Name, .. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft topic show acme/orders",
@@ -105,6 +114,11 @@ internal static class TopicCommand
         DirectoryTopic wider = edit.Cluster.EntryFor(TopicOf(session), out _) ?? new DirectoryTopic(name, [], []);
         bool isPromised = session.Get(AppendOnly) || edit.Cluster.EnforcedPromiseOf(TopicOf(session)) is not null;
         Set(session, edit, known ?? (isPromised ? new DirectoryTopic(name, wider.Publishers, wider.Readers) : wider with { Name = name }));
+        if (known is null && !session.Has(UntilDone) && !BuiltInTopics.Includes(name))
+        {
+            edit.SetConsumers(name, edit.ConsumersOf(name), edit.Cluster.PolicyFor(TopicOf(session))?.UntilDone ?? []);
+        }
+
         CommandException.ThrowIf(
             known is not null && edit.Changes.Count > 0,
             $"the entry '{name}' exists already. `bft topic edit` changes it.", ExitCode.Invalid);
@@ -128,6 +142,13 @@ internal static class TopicCommand
             : before.RetainHistoryAge == before.RetainAge || before.RetainHistoryAge < after.RetainAge ? after.RetainAge
             : before.RetainHistoryAge;
         edit.SetTopic(after with { RetainHistoryAge = History.Apply(session, history) });
+        if (session.Has(UntilDone))
+        {
+            string[] names = [.. session.Get(UntilDone).SelectMany(text => text.Split(',', StringSplitOptions.TrimEntries))];
+            CommandException.ThrowIf(names.Contains("", StringComparer.Ordinal), "--until-done takes names separated by commas, or none.");
+            edit.KeepUntilDone(after.Name, names is ["none"] ? [] : names);
+        }
+
         if (session.Get(AppendOnly))
         {
             edit.MakeAppendOnly(after.Name);
@@ -147,36 +168,40 @@ internal static class TopicCommand
         TextTable table = new("TOPIC", "PUBLISH", "READ", "KEEPS", "FROM");
         foreach ((DirectoryTopic topic, PolicySource source) in EntryFields.TopicsOf(cluster))
         {
-            AppendOnlyPromise? promise = cluster.PromiseOf(new Topic(topic.Name));
-            Write(session, topic, source, promise);
+            Write(session, topic, source, cluster, new Topic(topic.Name));
             table.Add(topic.Name, EntryFields.List(topic.Publishers), EntryFields.List(topic.Readers),
-                EntryFields.RetentionOf(topic, promise), EntryFields.NameOf(source));
+                EntryFields.RetentionOf(topic, cluster, new Topic(topic.Name)), EntryFields.NameOf(source));
         }
 
         table.Show(session, "There are no entries for topics.");
     }
 
-    private static void Show(Session session, ClusterFile cluster, PublicKey self)
+    private static async Task ShowAsync(Session session)
     {
+        await using Connection connection = DirectoryRun.Open(session);
+        ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.RefreshAsync);
         Topic name = TopicOf(session);
         DirectoryTopic topic = cluster.EntryFor(name, out PolicySource source)
             ?? throw new DirectoryException($"No entry applies to the topic '{name}', so nobody may use it.");
-        Write(session, topic, source, cluster.PromiseOf(name));
+        Write(session, topic, source, cluster, name);
         session.Answer(TerminalText.Lines(
         [
             $"Entry: {topic.Name} ({EntryFields.NameOf(source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
             $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}",
-            $"Keeps: {EntryFields.RetentionOf(topic, cluster.PromiseOf(name))}",
+            $"Keeps: {EntryFields.RetentionOf(topic, cluster, name)}",
         ]));
+        await HoldView.ShowAsync(session, connection.Client, name);
     }
 
-    private static void Write(Session session, DirectoryTopic topic, PolicySource source, AppendOnlyPromise? promise) =>
+    private static void Write(Session session, DirectoryTopic topic, PolicySource source, ClusterFile cluster, Topic name) =>
         session.Event("topicEntry", fields =>
         {
+            AppendOnlyPromise? promise = cluster.PromiseOf(name);
             EntryFields.Write(fields, topic);
             fields.WriteString("source", EntryFields.NameOf(source));
             fields.WriteBoolean("appendOnly", promise is not null);
             fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise?.Age?.TotalSeconds);
+            fields.WriteStrings("untilDone", cluster.PolicyFor(name)?.UntilDone ?? []);
         });
 
     private static Topic TopicOf(Session session)

@@ -1,3 +1,6 @@
+using System.Text;
+using Bft.Crypto;
+
 namespace Bft.Configuration;
 
 /// <summary>The topics that Bft makes for itself, and their policies in a cluster with organisations.</summary>
@@ -9,8 +12,11 @@ internal static class BuiltInTopics
     public const string Dead = "dead/";
     public const string Gateway = "gateway/";
     public const string GatewayStatus = "gateway-status/";
+    public const string Parked = "$bft/parked/";
 
-    private static readonly string[] Prefixes = [Inbox, Reply, Progress, Dead, Gateway, GatewayStatus];
+    private const int ParkedHashLength = 32;
+
+    private static readonly string[] Prefixes = [Inbox, Reply, Progress, Dead, Gateway, GatewayStatus, Parked];
     private static readonly string[] Everybody = [EntryReader.AllClients];
 
     /// <summary>It has no age limit, because nobody publishes an unchanged encryption key again.</summary>
@@ -37,7 +43,20 @@ internal static class BuiltInTopics
     public static bool IsMail(string topic) => Split(topic) is (Inbox or Reply, _);
 
     /// <summary>Tells whether a topic holds what a group or gateway must write in order to finish messages.</summary>
-    public static bool IsOfConsumer(string topic) => Split(topic) is (Progress or Dead or Gateway or GatewayStatus, _);
+    public static bool IsOfConsumer(string topic) => Split(topic) is (Progress or Dead or Gateway or GatewayStatus or Parked, _);
+
+    /// <summary>U4: returns the name of the topic to which a consumer copies the messages that it parks.</summary>
+    public static string ParkedOf(string topic, string consumer) =>
+        $"{Parked}{Sha256.Hash(Encoding.UTF8.GetBytes(topic)).ToString()[..ParkedHashLength]}/{consumer}";
+
+    /// <summary>Returns the consumer whose progress, state or copies a topic holds, or null for any other topic.</summary>
+    public static string? ConsumerOf(string topic) => Split(topic) switch
+    {
+        (Progress, _) => topic,
+        (Gateway, var client) => client,
+        (Parked, { Length: > ParkedHashLength + 1 } rest) when rest[ParkedHashLength] == '/' => rest[(ParkedHashLength + 1)..],
+        _ => null,
+    };
 
     public static string[] OfClient(string name) => [Inbox + name, Reply + name, Gateway + name, GatewayStatus + name];
 

@@ -39,6 +39,9 @@ public sealed class ClusterDirectory
     /// <summary>The time as of which that export's heads prove it complete, if they do.</summary>
     internal DateTimeOffset? CompleteAsOf { get; set; }
 
+    /// <inheritdoc cref="OrganisationEntries.HasHolds"/>
+    internal bool HasHolds => _entries.Values.Any(entries => entries.HasHolds);
+
     internal bool IsUsed => Organisations.Count > 0;
 
     /// <summary>Two parties with the same digest have read the same batches under the same organisations.</summary>

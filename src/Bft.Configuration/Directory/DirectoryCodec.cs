@@ -75,6 +75,9 @@ internal static class DirectoryCodec
                 writer.List(group.Members, writer.Name);
                 writer.List(group.Readers, writer.Name);
                 break;
+            case TopicConsumers held:
+                writer.List(held.Consumers, writer.Name);
+                break;
             case TopicPromise promise:
                 writer.Numbers(SecondsOf(promise.Promise.Age));
                 break;
@@ -105,6 +108,7 @@ internal static class DirectoryCodec
             EntryKind.Purge => new TopicPurge(name),
             EntryKind.Closing => new TopicClosing(name),
             EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader))),
+            EntryKind.Consumers => new TopicConsumers(name, ReadList(ref reader, TopicConsumers.CountMax, ReadName)),
             (EntryKind)PurgedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true },
             _ => new Removal((EntryKind)(first ^ RemovalBit), name),
         };

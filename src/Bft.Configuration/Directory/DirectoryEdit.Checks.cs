@@ -25,6 +25,7 @@ public sealed partial class DirectoryEdit
         Refuse(_before.Version < Sequence.MaxValue - 2 ? null
             : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
         return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal))
+            .ThenBy(entry => entry is not TopicConsumers) // U1: no new retention may apply before its consumers do.
             .Select(entry => new DirectoryRecord(entry, BaseVersion(nowMs) + 1))];
     }
 
@@ -39,7 +40,7 @@ public sealed partial class DirectoryEdit
         {
             Removal { Kind: EntryKind.Client } => 1,
             RetiredKey when FindClient(entry.Name) is null => 1,
-            Removal => 3,
+            Removal or TopicConsumers { Consumers: [] } => 3,
             _ => 2,
         });
         IEnumerable<DirectoryEntry> closed = steps[3].Where(entry => _closed.Contains(entry.Id)).Select(entry => Before(entry.Id))
@@ -60,7 +61,10 @@ public sealed partial class DirectoryEdit
         foreach (DirectoryRecord record in records)
         {
             int bytes = DirectoryCodec.Encode(record).Length;
-            if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax)
+
+            // D6: a party of 0.3.0 ignores the whole of a change that names consumers.
+            if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax
+                || record.Entry is TopicConsumers != changes[^1][0].Entry is TopicConsumers)
             {
                 changes.Add([]);
                 room = RecordBytesMax - (record.Entry is TopicPurge ? PurgeConsent.LengthFor(Cluster.Committee.Size) : 0);
@@ -266,6 +270,11 @@ public sealed partial class DirectoryEdit
             $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
         Put(known as Removal ?? new Removal(EntryKind.Topic, pattern) { HasPurged = !IsSpared(pattern) });
         _replay.Add(later => later.RemoveAgain(known, () => later.RemoveTopic(pattern, spared, Includes)));
+        if (ConsumersOf(pattern) is [_, ..])
+        {
+            Put(new TopicConsumers(pattern, []));
+        }
+
         if (known is DirectoryTopic && !IsSpared(pattern))
         {
             _closed.Add(known.Id);

@@ -110,6 +110,7 @@ public sealed partial class DirectoryEdit
         Retire(known as DirectoryClient);
         RemoveWithTopics(known, BuiltInTopics.OfClient(known.Name));
         Unlist(known.Name);
+        RemoveConsumer(known.Name);
         _replay.Add(later => later.RemoveAgain(known, () => later.RemoveClient(name)));
     }
 
@@ -126,6 +127,17 @@ public sealed partial class DirectoryEdit
         Put(after);
         _replay.Add(later => later.SetTopic(EntryMerge.Of(before, after, later.FindTopic(after.Name), ReplacedLists)));
         NoteOverruled(topic.Name);
+    }
+
+    /// <summary>Lets an entry's topics keep each message until these consumers are done with it. An empty list ends that.</summary>
+    /// <param name="pattern">The entry's name or pattern.</param>
+    /// <param name="consumers">Groups, and clients such as a gateway. <c>group/NAME</c> and <c>client/NAME</c> say which is meant.</param>
+    public void KeepUntilDone(string pattern, IEnumerable<string> consumers)
+    {
+        Refuse(FindTopic(pattern) is null ? $"The topic '{pattern}' needs an entry of its own first." : null);
+        IReadOnlyList<string> before = ConsumersOf(pattern);
+        string[] after = [.. consumers.Select(name => before.Contains(name, StringComparer.Ordinal) ? name : ConsumerNamed(name))];
+        SetConsumers(pattern, before, [.. after.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)]);
     }
 
     /// <summary>Promises that a topic is never purged, and keeps each message for its entry's age, or else for ever.</summary>
@@ -183,6 +195,7 @@ public sealed partial class DirectoryEdit
         DirectoryEntry known = Find(new(EntryKind.Group, GroupName(name)))
             ?? throw new DirectoryException($"{Organisation.Name} has no group '{name}' in the directory.");
         RemoveWithTopics(known, BuiltInTopics.OfGroup(known.Name));
+        RemoveConsumer(BuiltInTopics.Progress + known.Name);
         _replay.Add(later => later.RemoveAgain(known, () => later.RemoveGroup(known.Name)));
     }
 
@@ -215,6 +228,7 @@ public sealed partial class DirectoryEdit
         Each<DirectoryClient>(file.Entries, SetClient);
         Each<DirectoryTopic>(file.Entries, SetTopic);
         Each<DirectoryGroup>(file.Entries, SetGroup);
+        Each<DirectoryTopic>(file.Entries, topic => KeepUntilDone(topic.Name, file.Consumers.GetValueOrDefault(topic.Name, [])));
 
         static void Each<T>(IEnumerable<DirectoryEntry> entries, Action<T> change) =>
             entries.OfType<T>().ToList().ForEach(change);

@@ -98,6 +98,21 @@ public sealed record DirectoryGroup(string Name, IReadOnlyList<string> Members) 
         $"Set the group {Name}: members {List(Members)}{(Readers.Count == 0 ? "" : $"; read {List(Readers)}")}";
 }
 
+/// <summary>U1: the consumers for which the topics of the entry with the same name keep their messages.</summary>
+/// <param name="Name">The name of a <see cref="DirectoryTopic"/>.</param>
+/// <param name="Consumers">Each is a client's name, or <c>group/</c> and a group's name. An empty list ends the hold.</param>
+internal sealed record TopicConsumers(string Name, IReadOnlyList<string> Consumers) : DirectoryEntry(Name)
+{
+    public const int CountMax = 16;
+
+    internal override EntryId Id => new(EntryKind.Consumers, Name);
+
+    public static bool IsGroup(string consumer) => consumer.StartsWith(BuiltInTopics.Progress, StringComparison.Ordinal);
+
+    public override string Describe() =>
+        Consumers is [] ? $"Keep the messages of {Name} for no consumer" : $"Keep the messages of {Name} for {List(Consumers)}";
+}
+
 /// <summary>D4: a key that a client has had. It never counts again, and its messages keep the name.</summary>
 internal sealed record RetiredKey(string Name, PublicKey Key, Signature Proof) : DirectoryEntry(Name)
 {

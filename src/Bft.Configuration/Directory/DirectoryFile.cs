@@ -18,6 +18,9 @@ public sealed class DirectoryFile
     /// <summary>The entries, with the clients before the topics and groups.</summary>
     public IReadOnlyList<DirectoryEntry> Entries { get; }
 
+    /// <summary>The consumers of each topic's entry, as the file names them.</summary>
+    internal Dictionary<string, IReadOnlyList<string>> Consumers { get; private init; } = [];
+
     /// <summary>Reads a file.</summary>
     /// <exception cref="ClusterFileException">The file is missing, unreadable or invalid.</exception>
     public static DirectoryFile Load(string path)
@@ -42,7 +45,7 @@ public sealed class DirectoryFile
         YamlFields fields = yaml.Fields(root, ["organisation", "clients", "topics", "groups", "retiredKeys"], "a directory file");
         EntryReader clients = new(yaml);
         TopicPolicy[] topics = fields["topics"] is { } node
-            ? new TopicsReader(yaml, []) { IsOfDirectory = _ => true }.Read(node)
+            ? new TopicsReader(yaml, []) { IsOfDirectory = _ => true, AllowsConsumers = true }.Read(node)
             : [];
         DirectoryEntry[] entries =
         [
@@ -60,7 +63,10 @@ public sealed class DirectoryFile
         ];
         return entries.CountBy(entry => entry.Id).FirstOrDefault(count => count.Value > 1).Key.Name is { } repeated
             ? throw yaml.Fault(root, $"the name '{repeated}' appears twice.")
-            : new DirectoryFile(fields["organisation"] is { } own ? yaml.Text(own) : null, entries);
+            : new DirectoryFile(fields["organisation"] is { } own ? yaml.Text(own) : null, entries)
+            {
+                Consumers = topics.ToDictionary(topic => topic.Pattern, topic => topic.UntilDone, StringComparer.Ordinal),
+            };
     }
 
     private static DirectoryGroup Group(StrictYaml yaml, YamlNode name, YamlNode value)

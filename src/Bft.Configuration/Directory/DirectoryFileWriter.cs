@@ -24,8 +24,8 @@ internal static class DirectoryFileWriter
             + Section("clients", all.OfType<DirectoryClient>().Where(client => directory.ClaimOf(client.Key)?.Client is not null)
                 .Select(client => $"- {{{KeyFields(client)}{RatesOf(client)}}}"))
             + Section("topics", all.OfType<DirectoryTopic>().Select(topic =>
-                $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}}}"
-                + PromiseComment(directory, topic)))
+                $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}"
+                + ConsumersOf(directory.EntriesOf(organisation.Name)!, topic) + "}" + PromiseComment(directory, topic)))
             + Section("groups", all.OfType<DirectoryGroup>().Select(group =>
                 $"{Quoted(group.Name)}: {{members: {List(group.Members)}{Field("read", group.Readers.Count == 0 ? null : List(group.Readers))}}}"))
             + Section("retiredKeys",
@@ -51,6 +51,9 @@ internal static class DirectoryFileWriter
         directory.Promises.Made.TryGetValue(new Topic(topic.Name), out AppendOnlyPromise? promise)
             ? $" # append-only {TopicPromise.TermOf(promise)}, which this file does not set"
             : "";
+
+    private static string ConsumersOf(OrganisationEntries entries, DirectoryTopic topic) =>
+        Field("untilDone", entries.Find(EntryKind.Consumers, topic.Name) is TopicConsumers { Consumers: [_, ..] names } ? List(names) : null);
 
     private static string KeyFields(DirectoryEntry entry) =>
         $"name: {Quoted(entry.Name)}, key: \"{NameProof.Of(entry)!.Value.Key}\", proof: \"{ProofOf(entry)}\"";

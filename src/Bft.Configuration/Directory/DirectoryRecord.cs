@@ -12,6 +12,7 @@ internal enum EntryKind : byte
     Purge = 5,
     Closing = 6,
     Promise = 7,
+    Consumers = 8,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

@@ -11,6 +11,8 @@ internal sealed class OrganisationEntries
     private readonly Dictionary<EntryId, SignedRecord> _records = [];
     private readonly Dictionary<PublicKey, KeyClaim> _keys = [];
     private readonly Dictionary<string, DirectoryTopic> _prefixes = new(StringComparer.Ordinal);
+    private readonly List<TopicConsumers> _holds = [];
+    private readonly HashSet<string> _consumers = new(StringComparer.Ordinal);
     private readonly HashSet<EntryId> _excess;
     private readonly int[] _prefixLengths;
     private readonly ILookup<PublicKey, string> _otherNames;
@@ -43,6 +45,11 @@ internal sealed class OrganisationEntries
             {
                 _prefixes[topic.Name[..^1]] = topic;
             }
+            else if (entry is TopicConsumers held)
+            {
+                _holds.Add(held);
+                _consumers.UnionWith(held.Consumers);
+            }
         }
 
         _prefixLengths = [.. _prefixes.Keys.Select(prefix => prefix.Length).Distinct().OrderDescending()];
@@ -73,6 +80,13 @@ internal sealed class OrganisationEntries
         new EntryId(kind, name) is var id && _records.TryGetValue(id, out SignedRecord found) && !_excess.Contains(id)
             ? found.Record.Entry
             : null;
+
+    /// <summary>U1: whether an entry names consumers, or has done so.</summary>
+    public bool HasHolds => _holds.Count > 0;
+
+    public bool NamesConsumer(string consumer) => _consumers.Contains(consumer);
+
+    public bool HasEverHeld(string topic) => _holds.Exists(held => TopicPatterns.Covers(held.Name, topic));
 
     public KeyClaim? ClaimOf(PublicKey key) => _keys.GetValueOrDefault(key);
 

@@ -17,6 +17,7 @@ internal static class RecordMemory
         DirectoryClient or RetiredKey => KeyBytes,
         DirectoryTopic topic => Of(topic.Publishers) + Of(topic.Readers),
         DirectoryGroup group => Of(group.Members) + Of(group.Readers),
+        TopicConsumers held => Of(held.Consumers),
         TopicPromise => RecordBytes,
         _ => 0,
     };

@@ -1,4 +1,5 @@
 using Bft.Protocol.Model;
+using static Bft.Configuration.DirectoryCodec;
 
 namespace Bft.Configuration;
 
@@ -6,6 +7,7 @@ namespace Bft.Configuration;
 /// <remarks>
 /// Voiding can bring a topic under another retention in many ways, so only the results are compared. A hold ends when a later
 /// change gives its topic another retention. An admin that adopts an entry or changes a list has not chosen to delete anything.
+/// A retention is kept as an entry without publishers, whose readers are the consumers of U1.
 /// </remarks>
 internal sealed class RetentionHolds
 {
@@ -15,12 +17,12 @@ internal sealed class RetentionHolds
 
     /// <summary>The topics that keep more than the directory says.</summary>
     public IEnumerable<Topic> Topics =>
-        _holds.Where(hold => hold.Value.Listed is DirectoryTopic listed && listed != hold.Value.Kept).Select(hold => hold.Key);
+        _holds.Where(hold => hold.Value.Listed is DirectoryTopic listed && !AreEqual(listed, hold.Value.Kept)).Select(hold => hold.Key);
 
     /// <summary>Returns an entry with the retention that applies to a topic, or null if it keeps everything.</summary>
     public DirectoryTopic? RetentionOf(ClusterFile cluster, Topic topic) =>
         ListedFor(cluster, topic) is not DirectoryTopic listed ? null
-        : _holds.TryGetValue(topic, out (DirectoryTopic Kept, DirectoryEntry Listed) hold) && hold.Listed == listed ? hold.Kept
+        : _holds.TryGetValue(topic, out (DirectoryTopic Kept, DirectoryEntry Listed) hold) && AreEqual(listed, hold.Listed) ? hold.Kept
         : listed;
 
     /// <summary>Takes a change of the admins, which ends no hold, and returns what must be recorded.</summary>
@@ -34,10 +36,11 @@ internal sealed class RetentionHolds
         {
             DirectoryEntry earlier = ListedFor(before, topic), listed = ListedFor(after, topic);
             (DirectoryTopic Kept, DirectoryEntry Listed) hold = _holds.GetValueOrDefault(topic);
-            if (listed != earlier)
+            if (!AreEqual(listed, earlier))
             {
-                DirectoryTopic kept = (hold.Listed == earlier ? hold.Kept : earlier as DirectoryTopic) ?? Unlimited(topic.Name);
-                parts.Add(PartOf(Longer(kept, listed), listed));
+                DirectoryTopic kept = (AreEqual(earlier, hold.Listed) ? hold.Kept : earlier as DirectoryTopic) ?? Unlimited(topic.Name);
+                bool hasConsumers = kept.Readers is [_, ..] || listed is DirectoryTopic { Readers: [_, ..] };
+                parts.Add(PartOf(hasConsumers ? Unlimited(topic.Name) : Longer(kept, listed), listed));
             }
         }
 
@@ -48,7 +51,7 @@ internal sealed class RetentionHolds
     /// <summary>Ends the holds of the topics whose retention has changed, and returns what must be recorded.</summary>
     public List<AdminPart> OnChanged(ClusterFile cluster)
     {
-        List<AdminPart> parts = [.. _holds.Where(hold => hold.Value.Listed != ListedFor(cluster, hold.Key))
+        List<AdminPart> parts = [.. _holds.Where(hold => !AreEqual(hold.Value.Listed, ListedFor(cluster, hold.Key)))
             .Select(hold => PartOf(hold.Value.Kept, hold.Value.Listed, Ended))];
         parts.ForEach(Restore);
         return parts;
@@ -58,7 +61,7 @@ internal sealed class RetentionHolds
 
     public void Restore(AdminPart part)
     {
-        DirectoryEntry kept = OnlyRetention(part.Records[0].Entry), listed = OnlyRetention(part.Records[1].Entry);
+        DirectoryEntry kept = part.Records[0].Entry, listed = part.Records[1].Entry;
         if (part.Records[0].Version == Ended)
         {
             _holds.Remove(new Topic(kept.Name));
@@ -72,11 +75,7 @@ internal sealed class RetentionHolds
     private static AdminPart PartOf(DirectoryTopic kept, DirectoryEntry listed, ulong version = 0) =>
         AdminPart.OfNote(AdminPart.HoldNote) with { Records = [new(kept, version), new(listed, 0)] };
 
-    /// <summary>The empty lists are one object, so two such entries are equal if their limits are.</summary>
     private static DirectoryTopic Unlimited(string name) => new(name, [], []);
-
-    private static DirectoryEntry OnlyRetention(DirectoryEntry entry) =>
-        entry is DirectoryTopic topic ? topic with { Publishers = [], Readers = [] } : entry;
 
     private static DirectoryEntry ListedFor(ClusterFile cluster, Topic topic)
     {
@@ -85,7 +84,7 @@ internal sealed class RetentionHolds
             return new Removal(EntryKind.Topic, topic.Name);
         }
 
-        return new DirectoryTopic(topic.Name, [], [])
+        return new DirectoryTopic(topic.Name, [], policy.UntilDone)
         {
             RetainBytes = policy.RetainBytes,
             RetainAge = policy.RetainAge,

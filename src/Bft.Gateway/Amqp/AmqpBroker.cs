@@ -24,6 +24,7 @@ internal sealed class AmqpBroker
         (Hub, Mapping, Budget) =
             (hub, new MessageMapping(hub), new QueueBudget(hub.Limits, State.Changes) { SavedBytesMax = State.BytesMax });
         hub.Readiness.WhyStarting = () => _restored.Task.IsCompleted ? null : "restoring its queues";
+        hub.Holds.OnAsked += AddNeeds;
         hub.Access.Changed += () => ForAllClients(client => client.CheckRights());
         hub.OnTopicsChanged += () => ForAllClients(client => client.CheckRights());
         Gauge("bft_gateway_amqp_queues", _ => 1, "AMQP queues.");
@@ -104,6 +105,7 @@ internal sealed class AmqpBroker
 
             Start(TickAsync);
             Start(PassOnCommitsAsync);
+            Start(_ => Hub.Holds.RunAsync(State));
             await ServeAsync(over);
         }
         catch (OperationCanceledException) when (Hub.Stopping.IsCancellationRequested)
@@ -226,6 +228,20 @@ internal sealed class AmqpBroker
         }
     }
 
+    /// <summary>The saved queues of a virtual host that this run does not serve may need anything.</summary>
+    private void AddNeeds(TopicNeeds needs)
+    {
+        Topic topic = needs.From.Topic;
+        if (Array.Find(_feeds, feed => feed.Topic == topic) is { } served)
+        {
+            served.Host.AddNeeds(needs);
+        }
+        else if (State.Changes.BytesUnder(topic.Name).Value > 0)
+        {
+            needs.AddFrom(new(topic));
+        }
+    }
+
     private void UpdateBudget()
     {
         Budget.SavedBytesMax = State.BytesMax;
@@ -244,6 +260,15 @@ internal sealed class AmqpBroker
 
     private void WarnOfRisks()
     {
+        ClusterFile cluster = Hub.Client.Cluster;
+        foreach (VirtualHostOptions host in Hub.Options.VirtualHosts)
+        {
+            if (cluster.WhyAtRisk(host.Topic, cluster.NameOf(Hub.Client.Identity)!) is { } warning)
+            {
+                Hub.Monitoring.Log.QueuesAtRisk(warning);
+            }
+        }
+
         TopicPolicy policy = Hub.Client.Cluster.PolicyFor(State.Topic)!;
         string? risk = policy.RetainAge is not null ? "retainAge deletes it if the gateway is stopped for that long"
             : policy.RetainBytes is null ? "it grows for ever without retainBytes"

@@ -25,6 +25,8 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     private VirtualHost Host => feed.Host;
 
+    private TopicHold Hold => hub.Holds.Of(feed.Topic);
+
     public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
     [
         .. Enumerable.Range(0, Workers).Select(_ => hub.Run(() => RepeatAsync(FetchNextAsync, cancellationToken))),
@@ -68,8 +70,15 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
                 .SelectMany(queue => WithinFewBatches(queue.FindMissing(Host.Budget.ReadAheadBytes / queues.Count))
                     .Select(message => (queue, message)))
                 .ToLookup(one => one.message.Position));
-            await FetchAsync(wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]),
-                cancellationToken);
+            IReadOnlyList<MessagePosition> deleted = await FetchAsync(
+                wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]), cancellationToken);
+            using (hub.State.Enter())
+            {
+                foreach ((_, QueuedMessage message) in deleted.SelectMany(position => wanted[position]))
+                {
+                    message.IsDeleted = true;
+                }
+            }
         }
         finally
         {
@@ -109,7 +118,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     private async Task CheckRetentionAsync(CancellationToken cancellationToken)
     {
         await Task.Delay(RetentionInterval, cancellationToken);
-        if (hub.State.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
+        if (!Hold.MayHaveCopies && hub.State.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
         {
             IReadOnlyList<StreamInfo> listed = await hub.Client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);
             List<MessagePosition> doubted = hub.State.Locked(() => listed
@@ -121,7 +130,8 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         }
     }
 
-    private async Task FetchAsync(
+    /// <summary>Returns the deleted positions. They say nothing of older messages if those may have copies (U4).</summary>
+    private async Task<IReadOnlyList<MessagePosition>> FetchAsync(
         IEnumerable<MessagePosition> positions, Action<Delivery> onFound, CancellationToken cancellationToken)
     {
         IReadOnlyList<MessagePosition> deleted = [];
@@ -129,14 +139,14 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         {
             Cursor read = hub.State.Locked(Host.Streams.Position.Copy);
             await hub.CatchUps.RunAsync(
-                async token => deleted = await hub.Client.FetchAsync(read, positions, onFound, token),
+                async token => deleted = await Hold.FetchAsync(read, positions, onFound, token),
                 () => false,
                 cancellationToken);
         }
 
         using (hub.State.Enter())
         {
-            foreach (MessagePosition position in deleted)
+            foreach (MessagePosition position in Hold.MayHaveCopies ? [] : deleted)
             {
                 KnownStream? stream = Host.Streams.Find(position.Stream);
                 stream?.Floor = Math.Max(stream.Floor, position.Sequence.Value + 1);
@@ -149,5 +159,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
             feed.OnWork();
         }
+
+        return deleted;
     }
 }

@@ -32,6 +32,7 @@ internal sealed class Hub : IDisposable
         Publishers = new PublisherPool(Client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, CallsForTopics);
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
         (Unfinished, Readiness) = (new UnfinishedTopics(this), new Readiness(this));
+        Holds = new TopicHolds(this);
     }
 
     public BftClient Client => Bus.Client;
@@ -61,6 +62,8 @@ internal sealed class Hub : IDisposable
     public PublisherPool Publishers { get; }
 
     public TopicWriter Writer { get; }
+
+    public TopicHolds Holds { get; }
 
     public UnfinishedTopics Unfinished { get; }
 
@@ -121,9 +124,12 @@ internal sealed class Hub : IDisposable
         || (Directory.IsUsed && Client.Cluster.NameOf(key) is { } name && name == Client.Cluster.NameOf(Client.Identity));
 
     /// <summary>Tells whether a topic holds this gateway's state or status. No client may use those with its key.</summary>
-    public bool IsOwn(Topic topic) => Options.Amqp is not null
-        && BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name)
-        && name == Client.Cluster.NameOf(Client.Identity);
+    public bool IsOwn(Topic topic) => BuiltInTopics.Split(topic.Name) switch
+    {
+        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) => Options.Amqp is not null && name == Client.Cluster.NameOf(Client.Identity),
+        (BuiltInTopics.Parked, _) => true,
+        _ => false,
+    };
 
     /// <summary>Counts the bytes of all clients that wait for a certificate.</summary>
     public void CountPublishBytes(long change) => Interlocked.Add(ref _publishBytes, change);

@@ -63,6 +63,11 @@ internal sealed class TopicFeed : ISaved
     /// <summary>What the witnesses' list said when the feed was last checked, or null if the topic is not in it.</summary>
     public TopicInfo? Listed { get; set; }
 
+    /// <summary>The positions of the readers that will come back, even while they are stopped.</summary>
+    public HashSet<Cursor> KeptPositions { get; } = []; // bound: the limit on positions
+
+    public IEnumerable<Cursor> ReaderPositions => _readers.Keys.Select(reader => reader.Position).Union(KeptPositions);
+
     public bool HasHadSeveralReaders { get; private set; }
 
     public bool IsUnused => Head.Positions.Count == 0 && _readers.Count == 0 && !IsLagging && !Loop.IsRunning;

@@ -173,4 +173,10 @@ internal static partial class GatewayLog
     [LoggerMessage(751, LogLevel.Warning,
         "The dead letters of queue {Queue} in topic {Topic} wait, because the queues are full. Consume or purge queue {Target}.")]
     public static partial void LettersHeld(this ILogger log, string queue, string topic, string target);
+
+    [LoggerMessage(752, LogLevel.Warning, "{Warning}")]
+    public static partial void QueuesAtRisk(this ILogger log, string warning);
+
+    [LoggerMessage(753, LogLevel.Warning, "The witnesses keep finished messages for now: {Reason}")]
+    public static partial void NotReleased(this ILogger log, string reason);
 }

@@ -121,6 +121,8 @@ internal sealed class Monitoring : IDisposable
 
     public void OnReadFailed(Topic topic, string reason) => Within(_failures)?.ReadFailed(topic.Name, reason);
 
+    public void OnNotReleased(string reason) => Within(_failures)?.NotReleased(reason);
+
     public void OnListFailed(string reason) => Within(_failures)?.ListFailed(reason);
 
     /// <summary>Logs how many lines were over the rate since the last call.</summary>

@@ -17,6 +17,7 @@ internal sealed class NamedCursors
         hub.State.Old.Load<Saved>(Kind, saved => Set(saved.User, saved.Name, Cursors.Parse(saved.Cursor)));
         hub.OnPurged += (kept, _) => OnPurged(kept);
         hub.OnTopicsChanged += DeleteRemoved;
+        hub.Holds.OnAsked += AddNeeds;
     }
 
     /// <summary>Creates a cursor or moves it forward, to the position that a function chooses from its present one.</summary>
@@ -43,6 +44,14 @@ internal sealed class NamedCursors
         {
             cursor.KeepOnly(kept);
             Set(user, name, cursor);
+        }
+    }
+
+    private void AddNeeds(TopicNeeds needs)
+    {
+        foreach (Cursor cursor in _cursors.Values.Where(cursor => cursor.Topic == needs.From.Topic))
+        {
+            needs.AddFrom(cursor);
         }
     }
 

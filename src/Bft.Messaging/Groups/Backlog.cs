@@ -36,17 +36,21 @@ internal sealed class Backlog
     /// <summary>The open jobs that are not due yet.</summary>
     public long Delayed { get; private set; }
 
+    /// <summary>The open messages of which only copies are left, in order within each stream.</summary>
+    public List<JobRange> Parked { get; } = [];
+
     /// <summary>Whether every open job was read.</summary>
     public bool IsExact { get; private set; }
 
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public static async Task<Backlog> CountAsync(
-        MessageBus bus, Topic topic, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
+        MessageBus bus, Topic topic, string? group, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
     {
         IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
         Backlog backlog = new(bus, topic, progress, kept);
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         backlog.CountMarks();
+        await backlog.CountParkedAsync(group, cancellationToken).ConfigureAwait(false);
         await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
         await backlog.CountUnreadAsync(reader, cancellationToken).ConfigureAwait(false);
         await backlog.FindOldestAsync(cancellationToken).ConfigureAwait(false);
@@ -70,6 +74,27 @@ internal sealed class Backlog
             if (mark.Origin?.Job is { } retried && _streams.TryGetValue(retried.Stream, out Tally? stream))
             {
                 stream.Add(1, retried.Sequence.Value);
+            }
+        }
+    }
+
+    /// <summary>U4: an open job below its stream's floor is not lost if the group has a copy.</summary>
+    private async Task CountParkedAsync(string? group, CancellationToken cancellationToken)
+    {
+        if (group is null || ParkedMessages.Of(_client, _topic, GroupHistory.TopicOf(group).Name) is not { } parked)
+        {
+            return;
+        }
+
+        await parked.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        JobId[] open = parked.Use(index => index.Messages.Where(id => !_progress.IsFinished(id)).Order(JobId.Order).ToArray());
+        await foreach (Delivery job in parked.ReadAsync(open, cancellationToken).ConfigureAwait(false))
+        {
+            if (job.Sequence < _streams.GetValueOrDefault(job.Stream)?.Kept.Start)
+            {
+                Delayed += IsDelayed(_progress.MarkOf(JobId.Of(job.MessagePosition))) ? 1 : 0;
+                Parked.Add(JobDecoder.RangeOf(job));
+                CountMessage(job);
             }
         }
     }

@@ -23,11 +23,12 @@ public sealed partial class GroupAdmin
     public async Task<DeadLetterDetails> GetDeadLetterAsync(string id, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(id);
-        (_, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         DeadLetter letter = index.Find([id])[0].Letter!;
         ReceivedMessage? job = null;
         Action<Delivery> decode = found => job = MessageDecoder.DecodeWhole(_bus, found);
-        OriginalJob original = (await OriginalJobs.FindAsync(_bus, [letter], decode, cancellationToken).ConfigureAwait(false))[letter.Position];
+        OriginalJob original =
+            (await OriginalJobs.FindAsync(_bus, history.Group, [letter], decode, cancellationToken).ConfigureAwait(false))[letter.Position];
         if (job is null && !letter.Preview.IsEmpty)
         {
             TopicStreams streams = new(Client, DeadLetterTopic);
@@ -132,7 +133,8 @@ public sealed partial class GroupAdmin
     private async Task<DeadLetterResult> RetryAsync(GroupHistory history, IReadOnlyList<DeadJob> jobs, bool isNamed, CancellationToken cancellationToken)
     {
         IReadOnlyDictionary<MessagePosition, OriginalJob> originals = await OriginalJobs.FindAsync(
-            _bus, jobs.Select(job => job.Letter!).Where(letter => isNamed || letter.IsFromMember), null, cancellationToken).ConfigureAwait(false);
+            _bus, history.Group, jobs.Select(job => job.Letter!).Where(letter => isNamed || letter.IsFromMember), null, cancellationToken)
+            .ConfigureAwait(false);
         (DeadLetter Letter, string Reason)[] refused =
             [.. jobs.Where(job => WhyNot(job) is not null).Select(job => (job.Letter!, WhyNot(job)!))];
         if (isNamed && refused is [var first, ..])

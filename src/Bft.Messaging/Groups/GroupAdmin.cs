@@ -94,7 +94,8 @@ public sealed partial class GroupAdmin
             return status with { IsProgressLost = true };
         }
 
-        Backlog backlog = await Backlog.CountAsync(_bus, jobs, progress, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false);
+        Backlog backlog = await Backlog.CountAsync(_bus, jobs, history.Group, progress, _options.ReadBytesMax, cancellationToken)
+            .ConfigureAwait(false);
 
         // A mark outlives a job that retention has deleted, until a member notices.
         long running = Math.Min(backlog.Open, status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs));

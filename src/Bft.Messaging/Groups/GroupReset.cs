@@ -49,6 +49,13 @@ public sealed class GroupReset
         history.Log.Reset(subject, _bus.Now.ToUnixTimeMilliseconds(), hasJobs: streams.Count > 0);
         Array.ForEach(finished, progress.Finish);
         await history.WriteSnapshotAsync(Topic, cancellationToken).ConfigureAwait(false);
+
+        // U2: the witnesses must keep what runs again, even if no member starts for a long time.
+        Topic records = GroupHistory.TopicOf(history.Group);
+        await new DoneReports(_bus.Client, Topic, records.Name).SendAsync(
+            GroupHold.GenerationOf(_bus.Client, records, progress),
+            head.Positions.Keys.Select(id => new Slot(id, new Sequence(progress.SkipFinished(new(StreamKey.Of(id), default)).Sequence))),
+            cancellationToken).ConfigureAwait(false);
     }
 
     internal static async Task<GroupReset> PlanAsync(
@@ -58,13 +65,22 @@ public sealed class GroupReset
         string subject = GroupTopic.SubjectOf(topic);
 
         // For the earliest start, what retention has deleted counts as finished, or the members would report it as a loss.
-        IEnumerable<(StreamId Stream, Sequence First)> starts = await bus.Client.FindStartAsync(topic, to, cancellationToken).ConfigureAwait(false) is { } start
+        Cursor? start = await bus.Client.FindStartAsync(topic, to, cancellationToken).ConfigureAwait(false);
+        IEnumerable<(StreamId Stream, Sequence First)> starts = start is not null
             ? start.Positions.Select(stream => (stream.Key, stream.Value.Next))
             : (await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false)).Select(stream => (stream.Stream, stream.Start));
         JobRange[] before =
             [.. starts.Where(one => !one.First.IsFirst).Select(one => new JobRange(StreamKey.Of(one.Stream), default, new Offset(one.First.Value, 0)))];
 
         (TopicProgress now, TopicProgress after, TopicProgress both) = (history.Log.ProgressOf(subject), new(), new());
+        if (start is null && bus.Client.ParkedTopicOf(topic, GroupHistory.TopicOf(history.Group).Name) is not null)
+        {
+            // U4: parked jobs lie below the floors, and must stay open.
+            Backlog open = await Backlog.CountAsync(bus, topic, history.Group, now, readBytesMax, cancellationToken).ConfigureAwait(false);
+            ILookup<StreamKey, JobRange> parked = open.Parked.ToLookup(job => job.Stream);
+            before = [.. before.SelectMany(range => Without(range, parked[range.Stream])).Where(range => range.From < range.To)];
+        }
+
         Array.ForEach(before, after.Finish);
         Array.ForEach(before, both.Finish);
         both.Merge(now.ToSection(subject) with
@@ -73,7 +89,7 @@ public sealed class GroupReset
             Marks = now.Marks.Where(job => job.Value.Origin is { } retried && !after.IsFinished(JobId.Of(retried.Job))),
         });
         Backlog[] counts = await Task.WhenAll(((TopicProgress[])[now, after, both])
-            .Select(progress => Backlog.CountAsync(bus, topic, progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
+            .Select(progress => Backlog.CountAsync(bus, topic, history.Group, progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
         return new GroupReset(bus, history.Group, topic, before)
         {
             Open = counts[1].Open,
@@ -82,6 +98,17 @@ public sealed class GroupReset
             IsExact = Array.TrueForAll(counts, count => count.IsExact),
             IsProgressLost = !history.Log.IsWhole(subject),
         };
+    }
+
+    private static IEnumerable<JobRange> Without(JobRange range, IEnumerable<JobRange> jobs)
+    {
+        foreach (JobRange job in jobs.Where(job => job.From < range.To))
+        {
+            yield return range with { To = job.From };
+            range = range with { From = job.To };
+        }
+
+        yield return range;
     }
 
     private static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, Topic topic, CancellationToken cancellationToken)

@@ -21,11 +21,12 @@ internal static class OriginalJobs
         + "as a new job for all readers, run `bft dead show GROUP ID --raw | bft publish TOPIC --file -`, and then drop the letter.";
 
     /// <param name="bus">Reads.</param>
+    /// <param name="group">The group, which may have copies of the jobs.</param>
     /// <param name="letters">The letters.</param>
     /// <param name="onFound">Gets each job that is kept and is what its letter says.</param>
     /// <param name="cancellationToken">Ends the reading.</param>
     public static async Task<IReadOnlyDictionary<MessagePosition, OriginalJob>> FindAsync(
-        MessageBus bus, IEnumerable<DeadLetter> letters, Action<Delivery>? onFound, CancellationToken cancellationToken)
+        MessageBus bus, string group, IEnumerable<DeadLetter> letters, Action<Delivery>? onFound, CancellationToken cancellationToken)
     {
         Dictionary<MessagePosition, OriginalJob> found = []; // by the letters' positions; bound: the letters
         foreach (IGrouping<Topic, DeadLetter> topic in letters.GroupBy(letter => letter.Topic))
@@ -37,6 +38,7 @@ internal static class OriginalJobs
             }
 
             TopicStreams streams = new(bus.Client, topic.Key);
+            streams.Hold = new TopicHold(streams, GroupHistory.TopicOf(group).Name);
             await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             Cursor ends = streams.Ends();
             Refuse(topic, bus.Client.LastPurgeOf(topic.Key) is null ? NoSuchJob : Purged);

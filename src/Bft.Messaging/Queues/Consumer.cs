@@ -17,6 +17,9 @@ public sealed class Consumer : IAsyncDisposable
     private readonly SharedMember _shared;
     private readonly RecordExchange _records;
     private readonly PurgedJobs _purges;
+#pragma warning disable CA2213 // EndAsync disposes it.
+    private readonly GroupHold? _hold;
+#pragma warning restore CA2213
     private readonly bool _awaitsHandlers;
     private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
 #pragma warning disable CA2213 // A late caller may still read their tokens.
@@ -43,7 +46,8 @@ public sealed class Consumer : IAsyncDisposable
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
-        ContentLoader loader = new(bus, streams, _shared, options.OnSkipped);
+        _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared) : null;
+        ContentLoader loader = new(bus, streams, store, _shared, options.OnSkipped);
         _records = new RecordExchange(bus, streams, store, _shared);
         _purges = new PurgedJobs(streams, options, _shared);
         _end = new Lazy<Task>(EndAsync);
@@ -53,10 +57,11 @@ public sealed class Consumer : IAsyncDisposable
             Run(_records.CatchUpAsync),
             Run(_purges.SweepAsync),
             Run(ending => _records.StoreAsync(ending, _abort.Token)),
-            Run(new JobReader(bus, streams, _shared, options.OnSkipped).RunAsync),
+            Run(new JobReader(bus, streams, store, _shared, options.OnSkipped).RunAsync),
             Run(loader.FetchWantedAsync),
             Run(loader.CollectLargeAsync),
-            Run(new DeadLetterWriter(bus, options, _shared).RunAsync));
+            _hold is null ? Task.CompletedTask : Run(_hold.RunAsync),
+            Run(new DeadLetterWriter(bus, options, _shared, _hold).RunAsync));
     }
 
     /// <summary>Waits for a job, and returns it with as many more as are ready. No two of them have the same key.</summary>
@@ -217,6 +222,7 @@ public sealed class Consumer : IAsyncDisposable
             if (_shared.Use(member => member.End()) is { } last)
             {
                 await _records.StoreAsync(last, _abort.Token).ConfigureAwait(false);
+                await (_hold?.ReportLastAsync() ?? Task.CompletedTask).ConfigureAwait(false);
             }
         }
         catch (Exception) when (_hasThrownFailure)
@@ -233,6 +239,7 @@ public sealed class Consumer : IAsyncDisposable
         }
         finally
         {
+            await (_hold?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
             await _store.DisposeAsync().ConfigureAwait(false);
         }
     }

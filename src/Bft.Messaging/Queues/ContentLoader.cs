@@ -1,10 +1,12 @@
 using Bft.Client;
 using Bft.Crypto;
+using Bft.Storage;
 
 namespace Bft.Messaging;
 
 /// <summary>Fetches the content that a member lacks: of jobs whose content it did not keep, and of large jobs.</summary>
-internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, SharedMember shared, Action<SlotsSkipped>? onSkipped)
+internal sealed class ContentLoader(
+    MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, Action<SlotsSkipped>? onSkipped)
 {
     /// <summary>Each needs a subscription, and a client's subscriptions share the calls of one connection.</summary>
     private const int CollectingMax = 4;
@@ -73,6 +75,7 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
                 jobs.Select(job => job.Key).OfType<MessagePosition>(),
                 found => OnFound(found, jobs[found.MessagePosition], fetching),
                 cancellationToken).ConfigureAwait(false);
+            await (missing.Count > 0 ? CatchUpIfHeldAsync(cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
             foreach (MessagePosition position in missing)
             {
                 OnMissing(position, jobs[position]);
@@ -101,6 +104,7 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
             if (await LargeJobs.CollectAsync(bus, _fetcher, decoder, position, permits, ReserveAsync, cancellationToken).ConfigureAwait(false)
                 is not { } message)
             {
+                await CatchUpIfHeldAsync(cancellationToken).ConfigureAwait(false);
                 OnMissing(position, [job.Id]);
                 return;
             }
@@ -121,6 +125,10 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
         {
             // The job still lacks its content, so another task tries again.
             await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        catch (IOException full) when (DiskException.IsNoRoom(full))
+        {
+            await LocalDisk.WaitForRoomAsync(bus, streams.Topic, full, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         catch (Exception error)
         {
@@ -156,6 +164,10 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, Shared
             cancellationToken).ConfigureAwait(false);
         return stage == Stage.Claimed;
     }
+
+    /// <summary>U3: a job that another member has just finished is deleted at once, which is no loss.</summary>
+    private Task CatchUpIfHeldAsync(CancellationToken cancellationToken) =>
+        streams.Hold?.MayHaveCopies == true ? store.CatchUpAsync(cancellationToken) : Task.CompletedTask;
 
     private void OnFound(in Delivery delivery, IEnumerable<JobId> jobs, int fetching)
     {

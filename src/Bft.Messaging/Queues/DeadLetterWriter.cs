@@ -1,9 +1,10 @@
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
 /// <summary>Publishes a member's dead letters. A job is finished only when its dead letter is certified.</summary>
-internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, SharedMember shared)
+internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, SharedMember shared, GroupHold? hold)
 {
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -12,10 +13,10 @@ internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, S
         {
             // The jobs stay in the member's list until they are certified, so that a stop can wait for them.
             Letter[] letters = await shared.WhenAsync(Peek, isChore: true, cancellationToken).ConfigureAwait(false);
-            await Task.WhenAll(letters.Where(letter => letter.IsNeeded).Select(letter => bus.Publishers.SendAsync(
-                topic,
-                DeadLetters.Of(letter.Job, letter.Deliveries, letter.Reason, options.Group, bus.Client.Cluster.Limits),
-                cancellationToken))).ConfigureAwait(false);
+            Letter[] needed = Array.FindAll(letters, letter => letter.IsNeeded);
+            await (hold?.KeepForRetryAsync([.. needed.Select(letter => letter.Job.Position)], topic, cancellationToken) ?? Task.CompletedTask)
+                .ConfigureAwait(false);
+            await Task.WhenAll(needed.Select(letter => PublishAsync(topic, letter, cancellationToken))).ConfigureAwait(false);
             foreach (Letter letter in letters)
             {
                 shared.Change(member => member.Dispatcher.Ack(member.Dispatcher.DeadLetters.Dequeue().Delivery));
@@ -25,6 +26,12 @@ internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, S
                 }
             }
         }
+    }
+
+    private Task PublishAsync(Topic topic, Letter letter, CancellationToken cancellationToken)
+    {
+        Message message = DeadLetters.Of(letter.Job, letter.Deliveries, letter.Reason, options.Group, bus.Client.Cluster.Limits);
+        return LocalDisk.RetryAsync(bus, topic, () => bus.Publishers.SendAsync(topic, message, cancellationToken), cancellationToken);
     }
 
     private static Letter[]? Peek(QueueMember member) => member.Dispatcher.DeadLetters.Count == 0 ? null :

@@ -52,13 +52,32 @@ internal sealed class GroupTopic : IProgressStore
         // The publisher is this consumer's own, because a new process on its stream shows that the old one is dead.
         _publisher ??= await _client.OpenPublisherAsync(
             _topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken).ConfigureAwait(false);
-        List<Task> certified = [];
-        foreach (byte[] part in record.Parts)
+        try
         {
-            certified.Add((await _publisher.SendAsync(new Message(part) { Subject = Subject }, cancellationToken).ConfigureAwait(false)).Certified);
-        }
+            List<Task> certified = [];
+            foreach (Message part in record.Parts.Select(part => new Message(part) { Subject = Subject }))
+            {
+                certified.Add((await _publisher.SendAsync(part, cancellationToken).ConfigureAwait(false)).Certified);
+            }
 
-        await Task.WhenAll(certified).WaitAsync(cancellationToken).ConfigureAwait(false);
+            await Task.WhenAll(certified).WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (PublisherJournalException)
+        {
+            // On a full disk, the next publisher does without a journal.
+            await _publisher.DisposeAsync().ConfigureAwait(false);
+            _publisher = null;
+            throw;
+        }
+    }
+
+    /// <summary>Turns the short keys of some of the topic's streams into their ids.</summary>
+    public Slot[] SlotsOf(IReadOnlyDictionary<StreamKey, ulong> batches)
+    {
+        lock (_gate)
+        {
+            return [.. _passed.Keys.Select(stream => new Slot(stream, new Sequence(batches.GetValueOrDefault(StreamKey.Of(stream)))))];
+        }
     }
 
     /// <remarks>It tries the last records first, so that a start does not take longer as the topic fills.</remarks>

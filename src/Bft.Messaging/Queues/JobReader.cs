@@ -1,3 +1,4 @@
+using System.Threading.Channels;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -5,7 +6,8 @@ using Bft.Protocol.Receiving;
 namespace Bft.Messaging;
 
 /// <summary>Reads a consumer's topic in order, from where its <see cref="JobIntake"/> says, and feeds it.</summary>
-internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMember shared, Action<SlotsSkipped>? onSkipped)
+internal sealed class JobReader(
+    MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, Action<SlotsSkipped>? onSkipped)
 {
     /// <summary>The member reads ahead by itself, so the subscription needs less than its default.</summary>
     private const long QueueBytesMax = 4 << 20;
@@ -28,15 +30,8 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
             });
 
             using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            Task[] both =
-            [
-                ReadAsync(start, reading, over.Token),
-                shared.UntilAsync(member => member.Intake.Reading != reading, isChore: true, over.Token),
-            ];
-            Task first = await Task.WhenAny(both).ConfigureAwait(false);
-            await over.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(both).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await first.ConfigureAwait(false);
+            Task outdated = shared.UntilAsync(member => member.Intake.Reading != reading, isChore: true, over.Token);
+            await RunBothAsync(ReadAsync(start, reading, over.Token), outdated, over).ConfigureAwait(false);
         }
     }
 
@@ -46,10 +41,11 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
     /// <summary>Returns when it has met so many finished or paused jobs that it is faster to begin again after them.</summary>
     private async Task ReadAsync(Cursor start, int reading, CancellationToken cancellationToken)
     {
+        Gaps gaps = new();
         SubscriptionOptions options = new()
         {
             StartAt = start,
-            OnSkipped = gap => OnSkipped(gap, reading),
+            OnSkipped = gaps.Add,
             ExpectsGaps = true,
             OnPurged = streams.OnPurged,
             QueueBytesMax = QueueBytesMax,
@@ -57,41 +53,144 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
         Subscription subscription = await bus.Client.SubscribeAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+            using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            await RunBothAsync(ReadBatchesAsync(subscription, gaps, reading, over.Token), WatchGapsAsync(gaps, reading, over.Token), over)
+                .ConfigureAwait(false);
+        }
+    }
+
+    private static async Task RunBothAsync(Task one, Task other, CancellationTokenSource over)
+    {
+        Task first = await Task.WhenAny(one, other).ConfigureAwait(false);
+        await over.CancelAsync().ConfigureAwait(false);
+        await Task.WhenAll(one, other).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await first.ConfigureAwait(false);
+    }
+
+    private async Task ReadBatchesAsync(Subscription subscription, Gaps gaps, int reading, CancellationToken cancellationToken)
+    {
+        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+        {
+            if (!streams.Admit(batch.Header))
             {
-                if (!streams.Admit(batch.Header))
-                {
-                    continue;
-                }
+                continue;
+            }
 
-                streams.Note(batch.Header.Id, batch.Sequence.Following);
-                for (int index = batch.FirstPosition; index < batch.Count; index++)
-                {
-                    while (!TryFeed(batch[index], reading))
-                    {
-                        shared.Wake();
-                        await shared.UntilAsync(HasRoom, isChore: false, cancellationToken).ConfigureAwait(false);
-                    }
-                }
+            streams.Note(batch.Header.Id, batch.Sequence.Following);
+            await gaps.Turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await FillGapsAsync(gaps, reading, cancellationToken).ConfigureAwait(false);
+            bool isPassed = batch.Sequence < gaps.Filled.GetValueOrDefault(batch.Header.Id);
+            for (int index = batch.FirstPosition; index < batch.Count && !isPassed; index++)
+            {
+                await FeedAsync(batch[index], reading, cancellationToken).ConfigureAwait(false);
+            }
 
-                shared.Wake();
-                Offset next = shared.Use(member => NextIn(StreamKey.Of(batch.Header.Id), member.Intake));
-                if (next.Sequence > batch.Sequence.Value + MessageFetcher.SeekBatches)
-                {
-                    return;
-                }
+            gaps.Turn.Release();
+            shared.Wake();
+            Offset next = shared.Use(member => NextIn(StreamKey.Of(batch.Header.Id), member.Intake));
+            if (next.Sequence > batch.Sequence.Value + MessageFetcher.SeekBatches)
+            {
+                return;
             }
         }
 
         throw new ObjectDisposedException(nameof(BftClient));
+    }
 
-        bool HasRoom(QueueMember member) => member.Intake.Reading == reading && member.Intake.HasRoom;
+    /// <summary>A gap at the end of a stream has no batch after it.</summary>
+    private async Task WatchGapsAsync(Gaps gaps, int reading, CancellationToken cancellationToken)
+    {
+        while (await gaps.Waiting.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+        {
+            await gaps.Turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await FillGapsAsync(gaps, reading, cancellationToken).ConfigureAwait(false);
+            gaps.Turn.Release();
+        }
+    }
+
+    private async Task FillGapsAsync(Gaps gaps, int reading, CancellationToken cancellationToken)
+    {
+        if (!gaps.Waiting.TryPeek(out _))
+        {
+            return;
+        }
+
+        List<SlotsSkipped> taken = [];
+        while (gaps.Waiting.TryRead(out SlotsSkipped? gap))
+        {
+            streams.Note(gap.Stream, gap.Floor);
+            taken.Add(gap);
+        }
+
+        taken.RemoveAll(gap => !(PositionIn(gap.Stream) < new Offset(gap.Floor.Value, 0)));
+        if (taken is [] || streams.Hold is not { } hold || await hold.FindCopiesAsync(cancellationToken).ConfigureAwait(false) is not { } parked)
+        {
+            taken.ForEach(gap => OnSkipped(gap, [RangeOf(gap, Offset.Max(new Offset(gap.First.Value, 0), PositionIn(gap.Stream)))], reading));
+            return;
+        }
+
+        // U4: the rest of a gap is finished, but another member's record of that may still be on its way.
+        List<List<JobRange>> uncopied = [];
+        foreach (SlotsSkipped gap in taken)
+        {
+            uncopied.Add(await FeedCopiesAsync(RangeOf(gap, PositionIn(gap.Stream)), parked, reading, cancellationToken).ConfigureAwait(false));
+            gaps.Filled[gap.Stream] = gap.Floor;
+        }
+
+        await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        foreach ((SlotsSkipped gap, List<JobRange> ranges) in taken.Zip(uncopied))
+        {
+            OnSkipped(gap, ranges, reading);
+        }
+    }
+
+    /// <summary>Feeds the parked jobs of a gap in their order, and returns the ranges between them.</summary>
+    private async Task<List<JobRange>> FeedCopiesAsync(JobRange gap, ParkedMessages parked, int reading, CancellationToken cancellationToken)
+    {
+        List<JobRange> between = [];
+        JobId[] jobs = parked.Use(index =>
+            index.Messages.Where(id => id.Stream == gap.Stream && !(id.At < gap.From) && id.At < gap.To).Order(JobId.Order).ToArray());
+        await foreach (Delivery copy in parked.ReadAsync(jobs, cancellationToken).ConfigureAwait(false))
+        {
+            between.Add(gap with { To = JobDecoder.RangeOf(copy).From });
+            gap = gap with { From = JobDecoder.RangeOf(copy).To };
+            if (streams.Admit(copy.Batch.Header))
+            {
+                await FeedAsync(copy, reading, cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        return [.. between, gap];
+    }
+
+    private static JobRange RangeOf(SlotsSkipped gap, Offset from) => new(StreamKey.Of(gap.Stream), from, new Offset(gap.Floor.Value, 0));
+
+    private Offset PositionIn(StreamId stream) => shared.Use(member => member.Intake.PositionIn(StreamKey.Of(stream)));
+
+    private async ValueTask FeedAsync(Delivery delivery, int reading, CancellationToken cancellationToken)
+    {
+        while (!TryFeed(delivery, reading))
+        {
+            await WaitForRoomAsync(reading, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private Task WaitForRoomAsync(int reading, CancellationToken cancellationToken)
+    {
+        shared.Wake();
+        return shared.UntilAsync(member => member.Intake.Reading == reading && member.Intake.HasRoom, isChore: false, cancellationToken);
     }
 
     /// <summary>Returns false if there is no room for the job.</summary>
     private bool TryFeed(in Delivery delivery, int reading)
     {
         (JobRange range, int partition) = (JobDecoder.RangeOf(delivery), JobDecoder.PartitionOf(delivery));
+        string? transfer = HeldTransferOf(delivery, out bool isPart);
+        if (transfer is not null && !isPart)
+        {
+            shared.Change(member => member.Intake.Parts.OnManifest(transfer, new JobId(range.Stream, range.From)));
+        }
+
         bool? isPassed = shared.Use<bool?>(member => member.Intake.Reading != reading ? false
             : member.Intake.TryPass(range, partition) ? true
             : member.Intake.HasRoom ? null : false);
@@ -113,6 +212,10 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
             {
                 member.Intake.OnRead(facts, content);
             }
+            else if (transfer is not null)
+            {
+                member.Intake.OnHeldPart(transfer, range, shared.NowMs);
+            }
             else
             {
                 member.Intake.OnNoJob(range, partition);
@@ -122,12 +225,24 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
         });
     }
 
-    private void OnSkipped(SlotsSkipped gap, int reading)
+    /// <summary>Names the large message that a message belongs to, if the topic keeps its jobs for this group.</summary>
+    private string? HeldTransferOf(in Delivery delivery, out bool isPart)
     {
-        streams.Note(gap.Stream, gap.Floor);
-        StreamKey stream = StreamKey.Of(gap.Stream);
-        bool isLoss = shared.Change(member => member.Intake.Reading == reading && member.Intake.OnDeleted(new JobRange(
-            stream, Offset.Max(new Offset(gap.First.Value, 0), member.Intake.PositionIn(stream)), new Offset(gap.Floor.Value, 0))));
+        isPart = false;
+        if (Envelope.TransferIn(delivery.Message).IsEmpty || streams.Hold?.MayHaveCopies != true
+            || Envelope.Read(delivery.Message, out Envelope envelope) is not null)
+        {
+            return null;
+        }
+
+        isPart = envelope.Part is not null;
+        return $"{delivery.Publisher}/{envelope.Transfer}";
+    }
+
+    private void OnSkipped(SlotsSkipped gap, List<JobRange> deleted, int reading)
+    {
+        bool isLoss = shared.Change(member => member.Intake.Reading == reading
+            && deleted.FindAll(range => range.From < range.To && member.Intake.OnDeleted(range)).Count > 0);
         if (isLoss)
         {
             bus.Client.Notify(gap);
@@ -135,5 +250,23 @@ internal sealed class JobReader(MessageBus bus, TopicStreams streams, SharedMemb
             bus.Report(BusNoticeKind.Deleted, streams.Topic, position: null, FormattableString.Invariant(
                 $"Retention deleted the batches {gap.First.Value} to {gap.Floor.Value - 1} of the stream {gap.Stream} before all their jobs were finished."));
         }
+    }
+
+    /// <summary>The gaps of one reading. A failure ends the reading, so it need not give the turn back.</summary>
+#pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
+    private sealed class Gaps
+#pragma warning restore CA1001
+    {
+        private readonly Channel<SlotsSkipped> _waiting = Channel.CreateUnbounded<SlotsSkipped>(); // bound: the subscription's queue
+
+        public ChannelReader<SlotsSkipped> Waiting => _waiting.Reader;
+
+        /// <summary>Keeps the jobs of batches and of gaps in order.</summary>
+        public SemaphoreSlim Turn { get; } = new(1);
+
+        /// <summary>The batches below these were replaced by their copies.</summary>
+        public Dictionary<StreamId, Sequence> Filled { get; } = []; // bound: the topic's streams
+
+        public void Add(SlotsSkipped gap) => _waiting.Writer.TryWrite(gap);
     }
 }

@@ -32,8 +32,12 @@ internal static class LargeJobs
         if (bare is { Envelope.Transfer: { } transfer } && Manifest.TryParse(bare.Payload) is { } manifest)
         {
             await reserveAsync(bare.Sender, manifest.Length).ConfigureAwait(false);
-            Search search = new(decoder, Encoding.UTF8.GetBytes(transfer), manifest.Parts);
+            Search search = new(decoder, bare.Sender, Encoding.UTF8.GetBytes(transfer), manifest.Parts);
             await search.RunAsync(fetcher, position, ReadAsync, cancellationToken).ConfigureAwait(false);
+            if (!search.IsOver)
+            {
+                await ReadAsync(() => fetcher.FetchParkedPartsAsync(transfer, search.OnMessage, cancellationToken)).ConfigureAwait(false);
+            }
         }
 
         await ReadAsync(() => fetcher.FetchAsync([position], found => whole = decoder.Decode(found, out _), cancellationToken)).ConfigureAwait(false);
@@ -53,13 +57,13 @@ internal static class LargeJobs
         }
     }
 
-    private sealed class Search(MessageDecoder decoder, byte[] transfer, int parts)
+    private sealed class Search(MessageDecoder decoder, PublicKey sender, byte[] transfer, int parts)
     {
         private readonly HashSet<int> _found = []; // bound: the manifest's parts
         private (StreamId Stream, Sequence Last)? _link;
         private bool _isHopeless;
 
-        private bool IsOver => _isHopeless || _found.Count == parts;
+        public bool IsOver => _isHopeless || _found.Count == parts;
 
         public async Task RunAsync(
             MessageFetcher fetcher, MessagePosition manifest, Func<Func<Task>, Task> withPermit, CancellationToken cancellationToken)
@@ -86,6 +90,16 @@ internal static class LargeJobs
             }
         }
 
+        public void OnMessage(Delivery next)
+        {
+            if (!IsOver && next.Publisher == sender && Envelope.TransferIn(next.Message).SequenceEqual(transfer)
+                && Envelope.Read(next.Message, out Envelope envelope) is null && envelope.Part < parts && _found.Add(envelope.Part.Value))
+            {
+                _ = decoder.Decode(next, out SpooledMessage? spooled);
+                _isHopeless = spooled is null;
+            }
+        }
+
         private bool OnBatch(DeliveredBatch batch)
         {
             if (batch.Ancestor is { Kind: AncestorKind.Link } link)
@@ -95,13 +109,7 @@ internal static class LargeJobs
 
             for (int index = 0; index < batch.Count && !IsOver; index++)
             {
-                Delivery next = batch[index];
-                if (Envelope.TransferIn(next.Message).SequenceEqual(transfer) && Envelope.Read(next.Message, out Envelope envelope) is null
-                    && envelope.Part < parts && _found.Add(envelope.Part.Value))
-                {
-                    _ = decoder.Decode(next, out SpooledMessage? spooled);
-                    _isHopeless = spooled is null;
-                }
+                OnMessage(batch[index]);
             }
 
             return !IsOver;

@@ -15,7 +15,26 @@ internal sealed class MessageFetcher(TopicStreams streams)
 
     /// <summary>Passes on the messages at some positions, which must be certified.</summary>
     /// <returns>The positions that retention has deleted, or that lie beyond the end of their batch.</returns>
-    public async Task<IReadOnlyList<MessagePosition>> FetchAsync(
+    public Task<IReadOnlyList<MessagePosition>> FetchAsync(
+        IEnumerable<MessagePosition> positions, Action<Delivery> onFound, CancellationToken cancellationToken) =>
+        streams.Hold?.FetchWithAsync(rest => FetchOriginalsAsync(rest, onFound, cancellationToken), positions, onFound, cancellationToken)
+        ?? FetchOriginalsAsync(positions, onFound, cancellationToken);
+
+    /// <summary>U4: passes on the parked messages that may be parts of a large one.</summary>
+    public async Task FetchParkedPartsAsync(string transfer, Action<Delivery> onFound, CancellationToken cancellationToken)
+    {
+        if (streams.Hold is { } hold && await hold.FindCopiesAsync(cancellationToken).ConfigureAwait(false) is { } parked)
+        {
+            JobId[] parts = parked.Use(index =>
+                index.Messages.Where(id => index.Find(id)!.Transfers.Contains(transfer, StringComparer.Ordinal)).Order(JobId.Order).ToArray());
+            await foreach (Delivery part in parked.ReadAsync(parts, cancellationToken).ConfigureAwait(false))
+            {
+                onFound(part);
+            }
+        }
+    }
+
+    private async Task<IReadOnlyList<MessagePosition>> FetchOriginalsAsync(
         IEnumerable<MessagePosition> positions, Action<Delivery> onFound, CancellationToken cancellationToken)
     {
         List<MessagePosition> missing = [];

@@ -22,6 +22,7 @@ internal sealed class ProgressFile : IProgressStore
     private ulong _sequence;
     private IRecordSink? _sink;
     private IDiskFile? _changes;
+    private long _changesBytes; // A write that found the disk full is repeated in the same place.
 
     /// <exception cref="CursorInUseException">Another consumer uses the folder.</exception>
     /// <exception cref="MessagingStateException">A file is damaged.</exception>
@@ -111,8 +112,9 @@ internal sealed class ProgressFile : IProgressStore
             }
             else
             {
-                _changes!.Write(_changes.Length, [BitConverter.GetBytes(payload.Length), hash, payload]);
+                _changes!.Write(_changesBytes, [BitConverter.GetBytes(payload.Length), hash, payload]);
                 _changes.Flush();
+                _changesBytes += FrameHeadBytes + payload.Length;
             }
 
             PassOn(payload, isLive: true);
@@ -150,6 +152,7 @@ internal sealed class ProgressFile : IProgressStore
     {
         _changes?.Dispose();
         _changes = null;
+        _changesBytes = 0;
         DurableFile.Replace(_folder, ChangesName, []);
         _changes = FileDisk.At(_folder).Open(ChangesName);
     }

@@ -51,7 +51,8 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
     public async Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken)
     {
         IsInOrder = false;
-        await store.StoreAsync(record, cancellationToken).ConfigureAwait(false);
+        await LocalDisk.RetryAsync(bus, jobs.Topic, () => store.StoreAsync(record, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
         IsInOrder = true;
         shared.Change(member => member.OnStored());
     }

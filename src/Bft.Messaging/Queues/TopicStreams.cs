@@ -20,6 +20,9 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
 
     public Topic Topic => topic;
 
+    /// <summary>U4: finds the messages that the consumer has parked. It is null for one that cannot have any.</summary>
+    public TopicHold? Hold { get; set; }
+
     /// <summary>Is told of a purge with the streams that are gone, if there are any.</summary>
     public Action<TopicPurged, HashSet<StreamKey>>? Purged { get; set; }
 

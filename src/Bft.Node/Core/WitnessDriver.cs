@@ -258,6 +258,7 @@ internal sealed class WitnessDriver
         if (isProof && _outstanding is null)
         {
             _journal.RecordClock();
+            Directory?.Held.Record();
         }
 
         if (_outstanding is not null || (isProof ? _journal.Journal.SealProof() : _journal.Journal.Seal()) is not { } commit)

@@ -67,6 +67,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
         _consents = new Consents(cluster, note => Record([note]));
         Promised = new PromisedShares(store, cluster);
+        Held = new HeldMessages(journal, store, cluster);
         _orders = new PurgeOrders(store, scheme);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
         foreach (byte[] saved in journal.Directory())
@@ -88,6 +89,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public int WorkPerTick { get; set; } = UsualWorkPerTick;
 
     public PromisedShares Promised { get; }
+
+    public HeldMessages Held { get; }
 
     public ClusterDirectory Applied => _cluster().Directory;
 
@@ -191,6 +194,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public void OnStored(StreamHeader header)
     {
         Promised.OnStored(header);
+        Held.OnStored(header);
         if (Organisations == 0 || header.Topic != ClusterDirectory.Topic)
         {
             return;
@@ -217,6 +221,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public void OnTick(long nowMs)
     {
         Volatile.Write(ref _nowMs, nowMs);
+        Held.OnTick();
         if (++_tick % MeasureTicks == 0 && !_state.Promises.Made.IsEmpty)
         {
             Promised.Measure();

@@ -64,14 +64,7 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
         return _bytes[account] >= ownership.Named(account.Owner)?.RetainBytes / parts;
     }
 
-    /// <summary>The clients of cluster.yaml count as the owner's, and a key that is not known yet counts as nobody's.</summary>
-    private Account AccountOf(StreamHeader stream)
-    {
-        ClusterFile now = cluster();
-        string? owner = now.Directory.OwnerOf(stream.Topic)?.Name;
-        bool isOwn = now.Directory.Organisations.Count == 1 || now.NameOf(stream.Publisher) is not null;
-        return new Account(owner, now.Directory.OrganisationOf(stream.Publisher) ?? (isOwn ? owner : null));
-    }
+    private Account AccountOf(StreamHeader stream) => new(cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream));
 
     private readonly record struct Account(string? Owner, string? Sender);
 }

@@ -20,6 +20,7 @@ internal sealed class StorageShares(BatchStore store)
     /// <summary>Without a reserve, a full share would delete the least important messages before anybody could read them.</summary>
     private const int ReserveDivisor = 10;
 
+    private static readonly TimeSpan DoneHistoryAge = TimeSpan.FromMinutes(10);
     private static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
     private enum Account
@@ -86,19 +87,28 @@ internal sealed class StorageShares(BatchStore store)
         return isDivided ? own with { Limits = Divide(topic, own.Bytes!.Value, cluster) } : own;
     }
 
-    // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
-    private RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic) =>
-        topic == ClusterDirectory.Topic || Holds.RetentionOf(cluster, topic) is not { } policy
-            ? RetentionPolicy.KeepAll
-            : new RetentionPolicy
-            {
-                Bytes = IsBuiltInKeys(cluster, topic) ? null : policy.RetainBytes,
-                Age = policy.RetainAge,
-                HistoryAge = policy.RetainHistoryAge,
-            };
+    private RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic)
+    {
+        // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
+        if (topic == ClusterDirectory.Topic || Holds.RetentionOf(cluster, topic) is not { } policy)
+        {
+            return RetentionPolicy.KeepAll;
+        }
+
+        RetentionPolicy own = new()
+        {
+            Bytes = IsBuiltInKeys(cluster, topic) ? null : policy.RetainBytes,
+            Age = policy.RetainAge,
+            HistoryAge = policy.RetainHistoryAge,
+            Consumers = policy.Readers is [] ? RetentionPolicy.KeepAll.Consumers : policy.Readers,
+        };
+
+        // U3: without a limit of its own, the topic keeps only what its consumers need.
+        return own is { Consumers: [_, ..], Bytes: null, Age: null } && !IsState(topic) ? own with { Bytes = 0, HistoryAge = DoneHistoryAge } : own;
+    }
 
     /// <summary>The retention of a group's or gateway's state is meant to delete only what a snapshot has replaced.</summary>
-    private static bool IsState(Topic topic) => BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress or BuiltInTopics.Gateway, _);
+    internal static bool IsState(Topic topic) => BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress or BuiltInTopics.Gateway, _);
 
     private bool AsksForRetention(ClusterFile cluster, Topic topic) =>
         !IsState(topic) && OwnPolicyOf(cluster, topic) != RetentionPolicy.KeepAll;

@@ -77,6 +77,10 @@ public static class NodeHost
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new();
         StorageShares shares = new(store);
+        Ballast ballast = new(FileDisk.At(options.DataDirectory), log, lifetime.Stopping);
+        DiskSpace space = new(options.DiskSize ?? ballast.Measure, () => identity.Cluster, log) { IsTiered = options.TieringFile is not null };
+        ballast.Start(space.BallastBytes);
+        options = ballast.Measure().Fit(options);
 
         // The journal says which epochs this witness has closed. The files may know later ones, which it adopts after its start.
         Committee newest = identity.Committee;
@@ -87,11 +91,6 @@ public static class NodeHost
             MayPublish = stream => identity.Cluster.MayPublish(stream.Topic, stream.Publisher),
         };
         IDisk disk = options.Disk(options.DataDirectory);
-        Ballast ballast = new(FileDisk.At(options.DataDirectory), log, lifetime.Stopping);
-        DiskSpace space = new(options.DiskSize ?? ballast.Measure, () => identity.Cluster, log) { IsTiered = options.TieringFile is not null };
-        ballast.Start(space.BallastBytes);
-        long segmentBytes = Math.Min(options.Edge.JournalSegmentBytes, ballast.Measure().SegmentBytes);
-        options = options with { Edge = options.Edge with { JournalSegmentBytes = segmentBytes } };
 
         // The mover must never wait for room, because its uploads make it.
         using Tiering? tiering = await Tiering.OpenAsync(options, identity, new RetryingDisk(disk, ballast.TryShrink), log, cancellationToken);
@@ -168,7 +167,7 @@ public static class NodeHost
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
-        ListCall listings = new(new Catalog(store, clock), store, mailbox, options.Edge.MessagePatience);
+        ListCall listings = new(new Catalog(store, clock), store, keeper.Held, mailbox, options.Edge.MessagePatience);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,

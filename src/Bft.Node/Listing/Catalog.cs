@@ -32,7 +32,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
         {
             { SinceMs: { } since } => StreamsOf(topic).Select(log => Since(log, since)),
             { LastRanges: { } ranges } => Last([.. StreamsOf(topic)], ranges),
-            _ => FromCursors(topic, query.Cursors, deadline),
+            _ => FromCursors(topic, query, deadline),
         };
         return streams.Chunk(FrameLimits.ListingEntriesMax)
             .Select(part => new ListingFrame([], part, IsLast: false))
@@ -111,16 +111,18 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
         return Aged(log, history, history.StartOf(first));
     }
 
-    private IEnumerable<StreamFigures> FromCursors(Topic topic, IReadOnlyList<Slot> cursors, long deadline)
+    private IEnumerable<StreamFigures> FromCursors(Topic topic, QueryFrame query, long deadline)
     {
-        Dictionary<StreamId, Sequence> starts = cursors.DistinctBy(cursor => cursor.Stream)
+        Dictionary<StreamId, Sequence> starts = query.Cursors.DistinctBy(cursor => cursor.Stream)
             .ToDictionary(cursor => cursor.Stream, cursor => cursor.Sequence);
         foreach (StreamLog log in StreamsOf(topic))
         {
             StoredHistory history = new(log);
-            Sequence start = Min(Max(starts.GetValueOrDefault(log.Header.Id), log.Floor), history.End);
+            Sequence done = query.Consumer is null ? default : log.DoneBy(query.Consumer).End;
+            Sequence start = Min(Max(starts.GetValueOrDefault(log.Header.Id, done), log.Floor), history.End);
+            long bytes = query.Consumer is null ? 0 : log.BodyBytesFrom(start);
             (long messages, bool isEstimate) = _counts.Count(log, start, history.End, deadline);
-            yield return Aged(log, history, start) with { Messages = messages, IsEstimate = isEstimate };
+            yield return Aged(log, history, start) with { Messages = messages, Bytes = bytes, IsEstimate = isEstimate };
         }
     }
 

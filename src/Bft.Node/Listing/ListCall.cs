@@ -9,7 +9,7 @@ namespace Bft.Node;
 
 /// <summary>Serves list calls. Answers are computed one frame at a time, so all callers together use at most one core.</summary>
 #pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
-internal sealed class ListCall(Catalog catalog, BatchStore store, CoreMailbox core, TimeSpan queryTimeout)
+internal sealed class ListCall(Catalog catalog, BatchStore store, HeldMessages held, CoreMailbox core, TimeSpan queryTimeout)
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _turn = new(1);
@@ -27,17 +27,27 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, CoreMailbox co
             throw new RpcException(new Status(StatusCode.PermissionDenied, "The topic's policy does not allow this client to read."));
         }
 
-        if (query is not { Topic: not null, HeadNonce: not null })
+        bool isReport = query is { Topic: not null, Consumer: not null, DoneGeneration: not null };
+        if (!isReport && query is not { Topic: not null, HeadNonce: not null })
         {
             await WriteAsync(() => catalog.Answer(query, MayRead), writer, cancellationToken);
             return;
         }
 
-        // H1: a head costs time and memory for each stream, so each party gets one at a time.
+        // H1, U2: a head or report costs time and memory for each stream, so each party gets one at a time.
         SemaphoreSlim own = _askers.GetOrAdd((object?)identity.Parties.Of(session.Client) ?? session.Client, static _ => new(1));
         await own.WaitAsync(cancellationToken);
         try
         {
+            if (isReport)
+            {
+                DoneInput done = new(held, query, session.Client);
+                core.Post(done);
+                await done.Taken.WaitAsync(cancellationToken);
+                await writer.WriteAsync(new ListingFrame([], [], IsLast: true));
+                return;
+            }
+
             HeadInput head = new(query, store, () => identity.Cluster, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             core.Post(head);
             await head.Copied.WaitAsync(cancellationToken);

@@ -141,7 +141,7 @@ internal sealed class PublishValidator(
 
     private string? WhyNoRoom(StreamHeader stream) => Space?.Admits(stream) == false
         ? "the disk is full; `bft status` names the largest topics"
-        : null;
+        : Directory?.Held.WhyNoRoom(stream);
 
     private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
         batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Rules.Directory.IsUsed

@@ -9,6 +9,13 @@ internal readonly record struct DiskSize(long FreeBytes, long TotalBytes)
 {
     /// <summary>Space is freed in whole segments, so a small disk needs small ones.</summary>
     public long SegmentBytes => Math.Clamp(TotalBytes / 40, 4L << 20, 64L << 20);
+
+    /// <summary>Batches that came out of order are written all at once, so they must fit into a unit of the reserve too.</summary>
+    public NodeOptions Fit(NodeOptions options) => options with
+    {
+        Edge = options.Edge with { JournalSegmentBytes = Math.Min(options.Edge.JournalSegmentBytes, SegmentBytes) },
+        Limits = options.Limits with { HeldBytesMax = Math.Min(options.Limits.HeldBytesMax, SegmentBytes) },
+    };
 }
 
 /// <summary>S5: decides which batches a witness still takes as its disk fills.</summary>

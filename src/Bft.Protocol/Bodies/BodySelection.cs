@@ -15,7 +15,7 @@ public sealed class BodySelection
 {
     private const int ChunkFixedLength = 4 + 1;
 
-    private BodySelection(ChunkTable table, ReceiptChunk tableChunk, IReadOnlyList<ReceiptChunk> chunks) =>
+    internal BodySelection(ChunkTable table, ReceiptChunk tableChunk, IReadOnlyList<ReceiptChunk> chunks) =>
         (Table, TableChunk, Chunks) = (table, tableChunk, chunks);
 
     /// <summary>The table of the whole body.</summary>

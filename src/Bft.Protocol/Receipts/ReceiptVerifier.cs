@@ -51,7 +51,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
         }
 
         if (!_acks.TryVerify(receipt.Certificate, out VerifiedCertificate? certificate, out reason)
-            || !TryStatement(receipt, certificate, out VerifiedStatement? statement, out reason)
+            || !TryStatement(receipt, certificate, out VerifiedStatement? statement, out CertifiedRange? range, out reason)
             || !TryTable(receipt.Table, statement.Statement.Body, out ChunkTable? table, out reason)
             || !TryMessages(receipt, statement.Statement.Body, table, out ProvenMessage[]? messages, out reason))
         {
@@ -66,6 +66,8 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
 
         verified = new VerifiedReceipt(statement, certificate, messages)
         {
+            Range = range,
+            Selection = new BodySelection(table, receipt.Table, receipt.Chunks),
             ExistedByMs = receipt.Timestamp.Max(one => (long?)one.Head.TimeMs),
             TimestampEpoch = receipt.Timestamp is [var first, ..] ? first.Head.Epoch : null,
         };
@@ -89,7 +91,9 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
     }
 
     /// <summary>From the certificate over the chain to the batch's own statement, each named by the one above (S1).</summary>
-    private bool TryStatement(Receipt receipt, VerifiedCertificate certificate, [NotNullWhen(true)] out VerifiedStatement? statement, out RejectReason reason)
+    private bool TryStatement(
+        Receipt receipt, VerifiedCertificate certificate, [NotNullWhen(true)] out VerifiedStatement? statement,
+        out CertifiedRange? range, out RejectReason reason)
     {
         statement = null;
         SignedStatement[] ascending =
@@ -97,7 +101,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             receipt.Statement,
             .. receipt.Chain.Reverse().Select(bytes => new SignedStatement(bytes, default)),
         ];
-        if (!CertifiedRange.TryVerify(_batches, certificate, ascending, out CertifiedRange? range, out reason))
+        if (!CertifiedRange.TryVerify(_batches, certificate, ascending, out range, out reason))
         {
             return false;
         }

@@ -46,4 +46,9 @@ public sealed class VerifiedReceipt
 
     /// <summary>The proven messages, in position order. There is at least one.</summary>
     public IReadOnlyList<ProvenMessage> Messages { get; }
+
+    internal CertifiedRange? Range { get; init; }
+
+    /// <summary>The receipt's chunks, which are proven to belong to the batch, but match no filter.</summary>
+    internal BodySelection? Selection { get; init; }
 }

@@ -94,6 +94,12 @@ public sealed class BatchStore(int pageRows = 512)
 
         TopicStreams topic = log.Streams!;
         topic.OnStored(log);
+        Touch(topic);
+    }
+
+    /// <summary>Has retention look at a topic soon. For the thread that owns the journal.</summary>
+    internal void Touch(TopicStreams topic)
+    {
         if (!topic.IsTouched)
         {
             topic.IsTouched = true;

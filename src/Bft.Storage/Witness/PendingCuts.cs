@@ -32,7 +32,8 @@ internal sealed class PendingCuts(BatchStore store, Func<Topic, RetentionPolicy>
     public List<Cut> Take()
     {
         HashSet<Topic> changed = [.. _policies.Where(one => one.Value != LimitsOf(one.Key)).Select(one => one.Key)];
-        changed.UnionWith(_cuts.Where(one => one.Planned != one.Cut.Log.Planned || !store.TryFind(one.Cut.Log.Header.Id, out _))
+        changed.UnionWith(_cuts.Where(one => one.Planned != one.Cut.Log.Planned || !store.TryFind(one.Cut.Log.Header.Id, out _)
+                || IsNeeded(one.Cut))
             .Select(one => one.Cut.Log.Header.Topic));
         foreach (Topic topic in changed)
         {
@@ -45,5 +46,12 @@ internal sealed class PendingCuts(BatchStore store, Func<Topic, RetentionPolicy>
         return valid;
     }
 
-    private RetentionPolicy LimitsOf(Topic topic) => policyOf(topic) with { Limits = null };
+    /// <summary>U3: a consumer may have been named or reset since the cut was chosen.</summary>
+    private bool IsNeeded(Cut cut) =>
+#if PLANTED
+        !Crypto.Planted.Is("cut-misses-new-consumer") &&
+#endif
+        cut.Floor > cut.Log.Planned.Floor && policyOf(cut.Log.Header.Topic).IsNeeded(cut.Log, cut.Floor);
+
+    private RetentionPolicy LimitsOf(Topic topic) => policyOf(topic) with { Limits = null, Consumers = [] };
 }

@@ -73,7 +73,8 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
 
         _sharedDue = now + SharedPauseMs;
-        List<Cutting> streams = shared(stream => stream.OldestAt is not null && !MustWaitForPeers(stream, replicatedEnd));
+        List<Cutting> streams = shared(stream => stream.OldestAt is not null && !MustWaitForPeers(stream, replicatedEnd)
+            && !policyOf(stream.Log.Header.Topic).IsNeeded(stream.Log, stream.BodiesEnd));
         streams.RemoveAll(stream => stream.Cut.Bytes == 0);
         streams.ForEach(stream => store.ListOf(stream.Log.Header.Topic)?.History?.Add(stream.Log, stream.HistoryAt));
         return streams.ConvertAll(stream => stream.Cut);
@@ -102,7 +103,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         OrderedDictionary<StreamId, Cutting> streams = [];
         foreach (ByteLimit limit in policy.Limits ?? [new ByteLimit(policy.Bytes)])
         {
-            CutBodies(topic, limit, policy.Age, now, replicatedEnd, streams);
+            CutBodies(topic, limit, policy, now, replicatedEnd, streams);
         }
 
         foreach (Cutting stream in streams.Values)
@@ -157,9 +158,10 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     }
 
     private void CutBodies(
-        TopicStreams topic, ByteLimit limit, TimeSpan? age, long now, Func<StreamId, Sequence> replicatedEnd,
+        TopicStreams topic, ByteLimit limit, RetentionPolicy policy, long now, Func<StreamId, Sequence> replicatedEnd,
         OrderedDictionary<StreamId, Cutting> streams)
     {
+        TimeSpan? age = policy.Age;
         bool IsCounted(StreamLog log) => limit.Only?.Contains(log.Header.Publisher) != false;
         long bytes = limit.Only is null
             ? topic.BodyBytes
@@ -182,6 +184,11 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             {
                 // Its bytes leave the sum, so that no newer body of another stream is deleted in their place.
                 bytes -= IsCounted(log) ? stream.BodyBytes : 0;
+                waiting.Add(stream);
+                topic.Bodies.MoveOldest(null);
+            }
+            else if (policy.IsNeeded(log, stream.BodiesEnd))
+            {
                 waiting.Add(stream);
                 topic.Bodies.MoveOldest(null);
             }

@@ -25,6 +25,15 @@ public sealed record RetentionPolicy
     /// <summary>A3: makes a policy differ from the one before a promise, even if that kept everything and only a share cut it.</summary>
     internal bool IsPromised { get; init; }
 
+    /// <summary>U3: nothing is deleted that one of these may need.</summary>
+    internal IReadOnlyList<string> Consumers { get; init; } = [];
+
+    internal bool IsNeeded(StreamLog log, Sequence end) =>
+#if PLANTED
+        !Planted.Is("retention-ignores-consumers") &&
+#endif
+        Consumers.Count > 0 && end > log.NeededFrom(Consumers);
+
     /// <summary>A1: returns this policy, with all that a promise adds to it.</summary>
     internal RetentionPolicy Keeping(AppendOnlyPromise? promise)
     {

@@ -212,6 +212,9 @@ public sealed class StreamLog : IOfStream
     internal long StoredBytes =>
         BodyBytes + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
 
+    /// <inheritdoc cref="DonePositions"/>
+    internal DonePosition[] Done { get; set; } = [];
+
     internal int StatementLength => _statementLength;
 
     /// <summary>What is recorded above the stored tip, by sequence; most streams have nothing there. For the thread that owns the journal.</summary>

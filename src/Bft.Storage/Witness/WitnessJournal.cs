@@ -394,6 +394,16 @@ public sealed class WitnessJournal : IDisposable
 
     public void Dispose() => Journal.Dispose();
 
+    /// <summary>U2: each position replaces the one before, so its bytes count as cut.</summary>
+    internal void AppendDone(StreamLog log)
+    {
+        foreach (byte[] head in log.Done.Select(position => position.Encode(log.Header.Id)))
+        {
+            Journal.Append((byte)WitnessRecordKind.Done, head);
+            _cutBytes += head.Length;
+        }
+    }
+
     internal void AppendDirectory(byte[] part) => Journal.Append((byte)WitnessRecordKind.Directory, part);
 
     /// <summary>
@@ -452,6 +462,11 @@ public sealed class WitnessJournal : IDisposable
         foreach (Candidate candidate in _store.Streams.SelectMany(log => log.Candidates()))
         {
             snapshot.Add(WitnessRecordKind.Placed, CheckpointRecords.Placed(candidate));
+        }
+
+        foreach (byte[] head in _store.Streams.SelectMany(log => log.Done, (log, position) => position.Encode(log.Header.Id)))
+        {
+            snapshot.Add(WitnessRecordKind.Done, head);
         }
 
         foreach (byte[] part in Directory())

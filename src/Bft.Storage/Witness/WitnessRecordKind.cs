@@ -110,6 +110,9 @@ internal enum WitnessRecordKind : byte
 
     /// <summary>Head: verified records of one admin of the directory (D6).</summary>
     Directory = 65,
+
+    /// <summary>Head: stream id, consumer, generation, and the first slot that the consumer may need (U2).</summary>
+    Done = 66,
 }
 
 /// <summary>First byte of a batch record.</summary>

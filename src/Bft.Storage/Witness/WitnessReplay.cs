@@ -81,6 +81,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.Release => OnRelease(head),
             WitnessRecordKind.Purge => OnPurge(head),
             WitnessRecordKind.Directory => OnDirectory(head),
+            WitnessRecordKind.Done => OnDone(head),
             WitnessRecordKind.Floor => OnFloor(head),
             WitnessRecordKind.Clock => OnClock(head),
             WitnessRecordKind.Moved => null,
@@ -418,6 +419,21 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         }
 
         log.Replay(floor, first);
+        return null;
+    }
+
+    private string? OnDone(ReadOnlySpan<byte> head)
+    {
+        if (DonePosition.Parse(head) is not var (stream, position))
+        {
+            return "a consumer's position is malformed.";
+        }
+
+        if (store.TryFind(stream, out StreamLog? log))
+        {
+            log.SetDone(position);
+        }
+
         return null;
     }
 

@@ -31,7 +31,11 @@ public readonly record struct TopicFigures(
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct StreamFigures(
     StreamId Stream, PublicKey Publisher, Sequence Start, Sequence End, long Messages, long FirstAge, long LastAge,
-    bool IsEstimate);
+    bool IsEstimate)
+{
+    /// <summary>The size of the part's bodies, if the query names a consumer.</summary>
+    internal long Bytes { get; init; }
+}
 
 /// <summary>A part of the answer to a <see cref="QueryFrame"/>.</summary>
 /// <param name="Topics">At most <see cref="FrameLimits.ListingTopicsMax"/> topics.</param>
@@ -103,6 +107,7 @@ public sealed record ListingFrame(
         FirstAge = (ulong)stream.FirstAge,
         LastAge = (ulong)stream.LastAge,
         Estimated = stream.IsEstimate,
+        Bytes = (ulong)stream.Bytes,
     };
 
     private static bool TryTopic(in ReadOnlySequence<byte> bytes, out TopicFigures topic)
@@ -127,19 +132,19 @@ public sealed record ListingFrame(
     {
         ReadOnlySequence<byte> id = default, publisher = default;
         ulong start = 0, end = 0;
-        long messages = 0, firstAge = 0, lastAge = 0;
+        long messages = 0, firstAge = 0, lastAge = 0, size = 0;
         bool estimated = false;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
             _ = reader.Bytes(1, ref id) || reader.Bytes(2, ref publisher) || reader.Number(3, ref start)
                 || reader.Number(4, ref end) || reader.Number(5, ref messages) || reader.Number(6, ref firstAge)
-                || reader.Number(7, ref lastAge) || reader.Flag(8, ref estimated);
+                || reader.Number(7, ref lastAge) || reader.Flag(8, ref estimated) || reader.Number(9, ref size);
         }
 
         bool isRead = reader.IsWhole & id.TryStream(out StreamId streamId) & publisher.TryKey(out PublicKey key)
             & Sequence.TryCreate(start, out Sequence first) & Sequence.TryCreate(end, out Sequence above);
-        stream = new StreamFigures(streamId, key, first, above, messages, firstAge, lastAge, estimated);
+        stream = new StreamFigures(streamId, key, first, above, messages, firstAge, lastAge, estimated) { Bytes = size };
         return isRead && first <= above;
     }
 }

@@ -36,6 +36,12 @@ public sealed record QueryFrame : IListRequest
     /// <summary>The only stream whose entry is wanted with the head.</summary>
     internal StreamId? HeadStream { get; init; }
 
+    /// <summary>U2: asks for bytes too, and starts the streams without a cursor where this consumer is done.</summary>
+    internal string? Consumer { get; init; }
+
+    /// <summary>U2: if it is set, the cursors are the consumer's report, and nothing is listed.</summary>
+    internal ulong? DoneGeneration { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Query;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -68,24 +74,31 @@ public sealed record QueryFrame : IListRequest
         {
             writer.Digest(9, stream.Digest);
         }
+
+        writer.Text(10, Consumer ?? "");
+        if (DoneGeneration is { } generation)
+        {
+            writer.PresentNumber(11, generation);
+        }
     }
 
     internal static QueryFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> topic = default, prefix = default, after = default, nonce = default, stream = default;
+        ReadOnlySequence<byte> topic = default, prefix = default, after = default, nonce = default, stream = default, consumer = default;
         int limit = 0;
-        ulong? since = null, ranges = null;
+        ulong? since = null, ranges = null, generation = null;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
             _ = reader.Bytes(1, ref topic) || reader.Bytes(2, ref prefix) || reader.Bytes(3, ref after)
                 || reader.Number(4, ref limit) || reader.Number(6, ref since) || reader.Number(7, ref ranges)
-                || reader.Bytes(8, ref nonce) || reader.Bytes(9, ref stream);
+                || reader.Bytes(8, ref nonce) || reader.Bytes(9, ref stream)
+                || reader.Bytes(10, ref consumer) || reader.Number(11, ref generation);
         }
 
-        Topic name = default;
+        Topic name = default, consumerName = default;
         return reader.IsWhole
-            && (topic.IsEmpty || topic.TryTopic(out name))
+            && (topic.IsEmpty || topic.TryTopic(out name)) && (consumer.IsEmpty || consumer.TryTopic(out consumerName))
             && prefix.TryText(out string start) && after.TryText(out string last)
             && nonce.TryOptionalDigest(out Digest? headNonce) && stream.TryOptionalDigest(out Digest? headStream)
             && limit <= FrameLimits.ListingEntriesMax && since is null or <= long.MaxValue
@@ -102,6 +115,8 @@ public sealed record QueryFrame : IListRequest
                     LastRanges = (int?)ranges,
                     HeadNonce = headNonce,
                     HeadStream = headStream is { } id ? new StreamId(id) : null,
+                    Consumer = consumer.IsEmpty ? null : consumerName.Name,
+                    DoneGeneration = generation,
                 }
                 : null;
     }

@@ -55,7 +55,10 @@ internal static class ListingMerge
                 size.HighestCredible(claims.Select(claim => claim.Messages)),
                 size.LowestCredible(claims.Select(claim => claim.FirstAge)),
                 size.LowestCredible(claims.Select(claim => claim.LastAge)),
-                size.HighestCredible(claims.Select(claim => claim.IsEstimate)))),
+                size.HighestCredible(claims.Select(claim => claim.IsEstimate)))
+            {
+                Bytes = size.HighestCredible(claims.Select(claim => claim.Bytes)),
+            }),
     ];
 
     /// <summary>Tells whether a witness lists more than the merged figures have, so that the end must be searched for.</summary>

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Storage;
 
@@ -8,6 +9,7 @@ namespace Bft.Client;
 internal sealed class PublisherFolder : IDisposable
 {
     private const int DeletionWaitMs = 5000;
+    private const int FreeBytesMin = 16 << 20;
 
     private readonly DirectoryLock _lock;
 
@@ -52,6 +54,26 @@ internal sealed class PublisherFolder : IDisposable
             taken.Dispose();
             throw;
         }
+    }
+
+    /// <summary>The same, but a consumer's own topics do without a journal on a full disk. They rely only on certificates.</summary>
+    public static PublisherFolder? TryOpenFor(Topic topic, string folder, Action<string> onTrouble)
+    {
+        bool isOptional = BuiltInTopics.IsOfConsumer(topic.Name);
+        try
+        {
+            if (!isOptional || OperatingSystem.IsWindows() || new DriveInfo(FileDisk.At(folder).Directory).AvailableFreeSpace > FreeBytesMin)
+            {
+                return TryOpen(folder, onTrouble);
+            }
+        }
+        catch (DiskException full) when (isOptional && DiskException.IsNoRoom(full))
+        {
+            // The notice below says so.
+        }
+
+        onTrouble($"The disk of {folder} is full, so '{topic}' is published without a journal.");
+        return null;
     }
 
     /// <summary>Deletes the folder if nobody uses it, and if a purge has deleted all that its journal holds.</summary>

@@ -129,7 +129,7 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
         }
     }
 
-    private List<Page> AllPages() => [.. _lanes.SelectMany(lane => lane.Pages)];
+    public List<Page> AllPages() => [.. _lanes.SelectMany(lane => lane.Pages)];
 
     private int Drop(Page page, Predicate<QueuedMessage> isDropped)
     {

@@ -1,3 +1,5 @@
+using Bft.Client;
+
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Up to 256 messages of a queue that are saved as one value.</summary>
@@ -7,10 +9,12 @@ internal sealed class Page : ISaved
     public const int MessagesMax = 256;
 
     private const int Overhead = 320;
+    private const int RememberedStreamsMax = 8;
 
     private readonly MessageStore _store;
     private List<QueuedMessage>? _messages = [];
     private byte[]? _encoded;
+    private MessagePosition[]? _oldest;
     private int _added;
     private int _next; // No message before this one is fresh.
     private long _indexBytes;
@@ -57,6 +61,17 @@ internal sealed class Page : ISaved
         }
 
         OnChanged();
+    }
+
+    /// <summary>Returns where the messages are that are not gone, and leaves the page encoded.</summary>
+    public IEnumerable<MessagePosition> Positions() =>
+        (IsEncoded ? PageCodec.Decode(_encoded!, _store.Host.Streams) : Live()).Select(message => message.Position);
+
+    public MessagePosition[] OldestOfEachStream()
+    {
+        MessagePosition[] oldest = _oldest ?? [.. Positions().OrderBy(one => one.Sequence).DistinctBy(one => one.Stream)];
+        _oldest = oldest.Length <= RememberedStreamsMax ? oldest : null;
+        return oldest;
     }
 
     public QueuedMessage? FirstFresh()
@@ -107,6 +122,7 @@ internal sealed class Page : ISaved
 
     public void OnChanged()
     {
+        _oldest = null;
         if (_store.IsSaved && !_isChanged)
         {
             _isChanged = true;

@@ -37,6 +37,9 @@ internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int inde
     /// <summary>The content takes at most two to the power of this many bytes.</summary>
     public byte Magnitude { get; set; }
 
+    /// <summary>Whether a fetch has found neither the message nor a copy.</summary>
+    public bool IsDeleted { get; set; }
+
     public bool IsRedelivered { get; set; }
 
     /// <summary>Whether a consumer has rejected it, and <see cref="SettlementOrder"/> holds that back.</summary>
@@ -57,7 +60,7 @@ internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int inde
     public ushort Slot { get; set; }
 
     /// <summary>Whether a purge of the topic has deleted it, or retention has and the gateway lacks its content.</summary>
-    public bool IsLost => stream.IsPurged || (Content is null && sequence < stream.Floor);
+    public bool IsLost => stream.IsPurged || (Content is null && (IsDeleted || sequence < stream.Floor));
 
     /// <summary>What the reference takes of memory.</summary>
     public int IndexBytes => Deaths is null ? 96 : 256 + (128 * Deaths.Deaths.Count);

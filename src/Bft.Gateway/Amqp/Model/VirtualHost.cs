@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -46,6 +47,8 @@ internal enum Routing
 /// </remarks>
 internal sealed class VirtualHost
 {
+    private const int ListedMessagesMax = 65_536;
+
     private readonly SortedSet<MessageQueue> _timers = // bound: the queues
         new(Comparer<MessageQueue>.Create((left, right) => (left.DueAt, left.Number).CompareTo((right.DueAt, right.Number))));
     private readonly List<MessageQueue> _targets = [];
@@ -211,6 +214,26 @@ internal sealed class VirtualHost
         if (Starving.TryAdd(queue, true))
         {
             Events.OnStarving();
+        }
+    }
+
+    /// <summary>U2: lists the messages of the short queues, which can be parked. A long one needs all from its oldest on.</summary>
+    public void AddNeeds(TopicNeeds needs)
+    {
+        needs.AddFrom(Streams.Position);
+        foreach (MessageStore store in Topology.AllQueues.Concat(Topology.DeletedQueues).Select(queue => queue.Store)
+            .Where(store => store.Ready + store.Taken > 0).OrderBy(store => store.Ready + store.Taken))
+        {
+            if (needs.Messages.Count + store.Ready + store.Taken <= ListedMessagesMax)
+            {
+                needs.Messages.AddRange(store.AllPages().SelectMany(page => page.Positions()));
+                continue;
+            }
+
+            foreach (MessagePosition oldest in store.AllPages().SelectMany(page => page.OldestOfEachStream()))
+            {
+                needs.AddFrom(oldest.Stream, oldest.Sequence);
+            }
         }
     }
 

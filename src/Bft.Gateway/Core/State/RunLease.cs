@@ -143,7 +143,8 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
         _changed.Set();
     }
 
-    private Cursor Position()
+    /// <summary>Returns how far the topic has been read.</summary>
+    public Cursor Position()
     {
         lock (_lock)
         {

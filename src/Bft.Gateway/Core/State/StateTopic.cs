@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
@@ -46,6 +47,9 @@ internal sealed class StateTopic
 
     /// <summary>Completes when a newer process with the same key has taken over.</summary>
     public Task Superseded => Lease.Superseded;
+
+    /// <summary>U2: the records before this place are replaced by a snapshot. It changes under the state's lock.</summary>
+    public Cursor? BeforeSnapshot { get; private set; }
 
     /// <summary>Retention must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
     public long BytesMax => (Policy?.RetainBytes ?? (1L << 32)) / 4;
@@ -97,6 +101,19 @@ internal sealed class StateTopic
         }
     }
 
+    /// <summary>Completes when every later run is sure to load all changes so far. Any task may call it, without the lock.</summary>
+    public Task SaveAsync(CancellationToken cancellationToken)
+    {
+        long commit;
+        using (_hub.State.Enter())
+        {
+            Changes.Request();
+            commit = Changes.Requested;
+        }
+
+        return _hub.State.WaitUntilAsync(Committed, () => Changes.Committed >= commit, cancellationToken);
+    }
+
     private async Task CommitAsync(bool isLast, CancellationToken cancellationToken)
     {
         (long number, List<KeyValuePair<string, byte[]?>> changes) = _hub.State.Locked(Changes.Take);
@@ -107,9 +124,11 @@ internal sealed class StateTopic
             // If this record fails, it may be missing, and only a snapshot can follow it.
             (bool isSnapshot, _needsSnapshot) = (_needsSnapshot, true);
             StateRecord record = new(isSnapshot ? RecordKind.Snapshot : RecordKind.Change, isLast, Lease.Run, ++_records);
+            Cursor? before = isSnapshot ? Lease.Position() : BeforeSnapshot;
             long bytes = await WriteAsync(record, isSnapshot ? Changes.Values! : changes, cancellationToken);
             (_changeBytes, _snapshotAt) = isSnapshot ? (0, Environment.TickCount64) : (_changeBytes + bytes, _snapshotAt);
             _needsSnapshot = false;
+            _hub.State.Locked(() => BeforeSnapshot = before);
         }
 
         if (!isLast && _hub.State.Locked(() => Changes.Requested > Changes.Committed)

@@ -18,6 +18,7 @@ internal sealed class Backlog : ISaved
         (_queue, _feed) = (queue, feed);
         Reader = new FeedReader(feed, position, queue.Wake, _ => HasGap = true);
         queue.Router.Positions++;
+        feed.KeptPositions.Add(position);
         OnChanged();
     }
 
@@ -89,6 +90,7 @@ internal sealed class Backlog : ISaved
     public void Remove()
     {
         Reader.Stop();
+        _feed.KeptPositions.Remove(Reader.Position);
         IsRemoved = true;
         _queue.Router.Positions -= 1 + _starts.Count + _replaced.Count;
         if (_queue.IsSaved)

@@ -37,6 +37,8 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Changes whenever a fetch that is on its way must be dropped. It is 0 before the reading begins.</summary>
     public int Fetching { get; private set; }
 
+    public HeldParts Parts { get; } = new(progress, changes);
+
     /// <summary>Whether the host should pass on the next message.</summary>
     public bool HasRoom => _readAhead.NeedsMore || _awaited.Count > 0;
 
@@ -101,6 +103,13 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
             // Every member reads it, and one record is enough.
             changes.Finish(message, isNews: (jobs.Assignable & Partitions.Bit(partition)) != 0);
         }
+    }
+
+    /// <inheritdoc cref="HeldParts.OnPart"/>
+    public void OnHeldPart(string name, JobRange part, long nowMs)
+    {
+        Advance(part);
+        Parts.OnPart(name, part, nowMs);
     }
 
     /// <param name="job">The next job of a stream.</param>
@@ -186,6 +195,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     public void Begin()
     {
         Fetching++;
+        Parts.Clear();
         _paused.Clear();
         _read.Clear();
         _awaited.Clear();

@@ -66,6 +66,18 @@ internal sealed class QueueMember : IProgressListener
 
     public Dispatcher Dispatcher { get; }
 
+    /// <summary>U2: the jobs that the records in the group's topic show as finished. It has no marks.</summary>
+    public TopicProgress Recorded =>
+#if PLANTED
+        Crypto.Planted.Is("group-reports-unsaved") ? _progress :
+#endif
+        field ??= new();
+
+    /// <summary>U2: the group's own records below these batches are replaced by a snapshot.</summary>
+    public IReadOnlyDictionary<StreamKey, ulong> Replaced { get; private set; } = new Dictionary<StreamKey, ulong>();
+
+    public int MemberCount => 1 + _members.Peers.Count();
+
     /// <summary>When this grows, the host passes on all that the group's topic holds, and calls <see cref="OnCaughtUp"/>.</summary>
     public long CatchUps => _members.CatchUps;
 
@@ -105,6 +117,11 @@ internal sealed class QueueMember : IProgressListener
     {
         LogEntry entry = _log.OnMessage(message);
         _snapshots.OnMessage(message, entry, isLive ? _clock.WallMs : Math.Min(_clock.WallMs, entry.Record?.Member.TimeMs ?? 0));
+        if (_isGroup && entry.Record is { } read)
+        {
+            OnRecorded(read);
+        }
+
         if (isLive && entry.Record is { } record)
         {
             if (record.Snapshot is not null)
@@ -149,6 +166,7 @@ internal sealed class QueueMember : IProgressListener
     public void OnJobsPurged(string subject, IReadOnlySet<StreamKey> streams, bool isFinal)
     {
         _log.ProgressOf(subject).Forget(streams, isFinal);
+        Recorded.Forget(streams, isFinal);
         _jobs.Shares.OnPurged(streams);
         Intake.OnPurged(streams);
         (_owesSnapshot, _hasShrunk, _needsReview) = (true, true, true);
@@ -199,6 +217,7 @@ internal sealed class QueueMember : IProgressListener
             Review();
         }
 
+        Intake.Parts.FinishUnneeded();
         Dispatcher.MeasureSpeed();
         _assigner.Claim();
         if (_isWhole && _members.HasLease)
@@ -227,6 +246,7 @@ internal sealed class QueueMember : IProgressListener
         }
 
         Dispatcher.Stop();
+        Intake.Parts.FinishUnneeded();
         foreach (JobId id in _progress.Claimed.Where(id => _progress.MarkOf(id)!.Value.Holder == _members.Run).ToArray())
         {
             _changes.Mark(id, _progress.MarkOf(id)!.Value.HeldBy(0));
@@ -250,6 +270,19 @@ internal sealed class QueueMember : IProgressListener
         if (Intake.Reading > 0)
         {
             Intake.Begin();
+        }
+    }
+
+    private void OnRecorded(ProgressRecord record)
+    {
+        foreach (ProgressSection section in record.Sections.Where(section => section.Subject == _subject))
+        {
+            Recorded.Merge(section with { Marks = [], Version1 = null });
+        }
+
+        if (record.Snapshot is { HasAllTopics: true } scope)
+        {
+            Replaced = scope.Covers;
         }
     }
 

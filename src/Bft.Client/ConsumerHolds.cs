@@ -1,0 +1,86 @@
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Wire;
+using Bft.Wire.Frames;
+
+namespace Bft.Client;
+
+/// <summary>What a topic keeps for one consumer, by the witnesses' count.</summary>
+public sealed class ConsumerHold
+{
+    internal ConsumerHold(string consumer, StreamFigures[] streams)
+    {
+        StreamFigures[] held = Array.FindAll(streams, stream => stream.Start < stream.End);
+        Consumer = consumer;
+        Messages = held.Sum(stream => stream.Messages);
+        Bytes = held.Sum(stream => stream.Bytes);
+        Oldest = held is [] ? null : ListingMerge.TimeOf(held.Max(stream => stream.FirstAge), DateTimeOffset.UtcNow);
+    }
+
+    /// <summary>A client's name, or <c>group/</c> and a group's name.</summary>
+    public string Consumer { get; }
+
+    /// <summary>The messages from the first batch of each stream that the consumer needs. It may be done with some of them.</summary>
+    public long Messages { get; }
+
+    /// <summary>The size of those messages.</summary>
+    public long Bytes { get; }
+
+    /// <summary>When the oldest of them was stored, or null if there is none.</summary>
+    public DateTimeOffset? Oldest { get; }
+}
+
+/// <summary>Questions about the consumers for which a topic keeps its messages.</summary>
+public static class ConsumerHolds
+{
+    /// <summary>Returns what a topic keeps for each of its <see cref="TopicPolicy.UntilDone"/>.</summary>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered, or the client may not list the topic.</exception>
+    public static async Task<IReadOnlyList<ConsumerHold>> GetHoldsAsync(
+        this BftClient client, Topic topic, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        List<ConsumerHold> holds = [];
+        foreach (string consumer in client.Cluster.PolicyFor(topic)?.UntilDone ?? [])
+        {
+            Listings listed = await client.ListAsync(new QueryFrame { Topic = topic, Consumer = consumer }, cancellationToken)
+                .ConfigureAwait(false);
+            holds.Add(new ConsumerHold(consumer, listed.MergeStreams()));
+        }
+
+        return holds;
+    }
+
+    /// <inheritdoc cref="ClusterFile.WhyAtRisk"/>
+    internal static string? WhyAtRisk(this BftClient client, Topic topic, string consumer) => client.Cluster.WhyAtRisk(topic, consumer);
+
+    /// <summary>U2: tells the witnesses that a consumer needs nothing below these slots.</summary>
+    internal static async Task ReportDoneAsync(
+        this BftClient client, Topic topic, string consumer, ulong generation, IEnumerable<Slot> ends, CancellationToken cancellationToken)
+    {
+        foreach (Slot[] part in ends.Chunk(FrameLimits.CursorsMax))
+        {
+            QueryFrame report = new() { Topic = topic, Consumer = consumer, DoneGeneration = generation, Cursors = part };
+            await client.ListAsync(report, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Returns the bytes and messages that each stream has from a slot on.</summary>
+    internal static async Task<Dictionary<StreamId, (long Bytes, long Messages)>> MeasureFromAsync(
+        this BftClient client, Topic topic, string consumer, IEnumerable<Slot> starts, CancellationToken cancellationToken)
+    {
+        QueryFrame query = new() { Topic = topic, Consumer = consumer, Cursors = [.. starts.Take(FrameLimits.CursorsMax)] };
+        Listings listed = await client.ListAsync(query, cancellationToken).ConfigureAwait(false);
+        return listed.MergeStreams().ToDictionary(stream => stream.Stream, stream => (stream.Bytes, stream.Messages));
+    }
+
+    /// <summary>U4: returns the topic with a consumer's copies, or null if it can have none that this client may read.</summary>
+    internal static Topic? ParkedTopicOf(this BftClient client, Topic topic, string consumer)
+    {
+        ClusterDirectory directory = client.Cluster.Directory;
+        bool mayHaveCopies = !BuiltInTopics.Includes(topic.Name)
+            && directory.EntriesOf(directory.OwnerOf(topic)?.Name)?.HasEverHeld(topic.Name) == true;
+        return mayHaveCopies && client.Cluster.HasConsumer(consumer) && client.Cluster.ActsFor(consumer, client.Identity)
+            ? new Topic(BuiltInTopics.ParkedOf(topic.Name, consumer))
+            : null;
+    }
+}

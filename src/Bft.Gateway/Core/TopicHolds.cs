@@ -1,0 +1,151 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>What a gateway needs of a topic at one moment: all from a position on, and some messages before it.</summary>
+internal sealed class TopicNeeds(Cursor end)
+{
+    public Cursor From { get; } = end.Copy();
+
+    public List<MessagePosition> Messages { get; } = [];
+
+    public void AddFrom(StreamId stream, Sequence first)
+    {
+        if (first < From.PositionOf(stream).Next)
+        {
+            From.Set(stream, new CursorPosition(first));
+        }
+    }
+
+    public void AddFrom(Cursor reader)
+    {
+        foreach (StreamId stream in From.Positions.Keys.ToArray())
+        {
+            AddFrom(stream, reader.PositionOf(stream).Next);
+        }
+    }
+
+    public bool IsSame(TopicNeeds? other) =>
+        other is not null && From.Positions.SequenceEqual(other.From.Positions) && Messages.SequenceEqual(other.Messages);
+}
+
+/// <summary>U2: tells the witnesses what the gateway is done with, in the topics that keep their messages for it.</summary>
+/// <remarks>
+/// A round notes what all protocols need, and then waits until the state of that moment or a later one is saved. Needs only
+/// shrink or move on, so no later run wants more. With a state topic, the lease keeps a replaced process from reporting.
+/// </remarks>
+internal sealed class TopicHolds(Hub hub)
+{
+    /// <summary>A round takes at most about one part in so many of the state's lock.</summary>
+    private const int PauseFactor = 20;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
+
+    private readonly ConcurrentDictionary<Topic, TopicHold> _holds = []; // bound: the virtual hosts, and the feeds that name the gateway
+    private Dictionary<Topic, TopicNeeds> _saved = []; // the same
+    private TimeSpan _lockTime;
+    private bool? _hasQueuesElsewhere;
+
+    /// <summary>Is called under the lock, so that each protocol adds what it needs.</summary>
+    public Action<TopicNeeds> OnAsked { get; set; } = _ => { };
+
+    public TopicHold Of(Topic topic) => _holds.GetOrAdd(topic, static (name, client) => new TopicHold(client, name), hub.Client);
+
+    /// <summary>Runs until the gateway stops. The caller must not hold the lock.</summary>
+    /// <param name="state">The gateway's own topic, once it is restored, or null without AMQP.</param>
+    public async Task RunAsync(StateTopic? state)
+    {
+        while (!hub.Stopping.IsCancellationRequested)
+        {
+            try
+            {
+                await Task.Delay(Interval + (_lockTime * PauseFactor), hub.Stopping);
+                await (hub.Client.Cluster.Directory.HasHolds ? ReportAsync(state, hub.Stopping) : Task.CompletedTask);
+            }
+            catch (Exception error) when (error is BftException or IOException)
+            {
+                hub.Monitoring.OnNotReleased(error.Message);
+            }
+            catch (OperationCanceledException) when (hub.Stopping.IsCancellationRequested)
+            {
+                // The next run reports the rest.
+            }
+        }
+
+        await Task.WhenAll(_holds.Values.Select(hold => hold.DisposeAsync().AsTask()));
+    }
+
+    private async Task ReportAsync(StateTopic? state, CancellationToken cancellationToken)
+    {
+        Dictionary<Topic, TopicNeeds> needs = hub.State.Locked(() => Collect(state));
+        if (needs.Any(one => !one.Value.IsSame(_saved.GetValueOrDefault(one.Key))))
+        {
+            await hub.State.Locked(hub.State.SaveAsync).WaitAsync(cancellationToken);
+            await (state?.SaveAsync(cancellationToken) ?? RequireNoQueuesAsync(cancellationToken));
+            _saved = needs;
+        }
+
+        // One topic's failure must not keep the others full.
+        foreach (TopicNeeds[] some in needs.Values.Chunk(4))
+        {
+            await Task.WhenAll(some.Select(one => ReleaseAsync(one, cancellationToken)));
+        }
+    }
+
+    private async Task ReleaseAsync(TopicNeeds needs, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Of(needs.From.Topic).ReleaseAsync(needs.From, needs.Messages, cancellationToken);
+        }
+        catch (BftException error)
+        {
+            hub.Monitoring.OnNotReleased(error.Message);
+        }
+    }
+
+    private Dictionary<Topic, TopicNeeds> Collect(StateTopic? state)
+    {
+        long begun = Stopwatch.GetTimestamp();
+        Dictionary<Topic, TopicNeeds> all = [];
+        foreach (TopicFeed feed in hub.Topics.Feeds.Where(feed => feed is { HasPosition: true, IsBarred: false } && IsHeld(feed.Topic)))
+        {
+            TopicNeeds needs = all[feed.Topic] = new TopicNeeds(feed.Head);
+            foreach (Cursor reader in feed.ReaderPositions)
+            {
+                needs.AddFrom(reader);
+            }
+
+            OnAsked(needs);
+        }
+
+        if (state?.BeforeSnapshot is { } replaced && IsHeld(state.Topic))
+        {
+            all[state.Topic] = new TopicNeeds(replaced);
+        }
+
+        _lockTime = Stopwatch.GetElapsedTime(begun);
+        return all;
+    }
+
+    private bool IsHeld(Topic topic) => _holds.GetValueOrDefault(topic)?.MayHaveCopies == true
+        || hub.Client.Cluster.PolicyFor(topic)?.UntilDone.Contains(hub.Client.Cluster.NameOf(hub.Client.Identity), StringComparer.Ordinal) == true;
+
+    /// <summary>A start without AMQP does not know the queues that earlier runs have saved.</summary>
+    private async Task RequireNoQueuesAsync(CancellationToken cancellationToken)
+    {
+        Topic own = new(BuiltInTopics.Gateway + hub.Client.Cluster.NameOf(hub.Client.Identity));
+        _hasQueuesElsewhere ??= (await hub.Client.GetHeadAsync(own, cancellationToken)).Positions.Count > 0;
+        if (_hasQueuesElsewhere.Value)
+        {
+            throw new IOException($"This key has AMQP queues in '{own}', which may need the messages. Start with --amqp, or purge that topic.");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+using System.Diagnostics;
+using Bft.Client;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Messaging;
+
+/// <summary>U2: tells the witnesses what a group has finished, of its jobs and of its own records.</summary>
+internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic records, SharedMember shared) : IAsyncDisposable
+{
+    /// <summary>The members of a group together report about this often.</summary>
+    private const int IntervalMs = 500;
+
+    /// <summary>Reporting takes at most about one part in so many of the member's lock.</summary>
+    private const int PauseFactor = 20;
+
+    private const int SweepEveryMs = 60 * 60 * 1000;
+    private const long DeadBytesMax = 256L << 20;
+
+    private static readonly TimeSpan LastReportTimeout = TimeSpan.FromSeconds(3);
+
+    private readonly TopicHold _jobs = streams.Hold = new TopicHold(streams, records.Topic.Name);
+    private readonly DoneReports _records = new(bus.Client, records.Topic, records.Topic.Name);
+    private TimeSpan _lockTime;
+    private long _sweptMs;
+    private Cursor? _sweptEnd;
+
+    /// <summary>A purge of the group's topic also ends its progress, and a new group may then take the name.</summary>
+    public static ulong GenerationOf(BftClient client, Topic group, TopicProgress progress) =>
+        Math.Max((ulong)progress.Generation, client.LastPurgeOf(group)?.Counter ?? 0);
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        if (bus.Client.WhyAtRisk(streams.Topic, records.Topic.Name) is { } risk)
+        {
+            bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null, risk);
+        }
+
+        await shared.UntilAsync(member => member.Intake.Reading > 0, isChore: true, cancellationToken).ConfigureAwait(false);
+        while (true)
+        {
+            Task changed = bus.Client.NextDirectory();
+            if (!_jobs.MayHaveCopies && !_records.IsNamed)
+            {
+                await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
+            await ReportAsync(member => member.Recorded, cancellationToken).ConfigureAwait(false);
+            double pauseMs = IntervalMs * shared.Use(member => member.MemberCount) * (0.5 + Random.Shared.NextDouble());
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs) + (_lockTime * PauseFactor), cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Call it when the member's last record is certified, and with it all that the member knows.</summary>
+    public async Task ReportLastAsync()
+    {
+        using CancellationTokenSource limit = new(LastReportTimeout);
+        await ReportAsync(member => member.Log.ProgressOf(records.Subject), limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>U4: copies the jobs of dead letters, because a retry delivers the job itself, and a finished one is deleted.</summary>
+    public async Task KeepForRetryAsync(MessagePosition[] jobs, Topic deadLetters, CancellationToken cancellationToken)
+    {
+        if (_jobs.Parked is not { } parked || !_jobs.IsNamed)
+        {
+            return;
+        }
+
+        // Senders can cause any number of dead letters, which must not use up the room for the jobs that wait.
+        long room = Math.Min(DeadBytesMax, (bus.Client.Cluster.Directory.OwnerOf(parked.Topic)?.RetainBytes ?? long.MaxValue) / 16);
+        room = parked.Use(index => index.Count > CopyIndex.MessagesMax / 2 ? 0 : room - index.Copies.Sum(copy => (long)copy.Bytes));
+        TimeSpan? age = bus.Client.Cluster.PolicyFor(deadLetters)?.RetainAge;
+        CopyRank rank = new((DateTimeOffset.UtcNow + age)?.ToUnixTimeMilliseconds() ?? long.MaxValue, 0, 0);
+        JobRange[] parts = shared.Use(member => jobs.SelectMany(job => member.Intake.Parts.Of(JobId.Of(job))).ToArray());
+        ILookup<Slot, MessagePosition> batches = jobs
+            .Concat(parts.Select(part => streams.PositionOf(new JobId(part.Stream, part.From))).OfType<MessagePosition>())
+            .ToLookup(message => new Slot(message.Stream, message.Sequence));
+        foreach (IGrouping<Slot, MessagePosition>[] some in batches.Chunk(8).TakeWhile(_ => room > 0))
+        {
+            List<(CopyRank, byte[])> copies = [];
+            await new MessageFetcher(streams).FetchAsync(some.SelectMany(batch => batch), Copy, cancellationToken).ConfigureAwait(false);
+            await parked.WriteAsync(copies, cancellationToken).ConfigureAwait(false);
+
+            void Copy(Delivery job)
+            {
+                if (room > 0 && Parking.ReceiptOf(job.Batch, [job.Position]) is { } receipt)
+                {
+                    room -= receipt.Length;
+                    copies.Add((rank, receipt));
+                }
+            }
+        }
+
+        if (room <= 0)
+        {
+            bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null,
+                "The group keeps no more jobs of dead letters, so new ones can be retried only while their topic has them.");
+        }
+    }
+
+    public ValueTask DisposeAsync() => _jobs.DisposeAsync();
+
+    private async Task ReportAsync(Func<QueueMember, TopicProgress> progressOf, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await _records.SendAsync(0, records.SlotsOf(shared.Use(member => member.Replaced)), cancellationToken).ConfigureAwait(false);
+            if (_jobs.MayHaveCopies)
+            {
+                TopicProgress done = shared.Use(member => CopyOf(progressOf(member)));
+                await _jobs.ReleaseAsync(done, GenerationOf(bus.Client, records.Topic, done), cancellationToken).ConfigureAwait(false);
+                await SweepPartsAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (BftException error)
+        {
+            bus.Report(BusNoticeKind.NotReleased, streams.Topic, null, $"The witnesses keep finished jobs for now: {PlainText.Escape(error.Message)}");
+        }
+    }
+
+    private TopicProgress CopyOf(TopicProgress progress)
+    {
+        long begun = Stopwatch.GetTimestamp();
+        TopicProgress copy = new();
+        copy.Merge(new ProgressSection(records.Subject, progress.Generation, progress.Finished, []));
+        _lockTime = Stopwatch.GetElapsedTime(begun);
+        return copy;
+    }
+
+    /// <summary>A large message counts as abandoned only if the member has read on to the end that the last sweep found.</summary>
+    private async Task SweepPartsAsync(CancellationToken cancellationToken)
+    {
+        if (shared.NowMs - _sweptMs < SweepEveryMs)
+        {
+            return;
+        }
+
+        shared.Change(member =>
+        {
+            if (_sweptEnd?.Positions.All(end => member.Intake.PositionIn(StreamKey.Of(end.Key)).Sequence >= end.Value.Next.Value) == true)
+            {
+                member.Intake.Parts.FinishAbandoned(_sweptMs);
+            }
+        });
+        long nowMs = shared.NowMs;
+        _sweptEnd = await TopicStreams.HeadAsync(bus.Client, streams.Topic, cancellationToken).ConfigureAwait(false);
+        _sweptMs = nowMs;
+    }
+}

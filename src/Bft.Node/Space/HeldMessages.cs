@@ -1,0 +1,196 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Storage;
+using Bft.Wire.Frames;
+
+namespace Bft.Node;
+
+/// <summary>U2, U3: takes the consumers' positions, and stops publishers while the needed messages fill a topic or a share.</summary>
+/// <remarks>It runs on the core's thread. It measures soon after a change, and less often the more streams there are.</remarks>
+internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Func<ClusterFile> cluster)
+{
+    private const int PauseTicks = 5;
+    private const int RecordTicks = 50;
+    private const int StreamsPerTick = 256;
+
+    /// <summary>Beside its own messages, an owner has a quarter of its share for each other use.</summary>
+    private const int PartDivisor = 4;
+
+    private readonly HashSet<Topic> _topics = []; // that name consumers; bound: the stored topics
+    private readonly HashSet<StreamLog> _unrecorded = []; // bound: their streams
+    private volatile Dictionary<Account, string> _stopped = [];
+    private ClusterFile? _rules;
+    private bool _hasChanged;
+    private long _tick;
+    private long _measureAt;
+    private long _recordAt;
+
+    private enum Use
+    {
+        OneTopic,
+        Messages,
+        State,
+        Copies,
+    }
+
+    /// <summary>Returns why a stream's publisher must wait, or null. Any thread may call it.</summary>
+    public string? WhyNoRoom(StreamHeader stream) =>
+        _stopped is { Count: > 0 } stopped && ConsumersOf(stream.Topic) is [_, ..]
+            ? stopped.GetValueOrDefault(TopicAccountOf(stream)) ?? stopped.GetValueOrDefault(ShareAccountOf(stream))
+            : null;
+
+    public void OnStored(StreamHeader stream)
+    {
+        if (ConsumersOf(stream.Topic) is [_, ..])
+        {
+            _topics.Add(stream.Topic);
+            _hasChanged = true;
+        }
+    }
+
+    /// <summary>Ignores a report that does not count. The consumer repeats it, and the witness only keeps more until then.</summary>
+    public void OnReport(QueryFrame report, PublicKey sender)
+    {
+        IReadOnlyList<string> named = ConsumersOf(report.Topic!.Value);
+        bool isAllowed = cluster().ActsFor(report.Consumer!, sender);
+#if PLANTED
+        isAllowed |= Planted.Is("done-by-any-reader");
+#endif
+        if (!isAllowed || named.FirstOrDefault(name => name == report.Consumer) is not { } consumer)
+        {
+            return;
+        }
+
+        foreach (Slot slot in report.Cursors)
+        {
+            DonePosition position = new(consumer, report.DoneGeneration!.Value, slot.Sequence);
+            if (store.TryFind(slot.Stream, out StreamLog? log) && log.Header.Topic == report.Topic && log.Streams is { } topic
+                && position.IsNewerThan(log.DoneBy(consumer)))
+            {
+                log.Done = Array.FindAll(log.Done, one => named.Contains(one.Consumer, StringComparer.Ordinal));
+                log.SetDone(position);
+                store.Touch(topic);
+                _unrecorded.Add(log);
+                _hasChanged = true;
+            }
+        }
+    }
+
+    public void OnTick()
+    {
+        if (++_tick >= _recordAt && _unrecorded.Count > 0)
+        {
+            _recordAt = _tick + RecordTicks + (_unrecorded.Count / StreamsPerTick);
+            Record();
+        }
+
+        if (_tick >= _measureAt && (_hasChanged || _rules != cluster() || _stopped.Count > 0))
+        {
+            _hasChanged = false;
+            _measureAt = _tick + PauseTicks + ((Measure() + store.Topics.Count) / StreamsPerTick);
+        }
+    }
+
+    /// <summary>Adds the new positions to the journal's next commit.</summary>
+    public void Record()
+    {
+        foreach (StreamLog log in _unrecorded)
+        {
+            journal.AppendDone(log);
+        }
+
+        _unrecorded.Clear();
+    }
+
+    private IReadOnlyList<string> ConsumersOf(Topic topic) => cluster().PolicyFor(topic)?.UntilDone ?? [];
+
+    /// <summary>Returns the number of streams that it has looked at.</summary>
+    private int Measure()
+    {
+        if (_rules != cluster())
+        {
+            _rules = cluster();
+            bool hasHolds = _rules.Directory.HasHolds;
+            _topics.Clear();
+            _topics.UnionWith(store.Topics.Select(list => list.Topic)
+                .Where(topic => (hasHolds || UseOf(topic) == Use.Copies) && ConsumersOf(topic) is [_, ..]));
+        }
+
+        Held[] all = [.. _topics.Where(IsLimited).SelectMany(store.StoredIn)
+            .Select(log => new Held(log, log.BodyBytesFrom(log.NeededFrom(ConsumersOf(log.Header.Topic)))))];
+        Held[] needed = Array.FindAll(all, one => one.Bytes > 0);
+        _stopped = FullTopics(needed).Concat(FullShares(needed)).ToDictionary();
+        return all.Length;
+    }
+
+    private bool IsLimited(Topic topic) =>
+        store.ListOf(topic)?.BodyBytes > cluster().PolicyFor(topic)?.RetainBytes || cluster().Directory.OwnerOf(topic)?.RetainBytes is not null;
+
+    /// <summary>Only the organisations above an equal part wait. A consumer's state never does, because writing frees it.</summary>
+    private IEnumerable<(Account, string)> FullTopics(Held[] needed)
+    {
+        foreach (IGrouping<Topic, Held> topic in needed.GroupBy(one => one.Log.Header.Topic))
+        {
+            if (UseOf(topic.Key) == Use.State || cluster().PolicyFor(topic.Key)?.RetainBytes is not { } limit || BytesOf(topic) <= limit)
+            {
+                continue;
+            }
+
+            string why = $"the topic's retainBytes is used up, because {Blame(topic)}";
+            ILookup<Account, Held> senders = topic.ToLookup(one => TopicAccountOf(one.Log.Header));
+            foreach (IGrouping<Account, Held> sender in senders.Where(sender => BytesOf(sender) > limit / senders.Count))
+            {
+                yield return (sender.Key, why);
+            }
+        }
+    }
+
+    private IEnumerable<(Account, string)> FullShares(Held[] needed) => needed.GroupBy(one => ShareAccountOf(one.Log.Header))
+        .Where(account => BytesOf(account) > RoomOf(account.Key))
+        .Select(account => (account.Key, $"the retainBytes of {account.Key.Place} is used up, because {Blame(account)}"));
+
+    private long? RoomOf(Account account)
+    {
+        ClusterDirectory directory = cluster().Directory;
+        if (directory.Ownership.Named(account.Place) is not { RetainBytes: { } share } owner)
+        {
+            return null;
+        }
+
+        if (account.Sender != owner.Name)
+        {
+            return share / PartDivisor / Math.Max(1, directory.Organisations.Count - 1);
+        }
+
+        // A backlog gets what the owner's other topics leave, and never pushes their messages out.
+        IEnumerable<TopicStreams> others = store.Topics.Where(list => !_topics.Contains(list.Topic) && directory.OwnerOf(list.Topic) == owner);
+        return Math.Max(share / PartDivisor, account.Use == Use.Messages ? share - others.Sum(list => list.BodyBytes) : 0);
+    }
+
+    /// <summary>Names the consumer that needs most of the largest stream, and its oldest batch there.</summary>
+    private string Blame(IEnumerable<Held> streams)
+    {
+        StreamLog log = streams.MaxBy(one => one.Bytes).Log;
+        string consumer = ConsumersOf(log.Header.Topic).MinBy(name => log.DoneBy(name).End) ?? "a consumer";
+        Sequence oldest = new(Math.Max(log.DoneBy(consumer).End.Value, log.Floor.Value));
+        StoredHistory history = new(log);
+        long seconds = (journal.ClockMs - history.StoredAt(history.RangeOf(oldest))) / 1000;
+        return $"{consumer} is not done; its oldest message is in batch {oldest} of stream {log.Header.Id.ToString()[..8]}, and {seconds} s old";
+    }
+
+    private Account TopicAccountOf(StreamHeader stream) => new(Use.OneTopic, stream.Topic.Name, cluster().SenderOf(stream));
+
+    private Account ShareAccountOf(StreamHeader stream) =>
+        new(UseOf(stream.Topic), cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream));
+
+    private static Use UseOf(Topic topic) =>
+        StorageShares.IsState(topic) ? Use.State : BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Parked, _) ? Use.Copies : Use.Messages;
+
+    private static long BytesOf(IEnumerable<Held> streams) => streams.Sum(one => one.Bytes);
+
+    private readonly record struct Held(StreamLog Log, long Bytes);
+
+    /// <summary>What one organisation has in a place, which is a topic or the share of an owner.</summary>
+    private readonly record struct Account(Use Use, string? Place, string? Sender);
+}
