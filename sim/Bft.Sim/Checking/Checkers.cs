@@ -39,6 +39,7 @@ internal static class Checkers
         new Revocation(),
         new StaysPurged(),
         new Proofs(),
+        new UntilDone(),
     ];
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>

@@ -35,6 +35,12 @@ internal sealed class RetentionBounds(RunFacts facts)
     public string? FindFault(StreamLog log)
     {
         RunPlan plan = facts.Plan;
+        if (plan.HasConsumers && facts.Changes.Records.Exists(one => one.Kind == SeenRecord.Consumers && one.Name == log.Header.Topic.Name))
+        {
+            // The checker until-done watches the floors of such a topic.
+            return null;
+        }
+
         bool isOverSize = plan.HasHostileOrganisation
             ? IsOverShare(log.Header)
             : plan.RetainBytes > 0 && _bytes.GetValueOrDefault(log.Header.Topic) > plan.RetainBytes;

@@ -65,6 +65,7 @@ internal static class ExitCodes
             "a removed client could get a certificate, or a witness acked, served or confirmed against the directory",
         ["stays-purged"] = "a purged stream came back or was acked again, or a purge was not its owner's or never finished",
         ["proofs"] = "a true export failed, an incomplete one passed, or a message of an append-only topic was lost",
+        ["until-done"] = "a message was deleted that a named consumer still needed",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>

@@ -238,7 +238,11 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
     private void Edit(DirectoryEdit edit, ref Lot lot)
     {
         DirectoryClient client = World.Clients[lot.Of([0, 0, 1, 1, 2, 2, 4, 5])];
-        if (Cluster.Plan.HasProofs && lot.Below(2) == 0)
+        if (Cluster.Plan.HasConsumers)
+        {
+            NameConsumers(edit, ref lot);
+        }
+        else if (Cluster.Plan.HasProofs && lot.Below(2) == 0)
         {
             Promise(edit, ref lot);
         }
@@ -278,6 +282,22 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
         {
             edit.RemoveClient(client.Name);
         }
+    }
+
+    private void NameConsumers(DirectoryEdit edit, ref Lot lot)
+    {
+        foreach (DirectoryClient consumer in World.Consumers.Where(one => edit.FindClient(one.Name) is null))
+        {
+            edit.AddClient(consumer);
+        }
+
+        DirectoryTopic topic = new(lot.Of(Cluster.Topics).Name, ["*"], ["*"])
+        {
+            RetainBytes = Cluster.Plan.RetainBytes > 0 && lot.Below(3) > 0 ? Cluster.Plan.RetainBytes : null,
+            RetainAge = lot.Below(4) == 0 ? TimeSpan.FromSeconds(1) : null,
+        };
+        edit.SetTopic(topic);
+        edit.KeepUntilDone(topic.Name, World.Consumers.Take(lot.Of([1, 2, 2])).Select(consumer => consumer.Name));
     }
 
     private DirectoryFrame LeaseFrame(LeaseStep step) =>

@@ -63,8 +63,8 @@ internal sealed class DirectoryWorld
         _withoutSecond = [first with { Admins = [first.Admins[0]] }, Organisations[1]];
 
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, 0);
-        _startsWithout = lot.Below(3) == 0 && !cluster.Plan.HasProofs;
-        RemovesAdmin = lot.Below(3) == 0;
+        _startsWithout = lot.Below(3) == 0 && !cluster.Plan.HasProofs && !cluster.Plan.HasConsumers;
+        RemovesAdmin = lot.Below(3) == 0 && !cluster.Plan.HasConsumers;
         long lagMax = cluster.Plan.ChaosMilliseconds * Millisecond / 3;
         _lags = [.. Enumerable.Range(0, cluster.Plan.AllWitnesses).Select(_ => lot.Between(lagMax / 4, lagMax))];
     }
@@ -76,6 +76,9 @@ internal sealed class DirectoryWorld
     public IReadOnlyList<Organisation> Organisations { get; }
 
     public IReadOnlyList<DirectoryClient> Clients { get; }
+
+    /// <summary>The clients for which topics may keep their messages.</summary>
+    public IReadOnlyList<DirectoryClient> Consumers => [Clients[0], Clients[2]];
 
     /// <summary>Whether the operators remove the key of the second admin during the run.</summary>
     public bool RemovesAdmin { get; }
@@ -92,7 +95,7 @@ internal sealed class DirectoryWorld
         new AdminParty(_cluster, first + 1, "D0", isRemoved: false),
         new AdminParty(_cluster, first + 2, "D1", RemovesAdmin),
         new FaultyAdmin(_cluster, first + 3, "D2"),
-        .. Enumerable.Range(0, Tenants).Select(i => new Tenant(_cluster, first + 1 + Admins + i, $"M{i}", false)),
+        .. Enumerable.Range(0, Tenants).Select(i => NewTenant(first + 1 + Admins + i, i)),
         .. _cluster.Plan.HasHostileOrganisation ? NewHostileParties(first + UsualParties) : [],
     ];
 
@@ -123,6 +126,10 @@ internal sealed class DirectoryWorld
         _cluster.Probe("admin key removed (D2)", admin.Id);
         _cluster.Checks.ForEach(check => check.OnAdminRemoved(admin.Id));
     }
+
+    private Party NewTenant(int id, int place) => _cluster.Plan.HasConsumers
+        ? new ConsumerParty(_cluster, id, $"M{place}")
+        : new Tenant(_cluster, id, $"M{place}", isStranger: false);
 
     private Party[] NewHostileParties(int first)
     {

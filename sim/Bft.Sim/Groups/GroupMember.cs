@@ -63,6 +63,7 @@ internal sealed class GroupMember
 
         _member.SetTime(_run.NowMs - Life.StartedAtMs, GroupPlan.EpochMs + _run.NowMs + _skewMs);
         Array.ForEach(_member.OnTick(), _handlers.OnOverrun);
+        _run.Reports.OnStep(_member, Life.Topic);
         if (!IsCutOff)
         {
             StoreIf(_storing?.DueMs <= _run.NowMs);

@@ -32,6 +32,7 @@ internal sealed class GroupRun
         Records = new RecordTopic(Plan.Settings.Retention);
         Topics = [.. Enumerable.Range(0, Plan.Topics).Select(number => new JobTopic(this, number))];
         (Checkers, Operator) = (new GroupCheckers(this), new GroupOperator(this));
+        Reports = new SafeReports(this, new Random((int)(seed % int.MaxValue)));
         _members = new GroupMember?[Plan.Members];
         _journals = [.. _members.Select(_ => NewRecordStream())];
     }
@@ -43,6 +44,8 @@ internal sealed class GroupRun
     public GroupPlan Plan { get; }
 
     public GroupCheckers Checkers { get; }
+
+    public SafeReports Reports { get; }
 
     public GroupOperator Operator { get; }
 

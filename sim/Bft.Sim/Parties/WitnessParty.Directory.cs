@@ -21,7 +21,7 @@ internal partial class WitnessParty
     private void StartDirectory(WitnessJournal journal)
     {
         bool hasTinyShares = Cluster.Plan.HasHostileOrganisation;
-        _shares = hasTinyShares ? new StorageShares(_store) : null;
+        _shares = hasTinyShares || Cluster.Plan.HasConsumers ? new StorageShares(_store) : null;
         _keeper = new DirectoryKeeper(journal, _store, Cluster.Scheme, () => File, Use, ((IWitnessOutputs)this).Log)
         {
             Shares = _shares,
@@ -54,9 +54,31 @@ internal partial class WitnessParty
     /// <summary>A3: in some runs, one witness stores messages during the chaos, but falls behind with the directory.</summary>
     private void DelayDirectory()
     {
-        if (Cluster.Plan.HasProofs && Index.Value == Cluster.Plan.ChaosMilliseconds % 7)
+        if ((Cluster.Plan.HasProofs || Cluster.Plan.HasConsumers) && Index.Value == Cluster.Plan.ChaosMilliseconds % 7)
         {
             _keeper.WorkPerTick = Cluster.IsHealed ? DirectoryKeeper.UsualWorkPerTick : 0;
+        }
+    }
+
+    /// <summary>S5: during the chaos of every other run, the disk is at times inside its reserve, and at times deep inside.</summary>
+    private DiskSpace? NewSpace()
+    {
+        return Cluster.Plan.HasConsumers && Cluster.Plan.ChaosMilliseconds % 2 == 1
+            ? new DiskSpace(() => new DiskSize(FreeMiB() << 20, 400 << 20), () => File, ((IWitnessOutputs)this).Log)
+            : null;
+
+        long FreeMiB() => Cluster.IsHealed ? 300 : ((SteadyMs + (Id * 700)) / 2000 % 4) switch { 2 => 65, 3 => 50, _ => 300 };
+    }
+
+    private void Answer(Connection connection, IListRequest request)
+    {
+        if (request is QueryFrame { DoneGeneration: not null } report)
+        {
+            Apply(new DoneInput(_keeper.Held, report, connection.Client.Key));
+        }
+        else
+        {
+            _listings!.Answer(connection, request);
         }
     }
 

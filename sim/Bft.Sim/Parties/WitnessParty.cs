@@ -137,6 +137,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         {
             Decided = _testimony.OnDecided,
             Directory = DirectoryLiar?.KeepsAll == true ? null : _keeper,
+            Space = NewSpace(),
             Mended = _testimony.OnMended,
             Performed = commit =>
             {
@@ -215,6 +216,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     Call = new(_users, Cluster.KeyOf(connection.Client)),
                     Present = () => File,
                     Directory = _keeper,
+                    Space = _driver.Space,
                 };
                 _publishers.Add(connection);
                 break;
@@ -303,7 +305,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     break;
                 }
 
-                if (told is HeartbeatFrame { Question: > 0 } sync && Cluster.Plan.HasProofs)
+                if (told is HeartbeatFrame { Question: > 0 } sync && (Cluster.Plan.HasProofs || Cluster.Plan.HasConsumers))
                 {
                     DirectoryLiar?.Answer(sync, connection.Client, OpenCalls);
                 }
@@ -347,7 +349,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 Answer(connection, (DirectoryFrame)FrameCodec.Decode<IStatusRequest>(message));
                 break;
             case ChannelKind.Listing:
-                _listings!.Answer(connection, FrameCodec.Decode<IListRequest>(message));
+                Answer(connection, FrameCodec.Decode<IListRequest>(message));
                 break;
             default:
                 break;

@@ -32,6 +32,17 @@ internal static class Extras
         AuditEveryMilliseconds = lot.Of(Knob.AuditEvery, 400, 1_000),
     };
 
+    /// <summary>The directory decides about rights and ages, and all witnesses have the same retention.</summary>
+    public static RunPlan Consumers(RunPlan plan) => plan with
+    {
+        HasConsumers = true,
+        AdminCommands = 2,
+        TrespassPpm = 0,
+        RetainMilliseconds = 0,
+        RetainHistoryMilliseconds = 0,
+        WitnessesKeepingAll = 0,
+    };
+
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.

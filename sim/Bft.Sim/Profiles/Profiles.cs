@@ -18,6 +18,8 @@ internal static class Profiles
 
     public const string Proofs = "proofs";
 
+    public const string UntilDone = "until-done";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -36,6 +38,7 @@ internal static class Profiles
         (Releases, "short runs of one key without a journal continue each other's streams, under the faults of other profiles"),
         (Directory, "admins change rights and purge topics, under the faults of other profiles"),
         (Proofs, "an auditor exports topics, which admins purge or make append-only, under the faults of other profiles"),
+        (UntilDone, "topics keep messages for consumers, and disks fill, under the faults of other profiles"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
@@ -68,6 +71,11 @@ internal static class Profiles
         if (name == Proofs)
         {
             return Extras.Proofs(lot, RetentionPolicies(lot, DrawSmall(lot, seed)));
+        }
+
+        if (name == UntilDone)
+        {
+            return Extras.Consumers(RetentionPolicies(lot, DrawSmall(lot, seed)));
         }
 
         if (name is not (Default or Directory))

@@ -31,7 +31,8 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
     private const int GroupBudget = 20 * Budget;
 
     private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
-        "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys", Profiles.Directory, Profiles.Proofs];
+        "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys", Profiles.Directory, Profiles.Proofs,
+        Profiles.UntilDone];
 
     private bool IsOfGroups => bug.StartsWith("group-", StringComparison.Ordinal);
 

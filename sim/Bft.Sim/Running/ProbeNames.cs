@@ -63,6 +63,7 @@ internal static class ProbeNames
         .. OfShares,
         .. OfDirectory,
         .. OfProofs,
+        UntilDone.Deleted,
         "segment evicted (S4)",
         "segment brought back (S4)",
         "proposal dropped (E2)",

@@ -272,6 +272,9 @@ public sealed record RunPlan
     /// <summary>The auditor makes exports with heads, and the admins also make topics append-only.</summary>
     public bool HasProofs { get; init; }
 
+    /// <summary>Topics keep their messages until tenants are done with them, and disks run short of room (U1 to U3, S5).</summary>
+    public bool HasConsumers { get; init; }
+
     /// <summary>One organisation fills every share that it can reach, and the shares are tiny (D7, D8).</summary>
     public bool HasHostileOrganisation { get; init; }
 
@@ -289,7 +292,7 @@ public sealed record RunPlan
     /// <summary>n − f.</summary>
     public int Responsive => Witnesses - FaultyMax;
 
-    public bool HasRetention => RetainBytes > 0 || RetainMilliseconds > 0 || HasHostileOrganisation;
+    public bool HasRetention => RetainBytes > 0 || RetainMilliseconds > 0 || HasHostileOrganisation || HasConsumers;
 
     public bool HasClockJumps => ClockJumpPpm > 0 || DaysPassPpm > 0;
 

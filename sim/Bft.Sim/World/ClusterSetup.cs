@@ -29,7 +29,10 @@ internal static class ClusterSetup
         return [.. Enumerable.Range(0, plan.AllWitnesses).Select(witness => plan.TrespassPpm + plan.AdminCommands == 0
             ? common
             : new ClusterFile(
-                common.Genesis, common.Nonce, common.Witnesses, common.Clients, access.PoliciesOf(witness, clients)))];
+                common.Genesis, common.Nonce, common.Witnesses, common.Clients, [.. access.PoliciesOf(witness, clients).Select(Retained)]))];
+
+        // U3: a witness that misses a topic's entry must have a reason to delete.
+        TopicPolicy Retained(TopicPolicy policy) => plan is { HasConsumers: true, RetainBytes: > 0 } ? policy with { RetainBytes = plan.RetainBytes } : policy;
     }
 
     /// <summary>Returns a cluster.yaml in a later epoch, which lists the next joiners as followers.</summary>

@@ -14,6 +14,7 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public const int Purge = 5;
     public const int Closing = 6;
     public const int Promise = 7;
+    public const int Consumers = 8;
     public const int Removed = 0x80;
 
     public PublicKey Key { get; init; }
@@ -97,6 +98,10 @@ internal sealed class ChangeLedger(RunFacts facts)
             else if (record.Kind == SeenRecord.Topic)
             {
                 record = record with { Publishers = ReadNames(ref reader), Readers = ReadNames(ref reader) };
+            }
+            else if (record.Kind == SeenRecord.Consumers)
+            {
+                record = record with { Readers = ReadNames(ref reader) };
             }
             else if (record.Kind == SeenRecord.Promise)
             {
