@@ -47,6 +47,7 @@ public sealed record SendOptions
         : isMail ? "Mail and requests cannot be delayed, because only work queues honour DeliverAfter. Publish a job instead."
         : delay >= DateTimeOffset.MaxValue - now ? "DeliverAfter must end before the year 10000."
         : delay >= TimeToLive ? "DeliverAfter must be less than TimeToLive, or the job would expire before it is due."
-        : delay >= policy?.RetainAge ? "DeliverAfter must be less than the topic's retainAge, or the job would be deleted before it is due."
+        : policy is { UntilDone: [] } && delay >= policy.RetainAge
+            ? "DeliverAfter must be less than the topic's retainAge, or the job would be deleted before it is due."
         : null;
 }

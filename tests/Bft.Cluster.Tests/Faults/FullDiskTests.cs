@@ -23,13 +23,10 @@ public sealed class FullDiskTests : IAsyncLifetime
     }
 
     [MountFact]
-    public async Task A_full_disk_ends_one_witness_with_35_and_with_room_it_starts_again_and_catches_up()
+    public async Task S5_a_full_witness_stays_up_starts_on_a_disk_that_others_have_filled_and_catches_up_when_there_is_room()
     {
-        Assert.Null(OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", "size=1m,mode=0700", "tmpfs", _mount));
+        Assert.Null(OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", "size=72m,mode=0700", "tmpfs", _mount));
         _cluster.PutData(Full, Path.Combine(_mount, "data"));
-        await FullAsync(); // too small from the start
-
-        Resize("72m"); // one segment
         await _cluster.StartAsync();
         AckBook book = new(_cluster.File.Committee);
         await using AckTap honest = new(_cluster, "publisher", book);
@@ -47,12 +44,16 @@ public sealed class FullDiskTests : IAsyncLifetime
         }
 
         await publisher.FlushAsync(ProcessCluster.Deadline);
-        await FullAsync();
+        await _cluster[Full].SaysAsync("error[510]");
         await _cluster.AssertServesAsync(0);
 
-        Resize("400m");
+        await _cluster.KillAsync(Full);
+        await File.WriteAllBytesAsync(Path.Combine(_mount, "other"), new byte[new DriveInfo(_mount).AvailableFreeSpace]);
         await _cluster.StartAsync();
         await _cluster[Full].SaysAsync($"witness {Full} Start-up check passed");
+
+        Resize("400m");
+        await _cluster[Full].SaysAsync("The disk has room for");
         await forged.OpenAsync(Full);
         await twin.OfferOtherAsync();
         await Levels.ReachedAsync(_cluster);
@@ -61,16 +62,6 @@ public sealed class FullDiskTests : IAsyncLifetime
     }
 
     private void Resize(string size) => Assert.Null(OutsideProgram.ErrorOf("mount", "-o", $"remount,size={size}", _mount));
-
-    /// <summary>It ends, and says why.</summary>
-    private async Task FullAsync()
-    {
-        ChildProcess witness = _cluster.Launch(Full);
-        Assert.Equal(NodeExitCode.Disk, await witness.EndedAsync());
-        Assert.Contains("No space left on device", witness.Log, StringComparison.Ordinal);
-        Assert.Contains("Free space or repair the disk", witness.Log, StringComparison.Ordinal);
-        await _cluster.KillAsync(Full);
-    }
 }
 
 /// <summary>Needs the right to mount a file system of a chosen size.</summary>

@@ -27,14 +27,14 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         output.WriteLine($"Seed {seed}");
         Random random = new(seed);
         Blobs blobs = new(cluster);
-        (int witnessKills, int storeKills, int fullDisks) = (0, 0, 0);
+        (int witnessKills, int storeKills) = (0, 0);
         int nextKillMiB = 0;
         Stopwatch publishingTime = Stopwatch.StartNew();
         Task publishing = blobs.PublishAsync(publishedMiB);
         while (!publishing.IsCompleted || witnessKills == 0 || storeKills == 0)
         {
             await Wait.PassAsync(TimeSpan.FromMilliseconds(random.Next(200, 6_000)));
-            fullDisks += await RestartFullAsync(cluster);
+            Assert.All(Enumerable.Range(0, ProcessCluster.Count), witness => Assert.False(cluster[witness].HasExited));
 
             // On a slow machine, kills that follow the clock alone would end every upload, and so stop the publisher.
             if (blobs.SentMiB < nextKillMiB && !publishing.IsCompleted)
@@ -62,19 +62,12 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         await publishing;
 
         // The killed witness can be gigabytes behind, so it gets as much time as the others took.
-        Task level = Levels.ReachedAsync(cluster, ProcessCluster.Patience + publishingTime.Elapsed);
-        while (!level.IsCompleted)
-        {
-            fullDisks += await RestartFullAsync(cluster);
-            await Wait.PassAsync(TimeSpan.FromMilliseconds(100));
-        }
-
-        await level;
+        await Levels.ReachedAsync(cluster, ProcessCluster.Patience + publishingTime.Elapsed);
         await tiered.EvictedAsync(0, localMiB);
         await blobs.AssertServedByAsync(0);
         await blobs.ReadAsync(0, publishedMiB * 4);
         Assert.DoesNotContain("damage", cluster[0].Log, StringComparison.OrdinalIgnoreCase);
-        output.WriteLine($"{publishedMiB} MiB; {witnessKills} kills of the witness, {storeKills} of the store; {fullDisks} full disks");
+        output.WriteLine($"{publishedMiB} MiB; {witnessKills} kills of the witness, {storeKills} of the store");
     }
 
     [MountFact("minio")]
@@ -103,7 +96,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
 
     [MountFact("minio")]
     [Trait("Category", "Long")]
-    public async Task S4_a_witness_whose_disk_filled_during_an_outage_starts_again_when_the_store_is_back()
+    public async Task S4_a_witness_whose_disk_filled_during_an_outage_starts_and_goes_on_when_the_store_is_back()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
         ProcessCluster cluster = tiered.Cluster;
@@ -118,27 +111,12 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         // The witness leaves some space free, which another program takes.
         string disk = Path.GetDirectoryName(cluster.DataOf(0))!;
         await File.WriteAllBytesAsync(Path.Combine(disk, "other"), new byte[new DriveInfo(disk).AvailableFreeSpace]);
-        await tiered.AssertRefusedAsync(NodeExitCode.Disk, "The disk is full, and no segment can be moved");
-        await tiered.AssertRefusedAsync(NodeExitCode.Disk, "The disk is full, and no segment can be moved");
+        await cluster.StartAsync(0);
+        await cluster[0].SaysAsync("error[510]");
 
         await tiered.Server.StartAsync();
-        await cluster.StartAsync(0);
         await tiered.EvictedAsync();
         File.Delete(Path.Combine(disk, "other"));
         await blobs.AssertServedByAsync(0);
-    }
-
-    /// <summary>Does what a service manager does. A full disk is the only reason for which a witness may stop here.</summary>
-    private static async Task<int> RestartFullAsync(ProcessCluster cluster)
-    {
-        int[] stopped = [.. Enumerable.Range(0, ProcessCluster.Count).Where(witness => cluster[witness].HasExited)];
-        foreach (int witness in stopped)
-        {
-            Assert.True(await cluster[witness].EndedAsync() == NodeExitCode.Disk, cluster[witness].Log);
-            await cluster.KillAsync(witness);
-            cluster.Launch(witness);
-        }
-
-        return stopped.Length;
     }
 }

@@ -111,6 +111,34 @@ public sealed class OrganisationTests : IAsyncLifetime
         Assert.Equal("slow", (await after.NextAsync()).Text());
     }
 
+    [Fact]
+    public async Task U2_U4_a_quiet_queue_outlasts_a_busy_one_and_a_lost_disk_while_finished_messages_are_deleted()
+    {
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"]) { RetainBytes = 500_000 }));
+        await using LocalGateway gateway = await StartAsync("acme");
+        await gateway.LogsAsync("bft topic edit acme/orders --until-done gate@acme");
+        await ChangeAsync("acme", edit => edit.KeepUntilDone(Orders, ["gate"]));
+        using (RawAmqp client = await gateway.OpenAmqpAsync())
+        {
+            await client.DeclareAsync("quiet");
+            await client.DeclareAsync("busy", ("x-max-length", 1));
+            await client.ConfirmAsync(Publish("", "quiet", "kept"));
+            while ((await gateway.Client.GetStreamsAsync(new Topic(Orders))).All(stream => stream.Start.IsFirst))
+            {
+                await client.ConfirmAsync(Publish("", "busy", RandomNumberGenerator.GetHexString(50_000)));
+            }
+        }
+
+        await gateway.StopAsync();
+        Directory.Delete(Path.GetDirectoryName(KeyOf("acme"))!, recursive: true);
+        await ChangeAsync("acme", edit => edit.RotateClient(NewKey("acme")));
+        await gateway.StartAsync();
+
+        using RawAmqp again = await gateway.OpenAmqpAsync();
+        await again.ConsumeAsync("quiet");
+        Assert.Equal("kept", (await again.NextAsync()).Text());
+    }
+
     private string KeyOf(string organisation) =>
         Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
 

@@ -1,0 +1,83 @@
+using System.Security.Cryptography;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging.Tests;
+
+public sealed class UntilDoneTests : DirectoryTest
+{
+    [Fact]
+    public async Task U1_U2_U3_publishers_wait_for_the_slower_group_and_go_on_when_it_is_done()
+    {
+        await ChangeAsync(edit => edit.SetGroup(new DirectoryGroup("audit", ["ben"])));
+        await KeepAsync(retainBytes: 100_000, "mill", "audit");
+        MessageBus ann = Start("ann");
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(Limit);
+        Task milling = ann.ConsumeAsync(Jobs, (_, _) => Task.CompletedTask, Mill, over.Token);
+        int published = 0;
+        Task last = Task.CompletedTask;
+        while (last.IsCompleted)
+        {
+            published++;
+            last = ann.PublishAsync(Jobs, Bytes(60_000), null, Limit);
+            await UntilAsync(() => last.IsCompleted || Refusals().Any(reason => reason.Contains("group/audit@acme is not done")));
+        }
+
+        ConsumerHold audit = (await ann.Client.GetHoldsAsync(new Topic(Jobs), Limit))[0];
+        Assert.Equal(("group/audit@acme", published - 1), (audit.Consumer, audit.Messages));
+        await Start("ben").ConsumeAsync(Jobs, (_, _) => Task.CompletedTask, new() { Group = "audit", StopAfter = published }, Limit);
+        await last;
+        await over.CancelAsync();
+        await milling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task U4_open_jobs_and_dead_letters_outlast_their_batches_and_another_member_gets_them()
+    {
+        await KeepAsync(retainBytes: null, "mill");
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "dead");
+        await PublishAsync(ann, "next month", new() { DeliverAfter = TimeSpan.FromDays(30) });
+        await PublishAsync(ann, "open");
+        await ann.PublishAsync(Jobs, Bytes(5_000_000), null, Limit);
+        await using (Consumer first = await ann.OpenConsumerAsync(Jobs, Mill with { AckWait = Timeout.InfiniteTimeSpan }))
+        {
+            await (await TakeAsync(first, "dead")).TermAsync("broken");
+            await TakeAsync(first, "open");
+            await first.FetchAsync(1, Limit);
+            for (int job = 0; job < 20; job++)
+            {
+                await ann.PublishAsync(Jobs, Bytes(500_000), null, Limit);
+                await (await first.FetchAsync(1, Limit))[0].AckAsync(Limit);
+            }
+
+            await UntilAsync(async () => (await ann.Client.GetStreamsAsync(new Topic(Jobs), null, Limit)).Sum(one => one.Messages) < 20);
+        }
+
+        MessageBus ben = Start("ben");
+        GroupAdmin mill = new(ben, "mill");
+        Assert.Equal(3, (await ben.GetGroupLagAsync(Jobs, "mill", Limit))!.Sum(stream => stream.Messages));
+        await using Consumer second = await ben.OpenConsumerAsync(Jobs, Mill);
+        await (await TakeAsync(second, "open")).AckAsync(Limit);
+        Job large = (await second.FetchAsync(1, Limit))[0];
+        Assert.Null(large.Error);
+        Assert.Equal(5_000_000, large.Length);
+        await large.AckAsync(Limit);
+        Assert.Single((await mill.RetryAllDeadLettersAsync(null, Limit)).Handled);
+        Assert.Equal("ann@acme", (await TakeAsync(second, "dead")).SenderName);
+    }
+
+    private static Message Bytes(int count) => new(RandomNumberGenerator.GetBytes(count));
+
+    private IEnumerable<string> Refusals() =>
+        Notices.OfType<WitnessesNotAcknowledging>().Where(notice => notice.IsOutOfRoom).Select(notice => notice.Reason);
+
+    private Task KeepAsync(long? retainBytes, params string[] groups) => ChangeAsync(edit =>
+    {
+        edit.SetTopic(new DirectoryTopic(Jobs, ["*"], ["*"]) { RetainBytes = retainBytes });
+        edit.KeepUntilDone(Jobs, groups);
+    });
+}
