@@ -26,6 +26,9 @@ public sealed class ConsumerHold
     /// <summary>The size of those messages.</summary>
     public long Bytes { get; }
 
+    /// <summary>The size of the older messages that the consumer has copied to its own topic. It is 0 if this client may not see that.</summary>
+    public long CopiedBytes { get; internal init; }
+
     /// <summary>When the oldest of them was stored, or null if there is none.</summary>
     public DateTimeOffset? Oldest { get; }
 }
@@ -42,12 +45,20 @@ public static class ConsumerHolds
         List<ConsumerHold> holds = [];
         foreach (string consumer in client.Cluster.PolicyFor(topic)?.UntilDone ?? [])
         {
-            Listings listed = await client.ListAsync(new QueryFrame { Topic = topic, Consumer = consumer }, cancellationToken)
-                .ConfigureAwait(false);
-            holds.Add(new ConsumerHold(consumer, listed.MergeStreams()));
+            Topic? parked = client.Cluster.HasConsumer(consumer) ? new Topic(BuiltInTopics.ParkedOf(topic.Name, consumer)) : null;
+            StreamFigures[] copies = parked is { } own && client.Cluster.MayList(own, client.Identity)
+                ? await ListAsync(own, consumer).ConfigureAwait(false)
+                : [];
+            holds.Add(new ConsumerHold(consumer, await ListAsync(topic, consumer).ConfigureAwait(false))
+            {
+                CopiedBytes = copies.Sum(stream => stream.Bytes),
+            });
         }
 
         return holds;
+
+        async Task<StreamFigures[]> ListAsync(Topic held, string consumer) =>
+            (await client.ListAsync(new QueryFrame { Topic = held, Consumer = consumer }, cancellationToken).ConfigureAwait(false)).MergeStreams();
     }
 
     /// <inheritdoc cref="ClusterFile.WhyAtRisk"/>

@@ -55,7 +55,8 @@ internal sealed class ConsumerParty(SimulatedCluster cluster, int id, string nam
         foreach (Topic topic in Cluster.Topics)
         {
             Slot[] ends = [.. Checker.EndsIn(topic)];
-            foreach (WitnessParty witness in Cluster.Witnesses.Where(one => one.IsUp && one.File.PolicyFor(topic)!.UntilDone.Contains(own)))
+            foreach (WitnessParty witness in Cluster.Witnesses.Where(
+                one => one.IsUp && one.File.PolicyFor(topic)!.UntilDone.Contains(own, StringComparer.Ordinal)))
             {
                 if (ends.Any(end => witness.Store.TryFind(end.Stream, out StreamLog? log) && log.DoneBy(own).End < end.Sequence))
                 {

@@ -23,12 +23,16 @@ internal static class HoldView
                 fields.WriteString("consumer", hold.Consumer);
                 fields.WriteNumber("messages", hold.Messages);
                 fields.WriteNumber("bytes", hold.Bytes);
+                fields.WriteNumber("copiedBytes", hold.CopiedBytes);
                 fields.WriteString("oldest", hold.Oldest?.UtcDateTime.ToString("O"));
             });
         }
     }
 
-    public static string TextOf(ConsumerHold hold) => hold.Oldest is { } oldest
+    public static string TextOf(ConsumerHold hold) =>
+        hold.CopiedBytes > 0 ? $"{InTopic(hold)}, apart from {Amounts.Size(hold.CopiedBytes)} of copies of older messages" : InTopic(hold);
+
+    private static string InTopic(ConsumerHold hold) => hold.Oldest is { } oldest
         ? $"{hold.Consumer} holds {Amounts.Size(hold.Bytes)} in {Counted.Messages(hold.Messages)}, the oldest from {Amounts.Age(oldest)} ago"
         : $"{hold.Consumer} holds nothing";
 }

@@ -145,12 +145,27 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         }
     }
 
+    /// <summary>U4: copies are closed no later than their topic, so that none of a later message is purged with them.</summary>
+    private async Task<TopicInfo[]> FindCopiesAsync(TopicInfo[] purged)
+    {
+        if (purged is [] || !host.Settings.Directory.HasHolds)
+        {
+            return [];
+        }
+
+        string[] prefixes = [.. purged.Select(one => BuiltInTopics.ParkedOf(one.Topic.Name, consumer: ""))];
+        PurgeRequest copies = new(BuiltInTopics.Parked + "*", topic => prefixes.Any(one => topic.Name.StartsWith(one, StringComparison.Ordinal)));
+        return await host.FindAsync(_edit, [copies]).ConfigureAwait(false);
+    }
+
     private async Task PurgeAsync(bool isFirst)
     {
         PurgeRequest[] due = [.. _edit.Purges.Where(one => one.IsFirst == isFirst)];
         TopicInfo[] found = await host.FindAsync(_edit, due).ConfigureAwait(false);
         _purged.AddRange(found);
-        Topic[] topics = [.. found.Select(one => one.Topic).Union(isFirst ? [] : _edit.NamedPurges)
+        TopicInfo[] copies = await FindCopiesAsync(found).ConfigureAwait(false);
+        _purged.AddRange(copies);
+        Topic[] topics = [.. copies.Concat(found).Select(one => one.Topic).Union(isFirst ? [] : _edit.NamedPurges)
             .Union(due.Where(one => one.IncludesEmpty).Select(one => new Topic(one.Pattern)))];
         long begunMs = host.SteadyMs;
         DirectoryRecord[] first = await PurgesOfAsync(topics).ConfigureAwait(false);

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using Bft.Client;
 using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;

@@ -73,12 +73,13 @@ public sealed class GroupReset
             [.. starts.Where(one => !one.First.IsFirst).Select(one => new JobRange(StreamKey.Of(one.Stream), default, new Offset(one.First.Value, 0)))];
 
         (TopicProgress now, TopicProgress after, TopicProgress both) = (history.Log.ProgressOf(subject), new(), new());
-        if (start is null && bus.Client.ParkedTopicOf(topic, GroupHistory.TopicOf(history.Group).Name) is not null)
+        if (to.From != StartFrom.Latest && bus.Client.ParkedTopicOf(topic, GroupHistory.TopicOf(history.Group).Name) is not null)
         {
-            // U4: parked jobs lie below the floors, and must stay open.
+            // U4: parked jobs lie below the floors, where no times are known. They stay open unless the start is above those.
             Backlog open = await Backlog.CountAsync(bus, topic, history.Group, now, readBytesMax, cancellationToken).ConfigureAwait(false);
             ILookup<StreamKey, JobRange> parked = open.Parked.ToLookup(job => job.Stream);
-            before = [.. before.SelectMany(range => Without(range, parked[range.Stream])).Where(range => range.From < range.To)];
+            IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
+            before = [.. kept.SelectMany(stream => FinishedIn(stream, start, parked)).Where(range => range.From < range.To)];
         }
 
         Array.ForEach(before, after.Finish);
@@ -98,6 +99,13 @@ public sealed class GroupReset
             IsExact = Array.TrueForAll(counts, count => count.IsExact),
             IsProgressLost = !history.Log.IsWhole(subject),
         };
+    }
+
+    private static IEnumerable<JobRange> FinishedIn(StreamInfo kept, Cursor? start, ILookup<StreamKey, JobRange> parked)
+    {
+        ulong first = start?.PositionOf(kept.Stream).Next.Value ?? 0;
+        JobRange range = new(StreamKey.Of(kept.Stream), default, new Offset(Math.Max(first, kept.Start.Value), 0));
+        return first > kept.Start.Value ? [range] : Without(range, parked[range.Stream]);
     }
 
     private static IEnumerable<JobRange> Without(JobRange range, IEnumerable<JobRange> jobs)

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Bft.Client;
-using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -17,12 +16,14 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
 
     private const int SweepEveryMs = 60 * 60 * 1000;
     private const long DeadBytesMax = 256L << 20;
+    private const int StalledMs = 2000;
 
     private static readonly TimeSpan LastReportTimeout = TimeSpan.FromSeconds(3);
 
     private readonly TopicHold _jobs = streams.Hold = new TopicHold(streams, records.Topic.Name);
     private readonly DoneReports _records = new(bus.Client, records.Topic, records.Topic.Name);
     private TimeSpan _lockTime;
+    private Task _copying = Task.CompletedTask;
     private long _sweptMs;
     private Cursor? _sweptEnd;
 
@@ -48,6 +49,13 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             }
 
             await ReportAsync(member => member.Recorded, cancellationToken).ConfigureAwait(false);
+            if (_copying.IsCompleted)
+            {
+                // Copies may wait for room, which only further reports can make.
+                await _copying.ConfigureAwait(false);
+                _copying = CopyStalledPartsAsync(cancellationToken);
+            }
+
             double pauseMs = IntervalMs * shared.Use(member => member.MemberCount) * (0.5 + Random.Shared.NextDouble());
             await Task.Delay(TimeSpan.FromMilliseconds(pauseMs) + (_lockTime * PauseFactor), cancellationToken).ConfigureAwait(false);
         }
@@ -74,14 +82,31 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         TimeSpan? age = bus.Client.Cluster.PolicyFor(deadLetters)?.RetainAge;
         CopyRank rank = new((DateTimeOffset.UtcNow + age)?.ToUnixTimeMilliseconds() ?? long.MaxValue, 0, 0);
         JobRange[] parts = shared.Use(member => jobs.SelectMany(job => member.Intake.Parts.Of(JobId.Of(job))).ToArray());
-        ILookup<Slot, MessagePosition> batches = jobs
-            .Concat(parts.Select(part => streams.PositionOf(new JobId(part.Stream, part.From))).OfType<MessagePosition>())
-            .ToLookup(message => new Slot(message.Stream, message.Sequence));
+        if (await CopyAsync(jobs.Concat(PositionsOf(parts)), rank, room, cancellationToken).ConfigureAwait(false) <= 0)
+        {
+            bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null,
+                "The group keeps no more jobs of dead letters, so new ones can be retried only while their topic has them.");
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _copying.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _jobs.DisposeAsync().ConfigureAwait(false);
+    }
+
+    private IEnumerable<MessagePosition> PositionsOf(IEnumerable<JobRange> parts) =>
+        parts.Select(part => streams.PositionOf(new JobId(part.Stream, part.From))).OfType<MessagePosition>();
+
+    /// <summary>Copies messages until so many bytes are used up, and returns the bytes that are left.</summary>
+    private async Task<long> CopyAsync(IEnumerable<MessagePosition> messages, CopyRank rank, long room, CancellationToken cancellationToken)
+    {
+        ILookup<Slot, MessagePosition> batches = messages.ToLookup(message => new Slot(message.Stream, message.Sequence));
         foreach (IGrouping<Slot, MessagePosition>[] some in batches.Chunk(8).TakeWhile(_ => room > 0))
         {
             List<(CopyRank, byte[])> copies = [];
             await new MessageFetcher(streams).FetchAsync(some.SelectMany(batch => batch), Copy, cancellationToken).ConfigureAwait(false);
-            await parked.WriteAsync(copies, cancellationToken).ConfigureAwait(false);
+            await _jobs.Parked!.WriteAsync(copies, cancellationToken).ConfigureAwait(false);
 
             void Copy(Delivery job)
             {
@@ -93,14 +118,34 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             }
         }
 
-        if (room <= 0)
-        {
-            bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null,
-                "The group keeps no more jobs of dead letters, so new ones can be retried only while their topic has them.");
-        }
+        return room;
     }
 
-    public ValueTask DisposeAsync() => _jobs.DisposeAsync();
+    /// <summary>U4: the first parts of large jobs can fill a topic, and their senders would then wait for ever.</summary>
+    private async Task CopyStalledPartsAsync(CancellationToken cancellationToken)
+    {
+        if (_jobs is not { IsNamed: true, Parked: { } parked } || bus.Client.Cluster.PolicyFor(streams.Topic)?.RetainBytes is null)
+        {
+            return;
+        }
+
+        JobRange[] stalled = shared.Use(member => member.Intake.Parts.StalledSince(shared.NowMs - StalledMs).ToArray());
+        try
+        {
+            if (parked.Use(Uncopied) is [_, ..])
+            {
+                await parked.RefreshAsync(cancellationToken).ConfigureAwait(false);
+                await CopyAsync(PositionsOf(parked.Use(Uncopied)), default, long.MaxValue, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (BftException error)
+        {
+            OnNotReleased(error);
+        }
+
+        JobRange[] Uncopied(CopyIndex index) =>
+            [.. stalled.Where(part => index.Find(new JobId(part.Stream, part.From)) is null).Take(CopyIndex.MessagesMax - index.Count)];
+    }
 
     private async Task ReportAsync(Func<QueueMember, TopicProgress> progressOf, CancellationToken cancellationToken)
     {
@@ -116,9 +161,12 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         }
         catch (BftException error)
         {
-            bus.Report(BusNoticeKind.NotReleased, streams.Topic, null, $"The witnesses keep finished jobs for now: {PlainText.Escape(error.Message)}");
+            OnNotReleased(error);
         }
     }
+
+    private void OnNotReleased(BftException error) =>
+        bus.Report(BusNoticeKind.NotReleased, streams.Topic, null, $"The witnesses keep finished jobs for now: {PlainText.Escape(error.Message)}");
 
     private TopicProgress CopyOf(TopicProgress progress)
     {

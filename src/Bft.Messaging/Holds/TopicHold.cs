@@ -1,5 +1,4 @@
 using Bft.Client;
-using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -100,7 +99,7 @@ public sealed class TopicHold : IAsyncDisposable
     {
         await _ending.CancelAsync().ConfigureAwait(false);
         await _round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (_parked?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
+        await (_parked?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
     /// <param name="done">What every later run will find finished. Nobody may change it afterwards.</param>

@@ -239,7 +239,7 @@ public sealed class Consumer : IAsyncDisposable
         }
         finally
         {
-            await (_hold?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
+            await (_hold?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
             await _store.DisposeAsync().ConfigureAwait(false);
         }
     }

@@ -1,7 +1,6 @@
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
 using Bft.Crypto;
-using Bft.Node;
 using Bft.Protocol.Bodies;
 
 namespace Bft.Cluster.Tests.Faults;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Bft.Cluster.Tests.Faults;
 using Bft.Cluster.Tests.Support;
-using Bft.Node;
 using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests.Tiering;

@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using System.Security.Cryptography;
 using Bft.Client;
 using Bft.Configuration;
@@ -42,7 +43,7 @@ public sealed class UntilDoneTests : DirectoryTest
         await PublishAsync(ann, "dead");
         await PublishAsync(ann, "next month", new() { DeliverAfter = TimeSpan.FromDays(30) });
         await PublishAsync(ann, "open");
-        await ann.PublishAsync(Jobs, Bytes(5_000_000), null, Limit);
+        await ann.PublishLargeAsync(Jobs, new MemoryStream(RandomNumberGenerator.GetBytes(5_000_000)), cancellationToken: Limit);
         await using (Consumer first = await ann.OpenConsumerAsync(Jobs, Mill with { AckWait = Timeout.InfiniteTimeSpan }))
         {
             await (await TakeAsync(first, "dead")).TermAsync("broken");
@@ -60,6 +61,7 @@ public sealed class UntilDoneTests : DirectoryTest
         MessageBus ben = Start("ben");
         GroupAdmin mill = new(ben, "mill");
         Assert.Equal(3, (await ben.GetGroupLagAsync(Jobs, "mill", Limit))!.Sum(stream => stream.Messages));
+        Assert.Equal(0, (await mill.PlanResetToTimeAsync(Jobs, DateTimeOffset.UtcNow.AddHours(-1), Limit)).Skipped);
         await using Consumer second = await ben.OpenConsumerAsync(Jobs, Mill);
         await (await TakeAsync(second, "open")).AckAsync(Limit);
         Job large = (await second.FetchAsync(1, Limit))[0];
@@ -68,6 +70,30 @@ public sealed class UntilDoneTests : DirectoryTest
         await large.AckAsync(Limit);
         Assert.Single((await mill.RetryAllDeadLettersAsync(null, Limit)).Handled);
         Assert.Equal("ann@acme", (await TakeAsync(second, "dead")).SenderName);
+
+        Assert.True((await ben.Client.GetHoldsAsync(new Topic(Jobs), Limit))[0].CopiedBytes > 0);
+        await PurgeAsync(Jobs);
+        Assert.Empty((await ben.Client.GetTopicsAsync("$bft/parked/", cancellationToken: Limit)).Topics);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task U4_a_job_that_is_larger_than_the_limit_of_its_topic_gets_through()
+    {
+        await KeepAsync(retainBytes: 1_000_000, "mill");
+        Pipe content = new();
+        Task publishing = Start("ann").PublishLargeAsync(Jobs, content.Reader.AsStream(), cancellationToken: Limit);
+        await content.Writer.WriteAsync(RandomNumberGenerator.GetBytes(5_000_000), Limit);
+        MessageBus ben = Start("ben");
+        await using Consumer consumer = await ben.OpenConsumerAsync(Jobs, Mill);
+        await UntilAsync(async () => (await ben.Client.GetStreamsAsync(new Topic(Jobs), null, Limit)).Any(one => !one.Start.IsFirst));
+
+        await content.Writer.CompleteAsync();
+        await publishing;
+
+        Job large = (await consumer.FetchAsync(1, Limit))[0];
+        Assert.Null(large.Error);
+        Assert.Equal(5_000_000, large.Length);
     }
 
     private static Message Bytes(int count) => new(RandomNumberGenerator.GetBytes(count));

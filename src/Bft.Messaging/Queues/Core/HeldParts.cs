@@ -14,6 +14,9 @@ internal sealed class HeldParts(TopicProgress progress, ProgressChanges changes)
 
     public IEnumerable<JobRange> Of(JobId job) => _complete.GetValueOrDefault(job)?.Parts ?? [];
 
+    /// <summary>Returns the parts of the transfers that have not grown since a time.</summary>
+    public IEnumerable<JobRange> StalledSince(long sinceMs) => _begun.Values.Where(one => one.LastMs < sinceMs).SelectMany(one => one.Parts);
+
     /// <param name="name">The sender and the id of the transfer.</param>
     /// <param name="part">A part that was read.</param>
     /// <param name="nowMs">A steady clock.</param>
