@@ -61,7 +61,7 @@ public sealed partial class BftClient
         await RequireReadableAsync(topic, cancellationToken, options.StartAt).ConfigureAwait(false);
         return options.From == StartFrom.Latest
             ? await GetHeadAsync(topic, cancellationToken).ConfigureAwait(false)
-            : (await History.ResolveAsync(topic, options with { UntilEnd = false }, isResumed: false, cancellationToken).ConfigureAwait(false)).StartAt;
+            : (await History.ResolveAsync(topic, options with { UntilEnd = false }, saved: null, cancellationToken).ConfigureAwait(false)).StartAt;
     }
 
     internal Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) =>

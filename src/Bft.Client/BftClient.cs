@@ -152,7 +152,8 @@ public sealed partial class BftClient : IBftClient
         Subscription opened;
         try
         {
-            chosen = await History.ResolveAsync(topic, chosen, isResumed: cursor is { Store.IsNew: false }, either.Token).ConfigureAwait(false);
+            Cursor? saved = cursor is { Store.IsNew: false } ? cursor.Store.Cursor : null;
+            chosen = await History.ResolveAsync(topic, chosen, saved, either.Token).ConfigureAwait(false);
             // The application has not asked for the directory's calls, so it does not hear of them.
             Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice =>
                 NotifyIf(notice is EvidenceSeen, notice);

@@ -31,8 +31,11 @@ public sealed class SubscriptionRefusedException(Topic topic, string what) : Sub
 /// <summary>Two batches are certified for one slot, so more than f witnesses are faulty. Delivery has stopped.</summary>
 public sealed class ForkException(Topic topic, Fork fork, IReadOnlyList<VerifiedEvidence> evidence) : SubscriptionException(
     $"Topic '{topic}': two different batches are certified in slot {fork.Slot}, so more witnesses are faulty than the "
-    + $"cluster tolerates. Save the evidence, which names {evidence.Count} of them, and stop using the cluster until its "
-    + "operators have investigated.")
+    + "cluster tolerates, or have been restored from backups. "
+    + (evidence.Count > 0 ? $"Save the evidence, which names {evidence.Count} of them. "
+        : fork.First is null ? "This reader has kept only the digest of the earlier batch, so it has no evidence. "
+        : "The two certificates prove nothing against a single witness. ")
+    + "Stop using the cluster until its operators have investigated.")
 {
     /// <summary>The slot and the two certificates.</summary>
     public Fork Fork { get; } = fork;

@@ -113,6 +113,9 @@ public sealed record SubscriptionOptions
     /// <summary>Only <see cref="OnSkipped"/> is told of what retention has deleted, because its caller knows what is a loss.</summary>
     internal bool ExpectsGaps { get; init; }
 
+    /// <summary>A remote party has chosen the start, so a wrong one must not make this client warn (R10).</summary>
+    internal bool HasForeignStart { get; init; }
+
     internal IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; init; } = [];
 
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>

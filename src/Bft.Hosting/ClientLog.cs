@@ -27,6 +27,7 @@ internal static partial class ClientLog
                 (LogLevel.Error, 13, $"Could not reload {file.Path}, so its earlier content still applies: {file.Reason}"),
             DirectoryChanged => (LogLevel.Information, 14, "Applied a change of the directory."),
             TopicPurged purge => (LogLevel.Warning, 15, purge.Describe()),
+            PositionBeyondEnd position => (LogLevel.Error, 16, position.Description),
             _ => (LogLevel.Debug, 10, notice.ToString()),
         };
         if (logger.IsEnabled(level))

@@ -73,8 +73,11 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
 
     void IHistoryHost.Notify(ClientNotice notice)
     {
-        Cluster.Simulation.Probe("end reported as unconfirmed (R9)", Id);
-        Checker.OnWarned(((EndUnconfirmed)notice).Tips);
+        if (notice is EndUnconfirmed end)
+        {
+            Cluster.Simulation.Probe("end reported as unconfirmed (R9)", Id);
+            Checker.OnWarned(end.Tips);
+        }
     }
 
     protected override void OnStart() => Checker.Auditor = Id;
@@ -165,7 +168,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
     private async Task ReadToEndAsync(Topic topic, SubscriptionOptions asked, long? since)
     {
         Cluster.Simulation.Note(TraceKind.Note, Id, $"reads {topic}: tail {asked.Tail}, since {since}, subjects {string.Join(' ', asked.Subjects ?? [])}");
-        SubscriptionOptions options = await new HistoryQueries(this).ResolveAsync(topic, asked, isResumed: false, CancellationToken.None).ConfigureAwait(false);
+        SubscriptionOptions options = await new HistoryQueries(this).ResolveAsync(topic, asked, saved: null, CancellationToken.None).ConfigureAwait(false);
         Checker.OnResolved(
             new Reading(options.StartAt ?? new Cursor(topic), options.Until!, asked.Subjects) { Tail = asked.Tail, Since = since },
             options.UnconfirmedTips);

@@ -139,6 +139,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case EndUnconfirmed end:
                 Warn(end.Description);
                 break;
+            case PositionBeyondEnd position:
+                Warn(position.Description);
+                break;
             case EvidenceSeen seen:
                 Note(LogLevel.Warning, $"Found evidence of a fault: {seen.Evidence}. {evidence.SaveAndDescribe(seen.Evidence)}");
                 break;

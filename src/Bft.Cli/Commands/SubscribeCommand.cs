@@ -134,7 +134,8 @@ internal static class SubscribeCommand
         (ExitCode code, string message) = Failures.Of(error);
         return (code, error switch
         {
-            ForkException fork => $"{message} {connection.Evidence.SaveAndDescribe(fork.Evidence)} {Delivered(writer)}",
+            ForkException { Evidence: [_, ..] } fork => $"{message} {connection.Evidence.SaveAndDescribe(fork.Evidence)} {Delivered(writer)}",
+            ForkException => $"{message} {Delivered(writer)}",
             DiskException or JournalPoisonedException => $"the cursor '{cursor}' was not saved: {message}",
             JournalDamageException damage =>
                 $"the cursor '{cursor}' is damaged, so its position is lost. Start again with another --cursor name. "

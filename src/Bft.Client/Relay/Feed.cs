@@ -153,7 +153,7 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     {
         Dictionary<StreamId, CredibleStream> behind =
             round.Streams.Where(stream => NextOf(stream.Header) < stream.Due).ToDictionary(stream => stream.Header.Id);
-        SubscriptionOptions options = new() { StartAt = _next.Copy(), ExpectsGaps = true, QueueBytesMax = TurnBytes };
+        SubscriptionOptions options = new() { StartAt = _next.Copy(), ExpectsGaps = true, HasForeignStart = true, QueueBytesMax = TurnBytes };
         Subscription subscription = await relay.Client.SubscribeAsync(topic.Name, options, turn.Token).ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {

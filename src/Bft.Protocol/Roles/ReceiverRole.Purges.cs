@@ -16,7 +16,9 @@ public sealed partial class ReceiverRole
     internal int DeliverableStreams => _isStopped ? 0
         : _streams.All.Count(stream => stream.Head is { Batch: not null } head && stream.IsLinkDelivered && stream.IsHeldByEnough(head));
 
-    internal bool IsListedBy(WitnessIndex witness, StreamId stream) => _watchedTips.TipOf(witness, stream) is not null;
+    internal bool IsListedBy(WitnessIndex witness, StreamId stream) => ListedTipOf(witness, stream) is not null;
+
+    internal Sequence? ListedTipOf(WitnessIndex witness, StreamId stream) => _watchedTips.TipOf(witness, stream);
 
     /// <summary>Tells whether a statement or a link has shown that a stream is above the purge.</summary>
     internal bool IsNamed(StreamId stream) => _streams.Find(stream)?.Counter is not null;

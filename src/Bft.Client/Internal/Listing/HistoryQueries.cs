@@ -20,10 +20,11 @@ internal sealed class HistoryQueries(IHistoryHost host)
     public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Cursor from, CancellationToken cancellationToken)
     {
         (StreamFigures[] streams, bool isDisputed) = await CountFromAsync(from, cancellationToken).ConfigureAwait(false);
-        if (isDisputed)
+        if (isDisputed || streams.Any(stream => stream.End < from.PositionOf(stream.Stream).Next))
         {
             // The search also hands over what too few witnesses store, so they can count it afterwards.
             TopicEnd end = await FindEndAsync(from.Topic, SubscriptionOptions.Default, cancellationToken).ConfigureAwait(false);
+            CheckPosition(from, end);
             streams = ListingMerge.Reaching((await CountFromAsync(from, cancellationToken).ConfigureAwait(false)).Streams, from, end.Positions);
         }
 
@@ -49,8 +50,9 @@ internal sealed class HistoryQueries(IHistoryHost host)
     }
 
     /// <summary>Replaces the options that need the witnesses' answers with the positions that they stand for.</summary>
-    public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, bool isResumed, CancellationToken cancellationToken)
+    public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, Cursor? saved, CancellationToken cancellationToken)
     {
+        bool isResumed = saved is not null;
         int? tail = isResumed ? null : options.Tail;
         Cursor? start = !isResumed && options.Since is { } since
             ? await PositionsSinceAsync(topic, since, cancellationToken).ConfigureAwait(false)
@@ -59,6 +61,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
         if (options.UntilEnd || tail is not null || isFromEnd)
         {
             TopicEnd end = await FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
+            CheckPosition(saved ?? options.StartAt, end);
             start = tail is { } count ? await PositionsOfTailAsync(end.Positions, count, options, cancellationToken).ConfigureAwait(false)
                 : isFromEnd ? end.Positions
                 : start;
@@ -73,6 +76,14 @@ internal sealed class HistoryQueries(IHistoryHost host)
         }
 
         return options with { StartAt = start, Tail = null, Since = null, UntilEnd = false };
+    }
+
+    private void CheckPosition(Cursor? position, TopicEnd end)
+    {
+        if (position is not null && PositionCheck.Beyond(position, end.Positions, end.Unconfirmed, end.PurgedUpTo > 0) is [_, ..] lost)
+        {
+            host.Notify(new PositionBeyondEnd(position.Topic, lost));
+        }
     }
 
     private StreamInfo InfoOf(StreamFigures stream, CursorPosition reader)

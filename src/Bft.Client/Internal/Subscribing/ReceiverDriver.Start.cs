@@ -11,6 +11,16 @@ namespace Bft.Client;
 // Where a subscription starts.
 internal sealed partial class ReceiverDriver
 {
+    private PositionCheck Positions => field ??= new PositionCheck(_committee.Size);
+
+    private void CheckPositions(WitnessIndex listed)
+    {
+        if (Positions.OnListed(listed, stream => _role!.ListedTipOf(listed, stream), isPurged: _purges.Counter > 0) is [_, ..] lost)
+        {
+            _outputs.Notify(new PositionBeyondEnd(_topic, lost));
+        }
+    }
+
     /// <summary>Whether a watched witness takes too long over the tips that say where "from now on" is.</summary>
     private bool IsListLate(WitnessIndex witness) =>
         !_latest!.HasAllOf(witness) && _watched.LinkOf(witness) is { } link && !link.IsProgressing(_nowMs)

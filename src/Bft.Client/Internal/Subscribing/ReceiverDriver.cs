@@ -139,6 +139,10 @@ internal sealed partial class ReceiverDriver
         {
             _role?.OnServing();
         }
+        else if (_role is not null && _options is { Until: null, IsEndSearch: false, HasForeignStart: false })
+        {
+            Positions.OnAsked(witness, _role.ToDelivered());
+        }
 
         _outputs.Notify(new WitnessReached(witness));
     }
@@ -432,6 +436,7 @@ internal sealed partial class ReceiverDriver
         if (digest is { } told)
         {
             _role?.OnListEnd(from, told, _effects);
+            CheckPositions(from);
         }
     }
 

@@ -1,0 +1,36 @@
+using System.Threading.Channels;
+using Bft.Client;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Messaging.Tests;
+
+public sealed class PositionTests : ClusterTest
+{
+    [Fact]
+    public async Task R10_a_position_beyond_the_end_is_reported_and_one_at_the_end_is_not()
+    {
+        Channel<PositionBeyondEnd> reports = Channel.CreateUnbounded<PositionBeyondEnd>();
+        await using BftClient bob = BftClient.Connect(BftClientOptions.FromFiles(Cluster.ClusterFilePath, Cluster.KeyFileOf("bob")) with
+        {
+            OnNotice = notice => _ = notice is PositionBeyondEnd report && reports.Writer.TryWrite(report),
+        });
+        Topic topic = new("news");
+        await Cluster.CreateBus("alice").PublishAsync(topic.Name, Text("only"), null, Limit);
+        Cursor position = await bob.GetHeadAsync(topic, Limit);
+        await using Subscription atEnd = await bob.SubscribeAsync(topic, new() { StartAt = position.Copy() }, Limit);
+        await using Subscription toEnd = await bob.SubscribeAsync(topic, new() { StartAt = position.Copy(), UntilEnd = true }, Limit);
+
+        Slot missing = new(position.Positions.Keys.Single(), new Sequence(1));
+        position.Set(missing.Stream, new CursorPosition(missing.Sequence.Following));
+        foreach (bool untilEnd in (bool[])[true, false])
+        {
+            await using Subscription ahead = await bob.SubscribeAsync(topic, new() { StartAt = position, UntilEnd = untilEnd }, Limit);
+            Assert.Equal([missing], (await reports.Reader.ReadAsync(Limit)).Batches);
+        }
+
+        await bob.GetStreamsAsync(topic, position, Limit);
+        Assert.Equal([missing], (await reports.Reader.ReadAsync(Limit)).Batches);
+        Assert.Equal(0, reports.Reader.Count);
+    }
+}
