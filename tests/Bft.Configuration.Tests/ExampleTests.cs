@@ -35,6 +35,7 @@ public sealed class ExampleTests
         [
             .. part.GetProperties(BindingFlags.Public | BindingFlags.Instance)
                 .Where(property => property.SetMethod?.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) ?? false)
+                .Where(property => property.Name != nameof(TopicPolicy.UntilDone)) // only the directory can set it
                 .Select(property => property.Name switch
                 {
                     nameof(TopicPolicy.Publishers) => "publish",

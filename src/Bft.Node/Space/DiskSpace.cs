@@ -27,7 +27,7 @@ internal readonly record struct DiskSize(long FreeBytes, long TotalBytes)
 internal sealed class DiskSpace
 {
     private const int ReserveUnits = 7;
-    private const int CopyUnits = 6;
+    private const int DeadLetterUnits = 5;
     private const int SharedUnits = 4;
     private const int BallastUnits = 2;
     private const int MeasureTicks = 10;
@@ -84,16 +84,18 @@ internal sealed class DiskSpace
             return true;
         }
 
-        return FreesSpace(stream.Topic) && HasRoomFor(stream) && (Free > SharedUnits * Unit || IsWithinPart(stream));
+        return UnitsLeftBy(stream.Topic) is { } units
+            ? Free > units * Unit
+            : HasRoomFor(stream) && (Free > SharedUnits * Unit || IsWithinPart(stream));
     }
 
-    /// <summary>Tells whether a batch is stored that is admitted already, or that the peers have accepted.</summary>
-    public bool HasRoomFor(StreamHeader stream, bool isForTakeOver = false) =>
-        Free > CopyUnits * Unit || IsDirectory(stream.Topic) || (Free > BallastBytes && (isForTakeOver || FreesSpace(stream.Topic)));
+    /// <summary>Tells whether a batch is stored that is admitted already, or that the peers have accepted. It gets one more unit.</summary>
+    public bool HasRoomFor(StreamHeader stream, bool isForTakeOver = false) => !IsFull || IsDirectory(stream.Topic)
+        || Free > (!isForTakeOver && UnitsLeftBy(stream.Topic) is { } units ? units - 1 : BallastUnits) * Unit;
 
     public void OnRecorded(StreamHeader stream, int bodyBytes)
     {
-        if (Interlocked.Add(ref _free, -bodyBytes) <= SharedUnits * Unit)
+        if (Interlocked.Add(ref _free, -bodyBytes) <= SharedUnits * Unit && UnitsLeftBy(stream.Topic) is null)
         {
             lock (_lock)
             {
@@ -114,7 +116,14 @@ internal sealed class DiskSpace
 
     private bool IsDirectory(Topic topic) => topic == ClusterDirectory.Topic && _cluster().Directory.IsUsed;
 
-    private bool FreesSpace(Topic topic) => IsDirectory(topic) || BuiltInTopics.IsOfConsumer(topic.Name);
+    /// <summary>Returns the free space at which a topic's publishers stop, or null for the small records that free space.</summary>
+    private int? UnitsLeftBy(Topic topic) => BuiltInTopics.Split(topic.Name) switch
+    {
+        (BuiltInTopics.Progress or BuiltInTopics.Gateway, _) => null,
+        (BuiltInTopics.Parked, _) => SharedUnits,
+        (BuiltInTopics.Dead or BuiltInTopics.GatewayStatus, _) => DeadLetterUnits,
+        _ => IsDirectory(topic) ? null : ReserveUnits,
+    };
 
     private (string?, bool) PartyOf(StreamHeader stream) =>
         (_cluster().Directory.OrganisationOf(stream.Publisher), IsDirectory(stream.Topic));
