@@ -6,15 +6,20 @@ import { Reader } from './reader.js';
 
 export const chainBytesMax = 256 * 1024;
 const changeTag = tag('bft.change');
+const restoreTag = tag('bft.restore');
 const voteTag = tag('bft.vote');
 const confirmation = 2;
+const countersPerEra = 1n << 44n;
 
 /** The witnesses of one epoch, with their keys by index. The digest is its change's, or else the cluster id. */
 export class Committee {
   readonly faults: number;
   readonly quorum: number;
 
-  constructor(readonly epoch: number, readonly digest: string, readonly keys: ReadonlyMap<number, string>) {
+  constructor(
+    readonly epoch: number, readonly digest: string, readonly keys: ReadonlyMap<number, string>,
+    readonly isRestore = false,
+  ) {
     this.faults = Math.floor((keys.size - 1) / 3);
     this.quorum = Math.floor((keys.size + this.faults) / 2) + 1;
   }
@@ -28,10 +33,27 @@ export class Committee {
 
 /** The verified committees from epoch 0 on (E1). A chain never changes. */
 export class Chain {
-  constructor(readonly committees: readonly Committee[], readonly bytes: Uint8Array = noBytes) {}
+  /** The epochs that began with a restore from backups. Each begins an era. */
+  readonly restores: readonly number[];
+  /** The lowest incarnation counter of the present era. */
+  readonly eraStart: bigint;
+
+  constructor(readonly committees: readonly Committee[], readonly bytes: Uint8Array = noBytes) {
+    this.restores = committees.filter(committee => committee.isRestore).map(committee => committee.epoch);
+    this.eraStart = BigInt(this.restores.length) * countersPerEra;
+  }
 
   get epoch(): number {
     return this.committees.length - 1;
+  }
+
+  /** A restore may have lost any part of a stream with this incarnation counter. */
+  isClosed(counter: bigint): boolean {
+    return counter < this.eraStart;
+  }
+
+  isInPresentEra(epoch: number): boolean {
+    return epoch >= (this.restores.at(-1) ?? 0);
   }
 
   committee(epoch: number): Committee {
@@ -68,9 +90,16 @@ export class Chain {
 async function readChange(reader: Reader, earlier: Committee[]): Promise<Committee> {
   const previous = earlier.at(-1)!;
   const start = reader.at;
-  reader.tag(changeTag);
+  const isRestore = equal(reader.data.subarray(start, start + restoreTag.length), restoreTag);
+  reader.tag(isRestore ? restoreTag : changeTag);
   check(reader.id() === earlier[0]!.digest, 'wrong-cluster', 'The chain of committees is of another cluster.');
   reader.require(reader.u32() === earlier.length && reader.id() === previous.digest, 'a change is out of order');
+  const keys = isRestore ? previous.keys : readMembers(reader, earlier);
+  return new Committee(earlier.length, await digestOf(reader.since(start)), keys, isRestore);
+}
+
+function readMembers(reader: Reader, earlier: Committee[]): Map<number, string> {
+  const previous = earlier.at(-1)!;
   const count = reader.u8();
   reader.require(count >= 4, 'a committee has fewer than four members');
   const usedKeys = new Set(earlier.flatMap(committee => [...committee.keys.values()]));
@@ -88,7 +117,7 @@ async function readChange(reader: Reader, earlier: Committee[]): Promise<Committ
     usedKeys.add(key);
     last = index;
   }
-  return new Committee(earlier.length, await digestOf(reader.since(start)), keys);
+  return keys;
 }
 
 function readVotes(reader: Reader) {
@@ -103,9 +132,10 @@ function readVotes(reader: Reader) {
 
 async function verifyVotes(votes: ReturnType<typeof readVotes>, earlier: Committee[], next: Committee): Promise<void> {
   const voters = earlier.at(-1)!;
+  const what = next.isRestore ? 'restore from backups' : 'change of committee';
   check(votes.kind === confirmation && votes.list.length >= voters.quorum, 'altered',
-    'Fewer than a quorum have confirmed a change of committee.');
+    `Fewer than a quorum have confirmed a ${what}.`);
   const prefix = concat([voteTag, fromHex(earlier[0]!.digest), fromHex(next.digest), u32(votes.attempt)]);
   await Promise.all(votes.list.map(({ voter, signature }) =>
-    voters.verify(voter, concat([prefix, [voter, confirmation]]), signature, 'A change of committee')));
+    voters.verify(voter, concat([prefix, [voter, confirmation]]), signature, `A ${what}`)));
 }

@@ -1,3 +1,4 @@
+import type { Chain } from './chain.js';
 import { check } from './errors.js';
 import { type Promised, purges, type Round } from './round.js';
 import { slotName } from './statement.js';
@@ -19,7 +20,7 @@ export interface Slots {
 }
 
 export interface AppendOnly extends Promised {
-  /** The promise covers each stream that the reader has. If there is none, its counter is not after `asOf`. */
+  /** The promise covers each stream that the reader has. If there is none, it covers one that begins at `asOf`. */
   coversAll: boolean;
 }
 
@@ -73,12 +74,16 @@ export function isUnconfirmed(round: Round, stream: string, { next, digest, epoc
 }
 
 /** A2: what the promise means for streams with these counters. One whose counter a purge has reached is none. */
-export function appendOnlyOf(round: Round, deletions: Deletions, counters: bigint[]): AppendOnly | undefined {
+export function appendOnlyOf(
+  chain: Chain, round: Round, deletions: Deletions, counters: bigint[],
+): AppendOnly | undefined {
   const { promised } = round;
   if (!promised || deletions.isPurged(promised.fromCounter)) return undefined;
-  // A correct publisher's next counter is at least its clock in milliseconds.
-  const toCover = counters.length > 0 ? counters : [BigInt(round.earliest)];
-  return { ...promised, coversAll: toCover.every(counter => counter >= promised.fromCounter) };
+  // This comes after the comparison with the purge, or a restore would mend a broken promise.
+  const fromCounter = chain.isClosed(promised.fromCounter) ? chain.eraStart : promised.fromCounter;
+  // A correct publisher's next counter is at least the era's first plus its clock in milliseconds.
+  const toCover = counters.length > 0 ? counters : [chain.eraStart + BigInt(round.earliest)];
+  return { ...promised, fromCounter, coversAll: toCover.every(counter => counter >= fromCounter) };
 }
 
 /** The witnesses that claim a later purge or more batches than the reader knows of. They may be ahead, or lie. */

@@ -2,12 +2,13 @@ import { base64url, concat, fromBase64, fromHex, tag, topicBytes, u32, u64 } fro
 import type { Chain } from './chain.js';
 import type { Cluster } from './cluster.js';
 import { BftError, check, reasonOf } from './errors.js';
+import { Losses } from './losses.js';
 import { Reader } from './reader.js';
 
 const cursorTag = tag('bft.jscursor');
 const noDigest = '0'.repeat(64);
 
-interface Position {
+export interface Position {
   /** The incarnation counter, by which a purge removes the stream. */
   counter: bigint;
   next: bigint;
@@ -20,7 +21,10 @@ interface Position {
 /** What a subscriber has seen. It has the chain, so that a thief of retired keys cannot offer another one later. */
 export class Cursor {
   readonly streams = new Map<string, Position>();
+  readonly losses = new Map<string, Losses>();
   purgeCounter = 0n;
+  /** How many of the chain's restores the application has seen. */
+  restoresReported = 0;
   chain: Chain;
 
   constructor(private readonly cluster: Cluster, readonly topic: string) {
@@ -43,6 +47,12 @@ export class Cursor {
         if (position.digest === noDigest) position.digest = undefined;
         cursor.streams.set(stream, position);
       }
+      // A cursor in the format from before restores ends here.
+      if (reader.left > 0) {
+        cursor.restoresReported = reader.u32();
+        reader.require(cursor.restoresReported <= cursor.chain.restores.length, 'its chain lacks a restore');
+        for (let left = reader.u32(); left > 0; left--) cursor.losses.set(reader.id(), Losses.read(reader));
+      }
       reader.end();
     } catch (cause) {
       throw new BftError('settings', `The cursor cannot be used. ${reasonOf(cause)}`, { cause });
@@ -53,9 +63,11 @@ export class Cursor {
   save(): string {
     const streams = [...this.streams].flatMap(([stream, { counter, next, digest, epoch }]) =>
       [fromHex(stream), u64(counter), u64(next), fromHex(digest ?? noDigest), u32(epoch)]);
+    const losses = [...this.losses].flatMap(([stream, known]) => [fromHex(stream), known.encode()]);
     return base64url(concat([
       cursorTag, this.cluster.idBytes, topicBytes(this.topic), u32(this.chain.bytes.length), this.chain.bytes,
       u64(this.purgeCounter), u32(this.streams.size), ...streams,
+      u32(this.restoresReported), u32(this.losses.size), ...losses,
     ]));
   }
 

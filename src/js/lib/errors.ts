@@ -1,7 +1,7 @@
 /** README.md explains each code. */
 export type ErrorCode =
   | 'settings' | 'unsupported' | 'malformed' | 'truncated' | 'too-large' | 'wrong-cluster' | 'altered' | 'fork'
-  | 'gap' | 'order' | 'incomplete' | 'unexpected' | 'relay' | 'stalled' | 'stale' | 'unconfirmed';
+  | 'gap' | 'order' | 'incomplete' | 'unexpected' | 'relay' | 'stalled' | 'stale' | 'unconfirmed' | 'lost';
 
 /** Every refusal of this package. Programs can rely on the code, but not on the wording. */
 export class BftError extends Error {

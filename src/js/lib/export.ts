@@ -1,4 +1,5 @@
 import { type Batch, type BatchEvent, batchEvent, type Expectations, publisherFilter } from './batch.js';
+import type { Chain } from './chain.js';
 import type { Cluster, Witness } from './cluster.js';
 import {
   type AppendOnly, appendOnlyOf, checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead,
@@ -13,7 +14,7 @@ const roundsMax = 8;
 
 /** What the last round of heads proves (H2). */
 export interface Completeness {
-  /** There is no purge, no deletion that the file lacks, no witness ahead and no unconfirmed stream. */
+  /** There is no restore, no purge, no deletion that the file lacks, no witness ahead and no unconfirmed stream. */
   whole: boolean;
   /** The file has all that every correct witness stored at this time, except for what is deleted or unconfirmed. */
   asOf: Date;
@@ -43,6 +44,8 @@ export interface ExportReport {
   /** The epochs of the certificates, and the latest that the file or committee.bft knows. */
   epochs: number[];
   latestEpoch: number;
+  /** The epochs in which the cluster was restored from backups. Messages from before them may be missing. */
+  restores: number[];
   streams: (Slots & { counter: bigint; messages: number })[];
   /** Streams that continue after a batch which the file lacks. */
   outsideLinks: { stream: string; target: string; sequence: bigint }[];
@@ -66,7 +69,7 @@ export async function* readExport(
       if (record.kind === 'batch') yield batchEvent(record.batch, isExpected);
     }
     check(await input.atEnd(), 'malformed', 'The export has data after its end.');
-    yield { kind: 'end', report: audit.finish(records.topic, records.chain.epoch) };
+    yield { kind: 'end', report: audit.finish(records.topic, records.chain) };
   } finally {
     await input.close();
   }
@@ -155,38 +158,42 @@ class Audit {
     this.closingRound = undefined;
   }
 
-  finish(topic: string, latestEpoch: number): ExportReport {
+  finish(topic: string, chain: Chain): ExportReport {
     check(this.listed.size === this.streams.size, 'gap', "The export's table of contents lacks a stream.");
     check(this.rounds.length === 0 || this.closingRound, 'incomplete',
       'The export does not end with a complete round.');
     const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages }]) =>
       ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages }));
     return {
-      topic, streams, latestEpoch,
+      topic, streams,
+      latestEpoch: chain.epoch,
+      restores: [...chain.restores],
       batches: this.batches,
       messages: streams.reduce((sum, stream) => sum + stream.messages, 0),
       epochs: [...this.epochs].sort((a, b) => a - b),
-      outsideLinks: this.checkLinks(),
-      completeness: this.closingRound && this.completeness(this.closingRound),
+      outsideLinks: this.checkLinks(chain),
+      completeness: this.closingRound && this.completeness(chain, this.closingRound),
     };
   }
 
-  private checkLinks(): ExportReport['outsideLinks'] {
+  private checkLinks(chain: Chain): ExportReport['outsideLinks'] {
     const outside: ExportReport['outsideLinks'] = [];
-    for (const [stream, { link, publisher }] of this.streams) {
+    for (const [stream, { link, publisher, incarnation }] of this.streams) {
       if (!link) continue;
       const target = this.streams.get(link.stream);
       if (target && target.first <= link.sequence && link.sequence < target.next) continue;
       const slot = `${link.stream}:${link.sequence}`;
       const isInTheMiddle = !target && isBelow(this.earliest.get(publisher)!, link.incarnation);
-      check(target ? link.sequence < target.first : !isInTheMiddle || this.omitted.has(slot), 'gap',
+      const isBeforeTheStart = target ? link.sequence < target.first : !isInTheMiddle || this.omitted.has(slot);
+      // A backup can have a stream without the target of its link.
+      check(isBeforeTheStart || chain.isClosed(incarnation.counter), 'gap',
         `The export lacks ${slotName(link.stream, link.sequence)}, after which another stream continues.`);
       outside.push({ stream, target: link.stream, sequence: link.sequence });
     }
     return outside;
   }
 
-  private completeness(round: Round): Completeness {
+  private completeness(chain: Chain, round: Round): Completeness {
     const deleted: Slots[] = [];
     for (const [stream, { floor, publisher }] of this.deletions.floors) {
       const { first = floor, next = floor } = this.streams.get(stream) ?? {};
@@ -210,9 +217,10 @@ class Audit {
     const counters = Array.from(this.streams.values(), held => held.incarnation.counter);
     const ahead = witnessesAhead(round, this.deletions, this.streams);
     return {
-      whole: purgeCounter === 0n && deleted.length === 0 && ahead.length === 0 && unconfirmed.length === 0,
+      whole: chain.restores.length === 0 && purgeCounter === 0n && deleted.length === 0
+        && ahead.length === 0 && unconfirmed.length === 0,
       asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, unconfirmed, deleted, purgeCounter,
-      epoch: round.epoch, witnesses: round.witnesses, appendOnly: appendOnlyOf(round, this.deletions, counters),
+      epoch: round.epoch, witnesses: round.witnesses, appendOnly: appendOnlyOf(chain, round, this.deletions, counters),
       deletedBy: new Date(this.deletedBy),
       witnessesAhead: ahead,
     };

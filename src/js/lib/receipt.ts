@@ -30,6 +30,8 @@ export interface Receipt extends Batch {
   timestamp: Timestamp | undefined;
   /** The latest epoch that the file so far or committee.bft knows. */
   latestEpoch: number;
+  /** The epochs up to that one in which the cluster was restored from backups. */
+  restores: number[];
 }
 
 /** Verifies exactly one receipt. */
@@ -103,7 +105,8 @@ async function readReceipt(cluster: Cluster, known: Chain, bytes: Uint8Array) {
   const timestamp = version === 3 ? await readTimestamp(cluster, chain, reader, batch) : undefined;
   reader.end();
   const publisherSignatureIntact = await isSigned(statement.publisher, signed, signature);
-  return { chain, receipt: { ...batch, publisherSignatureIntact, timestamp, latestEpoch: chain.epoch } };
+  const restores = [...chain.restores];
+  return { chain, receipt: { ...batch, publisherSignatureIntact, timestamp, latestEpoch: chain.epoch, restores } };
 }
 
 async function readProvenChunk(reader: Reader, statement: Statement) {

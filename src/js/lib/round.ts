@@ -23,6 +23,7 @@ export interface ListedStream extends Omit<Entry, 'digest'> {
 export interface Round {
   complete: boolean;
   epoch: number;
+  members: number;
   faults: number;
   heads: Head[];
   witnesses: Witness[];
@@ -44,6 +45,12 @@ function ascending(values: bigint[]): bigint[] {
 /** The highest value that f + 1 heads reach, and so at least one correct witness. */
 function credible(values: bigint[], faults: number): bigint {
   return ascending(values).at(-1 - faults)!;
+}
+
+/** The lowest slot at or below which n − f heads end the stream. */
+export function lacksFrom({ streams, heads, members, faults }: Round, stream: string): bigint {
+  const entries = streams.get(stream)?.entries ?? [];
+  return ascending(heads.map((_, i) => entries[i]?.end ?? 0n))[members - faults - 1]!;
 }
 
 function promiseOf(heads: Head[], faults: number): Promised | undefined {
@@ -114,7 +121,7 @@ export class RoundReader {
     this.streams = new Map();
     this.isOpen = false;
     return {
-      complete: content[0] === 1, epoch, faults, heads, streams,
+      complete: content[0] === 1, epoch, members: keys.size, faults, heads, streams,
       witnesses: heads.map(head => this.cluster.witness(head.witness, epoch, chain)),
       earliest: Math.min(...heads.map(head => head.time)),
       latest: Math.max(...heads.map(head => head.time)),

@@ -152,6 +152,8 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
       const code = error instanceof BftError ? error.code : undefined;
       if (code === 'fork') throw error;
       const hasEnded = watchdog.expired || code === 'truncated' || code === 'relay';
+      check(!(hasEnded && feed.lost), 'lost', `The witnesses' heads lack ${feed.lost}, and no restore explains that. `
+        + 'The cluster has lost data, or the relay sends old heads.');
       check(!(hasEnded && feed.unconfirmed), 'unconfirmed', `A retired committee certified ${feed.unconfirmed}, `
         + 'and the present one has not confirmed it. Stolen keys may have forged that stream, or a witness lags.');
       check(!(watchdog.expired && sawOldHeads), 'stale', 'The relay sends old heads, or the clock here is wrong.');

@@ -27,8 +27,17 @@ function preview(message: Message): Preview {
   return { text: [...text.slice(0, charactersShownMax)].join(''), note: `This is only the beginning of ${size}.` };
 }
 
+/** The committees of earlier epochs than this one are retired. A restore keeps the members, so it retires none. */
+function lastChange(latestEpoch: number, restores: number[]): number {
+  let epoch = latestEpoch;
+  while (restores.includes(epoch)) epoch--;
+  return epoch;
+}
+
 export class Findings {
   title = '';
+  /** Stands right below the title. */
+  warning = '';
   /** The file is valid, but is not known to be the topic's whole history. */
   partial = false;
   messages = 0;
@@ -79,10 +88,12 @@ export class Findings {
     let existedBy = new Date(0);
     let intact = true;
     let latestEpoch = 0;
+    let restores: number[] = [];
     let timestampEpoch = Infinity;
     for await (const receipt of readReceipts(this.cluster, file)) {
       this.addBatch(receipt);
       latestEpoch = receipt.latestEpoch;
+      restores = receipt.restores;
       if (!receipt.publisherSignatureIntact) intact = false;
       if (!receipt.timestamp) continue;
       this.addSigners(receipt.timestamp);
@@ -95,7 +106,7 @@ export class Findings {
     if (dated < this.messages) {
       this.unproven.push(`There is no timestamp for ${count(this.messages - dated, 'message')}.`);
     }
-    if (timestampEpoch < latestEpoch) {
+    if (timestampEpoch < lastChange(latestEpoch, restores)) {
       this.unproven.push('A retired committee signed a timestamp. A thief of its keys could have chosen any time.');
     }
     if (!intact) {
@@ -103,7 +114,8 @@ export class Findings {
     }
     this.unproven.push('A receipt does not show what else is in the topic, or that its messages are still stored.');
     this.describeMessages();
-    this.describeTrust(latestEpoch);
+    this.describeRestores(restores);
+    this.describeTrust(latestEpoch, restores);
   }
 
   private async readExport(file: Blob): Promise<void> {
@@ -137,22 +149,35 @@ export class Findings {
       this.unproven.push('Different streams have no proven order, unless one continues the other.');
     }
     this.describeMessages();
-    this.describeTrust(report.latestEpoch);
+    this.describeRestores(report.restores);
+    this.describeTrust(report.latestEpoch, report.restores);
+  }
+
+  private describeRestores(restores: number[]): void {
+    if (restores.length === 0) return;
+    const epochs = new Intl.ListFormat('en').format(restores.map(epoch => `in epoch ${epoch}`));
+    this.warning = `The cluster was restored from backups ${epochs}, so messages from before that may be missing.`;
   }
 
   private describeCompleteness(report: ExportReport, completeness: Completeness): void {
     const { asOf, existedBy, undated, unconfirmed, deleted, purgeCounter, witnessesAhead, epoch } = completeness;
     const hasDeletions = purgeCounter > 0n || deleted.length > 0;
+    const isRestored = report.restores.length > 0;
     this.addSigners(completeness);
     this.partial = !completeness.whole || epoch < report.latestEpoch;
-    if (unconfirmed.length > 0) {
+    if (unconfirmed.length > 0 && isRestored) {
+      this.title += `, with ${count(unconfirmed.length, 'stream')} that the witnesses do not confirm`;
+      this.unproven.push(`The file may not be the topic's true history. Only signatures of an earlier epoch vouch for `
+        + `${slots(unconfirmed)}. A restore may have lost them, stolen keys may have made them, or a witness lagged.`);
+    } else if (unconfirmed.length > 0) {
       this.title += `, with ${count(unconfirmed.length, 'stream')} that retired keys could have forged`;
       this.unproven.push(`The file may not be the topic's true history. Only a retired committee vouches for `
         + `${slots(unconfirmed)}. Stolen keys may have made them, or a witness lagged. Ask for a newer export.`);
     } else {
       const extent = witnessesAhead.length > 0 ? 'with all that every honest witness stored' : 'complete';
-      this.title += `, ${extent} as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
-      if (epoch < report.latestEpoch) this.title += ', according to a retired committee';
+      if (isRestored) this.title += `, which may lack earlier messages, as of ${time(asOf)}`;
+      else this.title += `, ${extent} as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
+      if (epoch < lastChange(report.latestEpoch, report.restores)) this.title += ', according to a retired committee';
       this.proven.push(`The file has every message of the topic ${quoted(report.topic)} that all honest witnesses `
         + `stored at ${time(asOf)}${hasDeletions ? ', except for the deleted ones' : ''}.`);
     }
@@ -198,7 +223,7 @@ export class Findings {
     this.unproven.push('No proof shows that a message is true, or that anybody has read it.');
   }
 
-  private describeTrust(latestEpoch: number): void {
+  private describeTrust(latestEpoch: number, restores: number[]): void {
     const { cluster, trust } = this;
     const signers = [...this.signers.values()].sort((a, b) => a.index - b.index);
     const operators = signers.flatMap(signer => signer.operator ?? []);
@@ -212,7 +237,8 @@ export class Findings {
     if (operators.length < signers.length) independence += ' Your cluster.yaml does not say who runs each of them.';
     if (new Set(operators).size < operators.length) independence += ' One operator runs several of them.';
     trust.push(independence);
-    const old = [...this.epochs].filter(epoch => epoch < latestEpoch).sort((a, b) => a - b);
+    const changedIn = lastChange(latestEpoch, restores);
+    const old = [...this.epochs].filter(epoch => epoch < changedIn).sort((a, b) => a - b);
     if (old.length > 0) {
       trust.push(`The committee of witnesses has changed, and is in epoch ${latestEpoch} or later. The signatures of `
         + `epoch ${old.join(', ')} prove nothing if a quorum of the retired keys was stolen.`);

@@ -27,8 +27,8 @@ function showVerdict(state: string, title: string, text = ''): void {
   add(verdict, 'p', text);
 }
 
-function showFindings({ partial, title, proven, unproven, trust, shown, messages }: Findings): void {
-  showVerdict(partial ? 'partial' : 'valid', title);
+function showFindings({ partial, title, warning, proven, unproven, trust, shown, messages }: Findings): void {
+  showVerdict(partial ? 'partial' : 'valid', title, warning);
   const details = byId('details');
   const lists = { 'What is proven': proven, 'What is not proven': unproven, 'What the proof relies on': trust };
   for (const [heading, items] of Object.entries(lists)) {

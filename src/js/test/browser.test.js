@@ -68,6 +68,24 @@ test('the page says what an export proves and what it does not', async () => {
   assert.equal(await page.locator('pre').count(), 0);
 });
 
+test('the page names each restore, and calls no such file complete', async () => {
+  const once = { epoch: 1, restores: [1] };
+  const warning = /restored from backups in epoch 1, so messages from before that may be missing/;
+  for (const end of [3, 2]) {
+    const writer = new Writer().record(5, chain(1, once)).batches([a, b, c]);
+    const text = await open(writer.round({ ...once, entries: [first.entry({ end })] }).finish());
+    assert.match(text, /^partial: /);
+    assert.match(await page.innerText('#verdict'), warning);
+    assert.doesNotMatch(text, /complete|whole|retired committee|has changed/i);
+  }
+  assert.match(await open(receipt(a, { epochs: 3, restores: [1, 3] })),
+    /^valid: .*from backups in epoch 1 and in epoch 3.*epoch 0 prove nothing/s);
+  assert.doesNotMatch(await open(new Writer().round({}).finish()), /restored/);
+  const pinned = await pick({ 'committee.bft': committeeFile(chain(1, once)) });
+  assert.match(pinned, warning);
+  assert.doesNotMatch(pinned, /complete|whole/i);
+});
+
 test('the page takes dropped files, and explains wrong ones', async () => {
   assert.match(await open(yaml), /^invalid: Not valid/);
   const dataTransfer = await page.evaluateHandle(bytes => {

@@ -43,6 +43,8 @@ function path(leaves, index, above = []) {
 }
 
 const witnessKey = (index, epoch, family = 'witness') => keyOf(`${epoch === 0 ? 'witness' : family} ${index} ${epoch}`);
+/** A restore keeps the keys of the epoch before. */
+const keyEpoch = (epoch, restores) => restores?.includes(epoch) ? keyEpoch(epoch - 1, restores) : epoch;
 const indexes = [0, 1, 2, 3];
 const id = sha(tag('bft.genesis'), sized(u16, 'test'), sha('nonce'), [4], ...indexes.map(i => witnessKey(i, 0).bytes),
   ...[4 << 20, 2 << 20, 65536, 256 << 10, 16].map(u32), u64(32 << 20));
@@ -60,16 +62,19 @@ topics: {"*": {publish: [alice], read: [alice]}}
 `;
 
 /** Each change replaces all keys. Another `family` gives the chain that a thief of the first keys could invent. */
-export function chain(epochs, { family, voters = [0, 1, 2], kind = 2 } = {}) {
+export function chain(epochs, { family, voters = [0, 1, 2], kind = 2, restores, votersEpoch } = {}) {
   const parts = [];
   for (let epoch = 1, previous = id; epoch <= epochs; epoch++) {
     const members = indexes.map(i =>
       cat([i], witnessKey(i, epoch, family).bytes, sha([i]), sized(varint, `https://127.0.0.1:${i + 1}`)));
-    const change = cat(tag('bft.change'), id, u32(epoch), previous, [4], ...members);
+    const change = restores?.includes(epoch)
+      ? cat(tag('bft.restore'), id, u32(epoch), previous)
+      : cat(tag('bft.change'), id, u32(epoch), previous, [4], ...members);
     previous = sha(change);
     parts.push(change, [kind], u32(1), [voters.length]);
     for (const i of voters) {
-      parts.push([i], witnessKey(i, epoch - 1, family).sign(tag('bft.vote'), id, previous, u32(1), [i, kind]));
+      const key = witnessKey(i, votersEpoch ?? keyEpoch(epoch - 1, restores), family);
+      parts.push([i], key.sign(tag('bft.vote'), id, previous, u32(1), [i, kind]));
     }
   }
   return cat(...parts);
@@ -116,10 +121,11 @@ export class Stream {
   }
 }
 
-function certificate({ stream, sequence, digest }, { epoch = 0, signers = [0, 1, 2], base }) {
+function certificate({ stream, sequence, digest }, { epoch = 0, signers = [0, 1, 2], base, restores }) {
   const leaves = ['other', cat(tag('bft.ack'), id, u32(epoch), stream.id, u64(base), u64(sequence), digest), 'acks'];
   const acks = signers.map(i => cat([i], u64(base), u32(1), u32(3), u64(5), u64(6),
-    witnessKey(i, epoch).sign(tag('bft.ackroot'), id, u32(epoch), [i], u64(5), u64(6), u32(3), root(leaves)),
+    witnessKey(i, keyEpoch(epoch, restores))
+      .sign(tag('bft.ackroot'), id, u32(epoch), [i], u64(5), u64(6), u32(3), root(leaves)),
     path(leaves, 1)));
   return sized(u32, cat([1], stream.id, u64(sequence), digest, u32(epoch), [acks.length], ...acks));
 }
@@ -130,7 +136,7 @@ function head(fields) {
   const { witness, entries = [], epoch = 0, time = Date.now(), nonce = zeros, topic = 'news' } = fields;
   const statement = cat(tag('bft.head'), id, u32(epoch), [witness], u64(time), nonce, u64(fields.purge ?? 0),
     u64(fields.promised ?? 0), u64(fields.age ?? 0), u32(entries.length), root(leavesOf(entries)), sized(u16, topic));
-  return cat(statement, witnessKey(witness, epoch).sign(statement));
+  return cat(statement, witnessKey(witness, keyEpoch(epoch, fields.restores)).sign(statement));
 }
 
 /** `top` is the certificate's batch. The first entry of each of the `heads` is the one that the timestamp proves. */
@@ -146,7 +152,7 @@ export function receipt(batch, options = {}) {
     return cat(head({ witness, ...fields }), leaves[index], u32(index), path(leaves, index));
   });
   return sized(u32, cat(
-    heads || epochs > 0 ? cat([heads ? 3 : 2], sized(u32, chain(epochs))) : [1],
+    heads || epochs > 0 ? cat([heads ? 3 : 2], sized(u32, chain(epochs, { restores: options.restores }))) : [1],
     sized(u16, statement), stream.key.sign(statement), certificate(top, { base: sequence, ...options }),
     u16(above.length), ...above, proven(0), u32(shown.length), ...shown.map(proven),
     u32(positions.length), ...positions.map(u32), stamps ? cat([stamps.length], ...stamps) : []));
