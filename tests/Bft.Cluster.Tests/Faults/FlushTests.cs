@@ -39,7 +39,7 @@ public sealed class FlushTests : IAsyncLifetime
     [StraceTheory]
     [InlineData("fdatasync:error=EIO", "fdatasync", Kept.Nothing)]
     [InlineData("fdatasync:error=EIO:when=1", "fdatasync", Kept.Half)] // the next flush would succeed: it proves nothing
-    [InlineData("pwritev,pwrite64:error=ENOSPC", "pwritev", Kept.All)]
+    [InlineData("pwritev,pwrite64:error=EIO", "pwritev", Kept.All)]
     public async Task W1_after_a_failed_write_or_flush_nothing_is_signed_and_a_new_start_goes_on(string inject, string operation, Kept kept)
     {
         using Ed25519Signer signer = _cluster.SignerOf("twin");
@@ -88,6 +88,24 @@ public sealed class FlushTests : IAsyncLifetime
         await Wait.UntilAsync(() => _book.AckedBy(Failing, doubtful) is not null, "a batch in the doubtful slot is acked");
         await Levels.ReachedAsync(_cluster);
         _book.AssertNoDoubles();
+    }
+
+    [StraceFact]
+    public async Task S5_nothing_is_signed_while_a_write_waits_for_space_and_the_witness_goes_on_afterwards()
+    {
+        using Ed25519Signer signer = _cluster.SignerOf("twin");
+        await _tap.OpenAsync(Failing);
+        Chain chain = new(_cluster.File.Committee.Cluster, signer, ProcessCluster.NewTopic());
+        Slot slot = new(chain.Header.Id, Sequence.Zero);
+        await using (Strace strace = await Strace.InjectAsync(_cluster[Failing], "pwritev,pwrite64:error=ENOSPC"))
+        {
+            await OfferAsync(chain.Batch(0, "waits"u8.ToArray()), Failing);
+            await _cluster[Failing].SaysAsync("The witness waits until you free some");
+            await _cluster.AssertServesAsync(0);
+            Assert.Null(_book.AckedBy(Failing, slot));
+        }
+
+        await Wait.UntilAsync(() => _book.AckedBy(Failing, slot) is not null, "the batch is acked once there is space");
     }
 
     [StraceFact]
