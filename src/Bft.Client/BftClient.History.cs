@@ -65,7 +65,18 @@ public sealed partial class BftClient
     }
 
     internal Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) =>
-        new HistoryHost(this).ListAsync(query, cancellationToken);
+        ListAsync(query, () => { }, cancellationToken);
+
+    /// <param name="query">The query.</param>
+    /// <param name="beforeAsking">Is called for each committee that is asked.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    internal Task<Listings> ListAsync(QueryFrame query, Action beforeAsking, CancellationToken cancellationToken) =>
+        _committees.AskAsync(async view =>
+        {
+            beforeAsking();
+            ListingCalls calls = new(view.Connections, view.Session, view.Committee.Size);
+            return new Listings(view.Committee.Size, await calls.AskAsync(query, cancellationToken).ConfigureAwait(false));
+        });
 
     private sealed class HistoryHost(BftClient client) : IHistoryHost
     {
@@ -73,9 +84,7 @@ public sealed partial class BftClient
 
         public DateTimeOffset UtcNow => DateTimeOffset.UtcNow;
 
-        public Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) => client._committees.AskAsync(async view => new Listings(
-            view.Committee.Size,
-            await new ListingCalls(view.Connections, view.Session, view.Committee.Size).AskAsync(query, cancellationToken).ConfigureAwait(false)));
+        public Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) => client.ListAsync(query, cancellationToken);
 
         public Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken) =>
             client._ownBatches.SearchAsync(

@@ -44,6 +44,10 @@ public sealed partial class BftClient : IBftClient
     /// <inheritdoc/>
     public ClusterFile Cluster => _committees.Current.Cluster;
 
+    /// <summary>Is cancelled when witnesses that this client has used turn out to be restored from backups. A new token then follows.</summary>
+    /// <remarks>State that was built from earlier messages may be ahead of the cluster from then on.</remarks>
+    public CancellationToken NextRestore => _committees.NextRestore;
+
     /// <summary>The options that the client was created with.</summary>
     public BftClientOptions Options => _options;
 
@@ -152,7 +156,7 @@ public sealed partial class BftClient : IBftClient
         Subscription opened;
         try
         {
-            Cursor? saved = cursor is { Store.IsNew: false } ? cursor.Store.Cursor : null;
+            CursorStore? saved = cursor is { Store.IsNew: false } ? cursor.Store : null;
             chosen = await History.ResolveAsync(topic, chosen, saved, either.Token).ConfigureAwait(false);
             // The application has not asked for the directory's calls, so it does not hear of them.
             Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice =>

@@ -38,7 +38,7 @@ public sealed record WitnessMisbehaved(WitnessIndex Witness, string What) : Clie
 /// <param name="Why">A sentence that gives the reason.</param>
 public sealed record IncarnationOpened(Topic Topic, Incarnation Incarnation, string Why) : ClientNotice
 {
-    /// <summary>Whether the witnesses have lost the batches that the journal shows as certified.</summary>
+    /// <summary>Whether the witnesses were restored from backups, or have lost the batches that the journal shows as certified.</summary>
     public bool IsAfterReset { get; init; }
 
     /// <summary>How many messages of an earlier run the journal holds without a certificate. This run sends them.</summary>
@@ -78,7 +78,11 @@ public sealed record ClockAhead(WitnessIndex Witness, Topic Topic) : ClientNotic
 /// <param name="Stream">The stream.</param>
 /// <param name="First">The first batch that was skipped.</param>
 /// <param name="Floor">The first batch that is delivered again.</param>
-public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floor) : ClientNotice;
+public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floor) : ClientNotice
+{
+    /// <summary>Whether a restore from backups has lost the batches, and not retention.</summary>
+    public bool IsLost { get; init; }
+}
 
 /// <summary>The client found proof that a witness or publisher is faulty. Save it and tell the operators.</summary>
 public sealed record EvidenceSeen(VerifiedEvidence Evidence) : ClientNotice;

@@ -66,12 +66,13 @@ public static class ConsumerHolds
 
     /// <summary>U2: tells the witnesses that a consumer needs nothing below these slots.</summary>
     internal static async Task ReportDoneAsync(
-        this BftClient client, Topic topic, string consumer, ulong generation, IEnumerable<Slot> ends, CancellationToken cancellationToken)
+        this BftClient client, Topic topic, string consumer, ulong generation, IEnumerable<Slot> ends, Action beforeSending,
+        CancellationToken cancellationToken)
     {
         foreach (Slot[] part in ends.Chunk(FrameLimits.CursorsMax))
         {
             QueryFrame report = new() { Topic = topic, Consumer = consumer, DoneGeneration = generation, Cursors = part };
-            await client.ListAsync(report, cancellationToken).ConfigureAwait(false);
+            await client.ListAsync(report, beforeSending, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -72,7 +72,7 @@ public sealed class Subscription : ISubscription
     public IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; internal init; } = [];
 
     internal TopicEnd? FoundEnd =>
-        _loop.Driver.FoundEnd is { } end ? end with { PurgedUpTo = _loop.Driver.Purges.Counter } : null;
+        _loop.Driver.FoundEnd is { } end ? end with { PurgedUpTo = _loop.Driver.Purges.Counter, IsAfterRestore = _loop.Driver.IsAfterRestore } : null;
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>

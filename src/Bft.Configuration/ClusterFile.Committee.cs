@@ -77,7 +77,7 @@ public sealed partial class ClusterFile
     internal (CommitteeMember Member, Epoch Epoch)? RecordedOf(WitnessIndex witness)
     {
         Committee? last = Committee;
-        while (last is not null && !last.Set.Contains(witness))
+        while (last is not null && (!last.Set.Contains(witness) || last.Change is { IsRestore: true }))
         {
             last = last.Previous;
         }

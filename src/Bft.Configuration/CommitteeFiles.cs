@@ -137,7 +137,7 @@ public static class CommitteeFiles
     private static bool IsSaved(string path, Committee committee) =>
         LoadCopy(path, committee.At(default)!).Epoch.Value >= committee.Epoch.Value;
 
-    private static byte[] Read(string path, string label, string source)
+    internal static byte[] Read(string path, string label, string source)
     {
         string text = SettingsFile.Read(path, $"Check the path. {source}");
         if (!PemEncoding.TryFind(text, out PemFields fields) || text[fields.Label] != label)

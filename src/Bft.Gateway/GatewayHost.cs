@@ -40,6 +40,7 @@ internal static class GatewayHost
             RequireFreeAddresses(options);
         }
 
+        CancellationToken restored = client.NextRestore;
         await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using CancellationTokenSource stopped = new(), saved = new();
@@ -52,6 +53,7 @@ internal static class GatewayHost
         [
             hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
             hub.Run(() => TidyAsync(hub, broker, api)), hub.Run(hub.Directory.RunAsync),
+            hub.Run(() => FailOnRestoreAsync(restored, hub.Stopping)),
             amqp is null ? hub.Run(() => hub.Holds.RunAsync(null)) : hub.Run(amqp.RunAsync),
         ];
         try
@@ -72,6 +74,17 @@ internal static class GatewayHost
         await (hub.Failed.IsCompleted ? hub.Failed : Task.CompletedTask);
         monitoring.ReportOmitted();
         monitoring.Log.Stopped();
+    }
+
+    /// <summary>B5: the queues in memory are ahead of the restored cluster, and only a new start reads its state.</summary>
+    private static async Task FailOnRestoreAsync(CancellationToken restored, CancellationToken stopping)
+    {
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(restored, stopping);
+        await Task.Delay(Timeout.Infinite, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (restored.IsCancellationRequested)
+        {
+            throw new GatewayException(StateTopic.Restored);
+        }
     }
 
     /// <summary>Answers the health checks if the wait is long, so that a supervisor does not take it for a hang.</summary>

@@ -17,6 +17,8 @@ internal static partial class ClientLog
             WrongPin pin => (LogLevel.Error, 3, $"Witness {pin.Witness.Value} has the TLS pin {pin.Seen}, but cluster.yaml says {pin.Expected}."),
             WitnessMisbehaved fault => (LogLevel.Warning, 4, $"Witness {fault.Witness.Value} misbehaved: {fault.What}"),
             WitnessesNotAcknowledging quiet => (LogLevel.Warning, 5, $"The witnesses do not acknowledge messages in '{quiet.Topic}': {quiet.Reason}"),
+            SlotsSkipped { IsLost: true } gap =>
+                (LogLevel.Warning, 6, $"A restore from backups has lost batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}."),
             SlotsSkipped gap => (LogLevel.Warning, 6, $"Retention has deleted batches of stream {gap.Stream}. Reading skips from {gap.First.Value} to {gap.Floor.Value}."),
             EvidenceSeen => (LogLevel.Error, 7, "A publisher or witness was proven faulty. Run `bft evidence` for details."),
             JournalTrouble trouble => (LogLevel.Warning, 8, $"The publisher's journal for '{trouble.Topic}' has a problem: {trouble.What}"),
@@ -28,6 +30,7 @@ internal static partial class ClientLog
             DirectoryChanged => (LogLevel.Information, 14, "Applied a change of the directory."),
             TopicPurged purge => (LogLevel.Warning, 15, purge.Describe()),
             PositionBeyondEnd position => (LogLevel.Error, 16, position.Description),
+            IncarnationOpened { IsAfterReset: true } opened => (LogLevel.Warning, 17, opened.Why),
             _ => (LogLevel.Debug, 10, notice.ToString()),
         };
         if (logger.IsEnabled(level))

@@ -96,7 +96,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         return await ticket.Certified.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private static async ValueTask<CertifiedBatch> CertifyUnlessClosedAsync(
+    private async ValueTask<CertifiedBatch> CertifyUnlessClosedAsync(
         Publisher publisher, Message message, CancellationToken cancellationToken)
     {
         // The stream shows a closing. A message that is sent before that is known would stay in the journal.
@@ -122,8 +122,8 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     }
 
     /// <summary>X5: a stream begins above its topic's closing, which may be further ahead than witnesses accept.</summary>
-    private static bool IsTopicClosed(Publisher publisher) =>
-        publisher.Stream?.Incarnation.Counter > (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + Incarnation.AheadMax;
+    private bool IsTopicClosed(Publisher publisher) => publisher.Stream?.Incarnation.Counter
+        > _client.Cluster.Committee.CounterAt(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()) + Incarnation.AheadMax;
 
     private async ValueTask<T> UseAsync<T>(
         Topic topic, Message message, Func<Publisher, Message, CancellationToken, ValueTask<T>> use, CancellationToken cancellationToken)

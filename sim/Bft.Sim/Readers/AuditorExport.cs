@@ -1,5 +1,6 @@
 using Bft.Client;
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -15,6 +16,8 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
     private readonly BatchVerifier _bodies = new(cluster.Cluster, cluster.Committee.Limits, cluster.Scheme);
     private readonly List<ReceivedBatch> _batches = [];
     private HeadRound? _first;
+
+    public Committee Committee => auditor.Known;
 
     public async Task RunAsync(Lot lot)
     {

@@ -166,7 +166,7 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
         else if (notice is SlotsSkipped skipped)
         {
             _onSkipped?.Invoke(skipped);
-            _until?.OnPassed(skipped.Stream, skipped.Floor);
+            _until?.OnSkipped(skipped);
             _auditor.Checker.OnDeleted(skipped.Stream, skipped.First.Value, skipped.Floor.Value);
         }
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Bft.Cli.Output;
+using Bft.Cli.Proofs;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.ServiceDefaults;
@@ -62,6 +63,11 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 OnReached(reached.Witness.Value);
                 break;
             case CommitteeChanged changed:
+                if (changed.Cluster.Committee.Restores.Count > Cluster.Committee.Restores.Count)
+                {
+                    Warn(new RestoreReport(changed.Cluster.Committee.Restores).Sentence!);
+                }
+
                 Cluster = changed.Cluster;
                 _answering.Clear();
                 _problems.Clear();
@@ -133,7 +139,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case SlotsSkipped skipped:
                 Warn(
                     $"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of stream {skipped.Stream}: "
-                    + "the witnesses no longer retain them.");
+                    + (skipped.IsLost ? "a restore from backups has lost them." : "the witnesses no longer retain them."));
                 OnSkipped(skipped);
                 break;
             case EndUnconfirmed end:

@@ -21,9 +21,10 @@ internal static class CommitteeCommand
           bft committee cancel change.bft --key my-witness      each operator, if the plan is dropped
           bft committee status --wait 10m                       votes, take-over, and who may be switched off
           bft committee export                                  the chain of changes, to ship with cluster.yaml
+          bft committee restore restore.bft --key my-witness    each operator, after a disaster; see docs/restore.md
 
         A change takes effect when the operators of a quorum of the present members have approved it. Running
-        publishers and subscribers follow by themselves. approve and cancel need your witness's key; the other commands
+        publishers and subscribers follow by themselves. approve, cancel and restore need your witness's key; the others
         also work with a client's identity. docs/committee.md has the runbooks.
         """;
 
@@ -32,7 +33,7 @@ internal static class CommitteeCommand
     private static readonly Option<TimeSpan?> Wait = Options.Time(
         "--wait", "Wait at most this long, such as 10m, until an approved change is complete and the leavers may be switched off.");
 
-    private static readonly Option<string?> Out = new("--out", "-o")
+    public static Option<string?> Out { get; } = new("--out", "-o")
     {
         HelpName = "FILE",
         Description = $"Where to write the chain. Default: {ClusterFile.ChainFileName} next to cluster.yaml, where every command finds it.",
@@ -45,6 +46,7 @@ internal static class CommitteeCommand
             ProposeCommand.Create(),
             ApproveCommand.Create(),
             CancelCommand.Create(),
+            RestoreCommand.Create(),
             new Subcommand("status", "Show the committee, the votes on a change, and the progress of the take-over.", StatusAsync)
             {
                 Takes = [Wait, .. CommitteeConnection.AsAnybody],
@@ -58,6 +60,9 @@ internal static class CommitteeCommand
         Array.ForEach([command, .. command.Subcommands], one => HelpWithExamples.Add(one, Examples));
         return command;
     }
+
+    public static string ChainPathOf(Session session) =>
+        session.Get(Out) ?? Path.Combine(ClusterFolder.Of(session).Root, ClusterFile.ChainFileName);
 
     /// <summary>Lets a file be overwritten only by one of its own kind, so that a slip cannot destroy a key or cluster.yaml.</summary>
     public static void RequireReplaceable(string path, Action<string> load)
@@ -101,7 +106,7 @@ internal static class CommitteeCommand
 
     private static async Task ExportAsync(Session session)
     {
-        string path = session.Get(Out) ?? Path.Combine(ClusterFolder.Of(session).Root, ClusterFile.ChainFileName);
+        string path = ChainPathOf(session);
         await using CommitteeAdmin admin = CommitteeConnection.Open(session);
         CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
         state.RequireQuorum();

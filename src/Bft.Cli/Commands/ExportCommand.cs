@@ -93,7 +93,7 @@ internal static class ExportCommand
             fields.WriteNumber("batches", run.Batches);
             fields.WriteNumber("bytes", run.Bytes);
             fields.WriteBoolean("complete", run.Unconfirmed.Count == 0);
-            fields.WriteBoolean("completenessProven", run.CompleteAsOf is not null);
+            fields.WriteBoolean("completenessProven", run.CompleteAsOf is not null && connection.Client.Cluster.Committee.Restores is []);
         });
     }
 

@@ -30,12 +30,18 @@ internal static class CommitteeConnection
             return new CommitteeAdmin(options with { KeyFile = folder.Identity(session), DataDirectory = HostOptions.DataOf(session) });
         }
 
-        // The witness's own copy of the chain helps when all witnesses of cluster.yaml are gone.
-        string data = session.Get(HostOptions.Data) ?? Path.Combine(Path.GetDirectoryName(Path.GetFullPath(key))!, ClusterFolder.DataName);
-        Committee known = CommitteeFiles.LoadCopy(Path.Combine(data, ClusterFile.ChainFileName), options.Cluster.Committee);
-        string[] files = File.Exists(key + ClusterFolder.NextKeySuffix) ? [key, key + ClusterFolder.NextKeySuffix] : [key];
-        return new CommitteeAdmin(options with { Cluster = options.Cluster.With(known) }, files);
+        return new CommitteeAdmin(options with { Cluster = options.Cluster.With(KnownTo(session, key, options.Cluster)) }, KeyFilesOf(key));
     }
+
+    public static string DataOf(Session session, string key) =>
+        session.Get(HostOptions.Data) ?? Path.Combine(Path.GetDirectoryName(Path.GetFullPath(key))!, ClusterFolder.DataName);
+
+    /// <summary>The witness's own copy of the chain helps when all witnesses of cluster.yaml are gone.</summary>
+    public static Committee KnownTo(Session session, string key, ClusterFile cluster) =>
+        CommitteeFiles.LoadCopy(Path.Combine(DataOf(session, key), ClusterFile.ChainFileName), cluster.Committee);
+
+    public static string[] KeyFilesOf(string key) =>
+        File.Exists(key + ClusterFolder.NextKeySuffix) ? [key, key + ClusterFolder.NextKeySuffix] : [key];
 
     /// <exception cref="CommandException">The key in this file is not a member's.</exception>
     public static WitnessIndex VoterOf(CommitteeAdmin admin, string keyFile) => admin.Voter ?? throw new CommandException(

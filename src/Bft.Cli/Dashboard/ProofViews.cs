@@ -82,7 +82,7 @@ internal sealed class ProofViews(BftClient client)
             : Verdict(
                 isValid: true,
                 $"The export has {Output.Counted.Messages(count)} of topic {PlainText.Escape(reader.Topic!.Value.Name)}. "
-                + $"Each stream has no gap and is in order. {extent}");
+                + $"Each stream has no gap and is in order. {extent} {new RestoreReport(reader.Restores).Sentence}".TrimEnd());
     }
 
     private JsonObject VerifyEvidence(Evidence evidence) =>

@@ -50,6 +50,11 @@ internal static class DirectoryCommand
                 Takes = [Ignored, .. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft directory log\n\nEach time is the signer's own claim.",
             },
+            new Subcommand("lost", "After a restore from backups, list the changes that this client saw and the cluster has lost.", LostAsync)
+            {
+                Takes = [.. DirectoryRun.ToRead],
+                Examples = "Examples:\n  bft directory lost --identity admin",
+            },
             new Subcommand("adopt", "Sign the other admins' entries again, before their keys are removed.",
                 DirectoryRun.Changing((_, edit) => edit.Adopt()))
             {
@@ -124,5 +129,18 @@ internal static class DirectoryCommand
         }
 
         table.Show(session, "The directory has no such records.");
+    }
+
+    private static async Task LostAsync(Session session)
+    {
+        await using Connection connection = DirectoryRun.Open(session);
+        TextTable table = new("LOST CHANGE");
+        foreach (DirectoryEntry entry in await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.FindLostAsync))
+        {
+            session.Event("entry", fields => EntryFields.Write(fields, entry));
+            table.Add(entry.Describe());
+        }
+
+        table.Show(session, "The directory lacks no change that this client had seen.");
     }
 }

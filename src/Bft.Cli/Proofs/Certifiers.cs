@@ -51,6 +51,8 @@ internal sealed class Certifiers
         }
     }
 
+    public RestoreReport Restores(ClusterFile cluster) => new(Newest(cluster).Committee.Restores);
+
     public void WriteWho(Utf8JsonWriter fields, ClusterFile cluster) => Signers.Write(fields, "signers", Newest(cluster), All);
 
     public void WriteEpochs(Utf8JsonWriter fields) => fields.WriteArray("epochs", _epochs, fields.WriteNumberValue);

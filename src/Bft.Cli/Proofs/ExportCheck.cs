@@ -157,6 +157,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         }
 
         ReportMissing(spans, outside, say);
+        new RestoreReport(reader.Restores).Say(say);
         if (reader.Completeness is not { } heads)
         {
             say("  The file has no heads, so its completeness is not proven: the topic may have other streams or later batches.");
@@ -178,7 +179,8 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         fields.WriteNumber("epoch", _certifiers.LastEpoch);
         _certifiers.WriteEpochs(fields);
         _certifiers.WriteWho(fields, cluster);
-        fields.WriteBoolean("completenessProven", reader.Completeness is { Unconfirmed: [] });
+        fields.WriteBoolean("completenessProven", reader.Completeness is { Unconfirmed: [], IsRestored: false });
+        new RestoreReport(reader.Restores).Write(fields);
         if (reader.Completeness is { } heads)
         {
             new HeadReport(heads, spans, cluster).Write(fields);

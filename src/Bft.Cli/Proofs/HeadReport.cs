@@ -2,6 +2,7 @@ using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
+using Bft.Protocol.Model;
 
 namespace Bft.Cli.Proofs;
 
@@ -13,7 +14,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
     private readonly ClusterFile _cluster = heads.Committee.Epoch.Value > known.Committee.Epoch.Value ? known.With(heads.Committee) : known;
 
     private bool IsAppendOnly => heads.Promise is { } promise && (spans is []
-        ? promise.FirstCounter <= (ulong)heads.AsOf.ToUnixTimeMilliseconds()
+        ? promise.FirstCounter <= heads.Committee.CounterAt(heads.AsOf.ToUnixTimeMilliseconds())
         : spans.All(span => promise.Covers(span.Header.Incarnation)));
 
     private bool HasLost => heads is not { PurgedUpTo: 0, Deleted: [] };
@@ -25,8 +26,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
     public static string TimeOf(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
 
     /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
-    public static string TimeOf(ulong counter) =>
-        TimeOf(DateTimeOffset.FromUnixTimeMilliseconds((long)Math.Min(counter, (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds())));
+    public static string TimeOf(ulong counter) => TimeOf(Incarnation.TimeOf(counter));
 
     /// <summary>Returns the sentences of the report.</summary>
     public IEnumerable<string> Describe()
@@ -77,9 +77,11 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
         {
             int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
             string term = $"The topic is append-only {TopicPromise.TermOf(promise)}";
+            string start = Incarnation.TimeOf(promise.FirstCounter) == DateTimeOffset.UnixEpoch
+                ? "began after the last restore"
+                : $"their publishers have dated from {TimeOf(promise.FirstCounter)}";
             yield return promise.FirstCounter == 0 ? $"{term}."
-                : $"{term}, in the streams that their publishers have dated from {TimeOf(promise.FirstCounter)}."
-                    + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
+                : $"{term}, in the streams that {start}." + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
             if (HasLost)
             {
                 yield return "The heads do not show whether the deleted messages came before that promise.";

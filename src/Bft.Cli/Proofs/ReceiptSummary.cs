@@ -88,6 +88,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
                 fields.WriteNumber("epoch", _certifiers.LastEpoch);
                 _certifiers.WriteEpochs(fields);
                 _certifiers.WriteWho(fields, cluster);
+                _certifiers.Restores(cluster).Write(fields);
                 if (ExistedBy is { } time)
                 {
                     fields.WriteString("existedBy", time.UtcDateTime);
@@ -133,6 +134,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
             say($"  {epochs}");
         }
 
+        _certifiers.Restores(cluster).Say(say);
         say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
         if (_hasLarge)
         {

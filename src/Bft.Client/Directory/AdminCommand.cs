@@ -128,9 +128,9 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 
         // A publisher with a journal would stay in its stream for ever, and so outside the promise.
         ulong first = host.Settings.PromiseOf(topic)?.FirstCounter ?? 0;
-        if (first > (ulong)(host.ClockMs + ClosingAheadMaxMs))
+        if (first > host.Settings.Committee.CounterAt(host.ClockMs + ClosingAheadMaxMs))
         {
-            string time = FormattableString.Invariant($"{DateTimeOffset.FromUnixTimeMilliseconds((long)first):yyyy-MM-dd HH:mm:ss} UTC");
+            string time = FormattableString.Invariant($"{Incarnation.TimeOf(first):yyyy-MM-dd HH:mm:ss} UTC");
             _edit.Note($"Proofs call only the streams of '{topic}' append-only that begin after {time}, because a purge may have been "
                 + "prepared for earlier ones. Run this command again then, to move the publishers to new streams.");
         }

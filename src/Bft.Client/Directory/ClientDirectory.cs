@@ -117,6 +117,24 @@ public sealed class ClientDirectory
         return await ReadAsync(trusting, null, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Returns the changes that this client had seen before a restore from backups, and that the directory lacks now.</summary>
+    /// <exception cref="DirectoryException">There was no restore, or the client has no copy of the directory from before it.</exception>
+    /// <inheritdoc cref="RefreshAsync" path="/exception"/>
+    public async Task<IReadOnlyList<DirectoryEntry>> FindLostAsync(CancellationToken cancellationToken = default)
+    {
+        ClusterFile cluster = await RefreshAsync(cancellationToken).ConfigureAwait(false);
+        int era = cluster.Committee.Restores.Count;
+        DirectoryCopy[] earlier = [.. Enumerable.Range(0, era).Reverse().Select(Follower.LoadCopy).OfType<DirectoryCopy>()];
+        if (earlier is [])
+        {
+            throw new DirectoryException(era == 0
+                ? "No restore from backups has been declared for this cluster."
+                : "This client has no copy of the directory from before the restore. Use the folder of an admin or client that was active then.");
+        }
+
+        return [.. LostChanges.Between(earlier.Select(copy => copy.State.Evaluate()), cluster.Directory)];
+    }
+
     /// <summary>Begins a change of the present directory.</summary>
     /// <exception cref="DirectoryException">The client's key is no admin.</exception>
     /// <inheritdoc cref="RefreshAsync" path="/exception"/>

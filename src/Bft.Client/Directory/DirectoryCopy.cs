@@ -19,7 +19,11 @@ internal sealed class DirectoryCopy
     {
         State = new DirectoryState(committee.Cluster, committee.Limits, Ed25519.Instance);
         State.Use(ownership);
+        Era = committee.Restores.Count;
     }
+
+    /// <summary>B6: each restore from backups begins a new copy. The earlier file stays, and shows what was lost.</summary>
+    public int Era { get; }
 
     public DirectoryState State { get; }
 

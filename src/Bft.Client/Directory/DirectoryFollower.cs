@@ -30,7 +30,6 @@ internal sealed class DirectoryFollower
     private static readonly TimeSpan BehindPause = TimeSpan.FromSeconds(3);
 
     private readonly BftClient _client;
-    private readonly string? _path;
     private readonly CancellationToken _disposed;
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _turn = new(1);
@@ -50,8 +49,7 @@ internal sealed class DirectoryFollower
     {
         (_client, _disposed) = (client, disposed);
         Committee committee = client.Cluster.Committee;
-        _path = client.DataDirectory is { } folder ? DataFolders.DirectoryOf(folder, committee.Cluster) : null;
-        DirectoryCopy? saved = _path is null ? null : DirectoryCopy.Load(_path, committee);
+        DirectoryCopy? saved = LoadCopy(committee.Restores.Count);
         _copy = saved ?? new DirectoryCopy(committee, client.Cluster.Ownership);
         if (saved is not null)
         {
@@ -72,6 +70,10 @@ internal sealed class DirectoryFollower
 
     /// <summary>Ends after the client was disposed.</summary>
     public Task Following => Volatile.Read(ref _following);
+
+    private bool IsCopyOutdated => _copy.Era != _client.Cluster.Committee.Restores.Count;
+
+    public DirectoryCopy? LoadCopy(int era) => PathOf(era) is { } path ? DirectoryCopy.Load(path, _client.Cluster.Committee) : null;
 
     public bool HasAnswered(WitnessIndex witness, out string? problem) =>
         _problems.TryGetValue(witness, out problem) && problem is null;
@@ -200,7 +202,7 @@ internal sealed class DirectoryFollower
         }
 
         _disposed.ThrowIfCancellationRequested();
-        return true;
+        return copy.Era == _client.Cluster.Committee.Restores.Count;
     }
 
     /// <summary>Begins at the end of each stream that f + 1 witnesses list for another organisation's key.</summary>
@@ -251,7 +253,7 @@ internal sealed class DirectoryFollower
         (Committee committee, ClusterDirectory known) = (_client.Cluster.Committee, _client.Cluster.Directory);
         Ownership ownership =
             DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);
-        bool isSame = ownership.IsSame(known.Ownership);
+        bool isSame = ownership.IsSame(known.Ownership) && !IsCopyOutdated;
         if (isSame && !hasPublished
             && reports.TrueForAll(report => report.Value!.Digest == known.Digest || (onlyOwn && report.Value.Digest == own)))
         {
@@ -259,18 +261,19 @@ internal sealed class DirectoryFollower
         }
 
         _copy = ownership.IsSame(_copy.State.Ownership) ? _copy : new DirectoryCopy(committee, ownership);
-        while (ownership.Organisations.Count > 0 && !await ReadAsync(_copy, null, cancellationToken, onlyOwn).ConfigureAwait(false))
+        while (IsCopyOutdated
+            || (ownership.Organisations.Count > 0 && !await ReadAsync(_copy, null, cancellationToken, onlyOwn).ConfigureAwait(false)))
         {
-            // The cluster's data was reset.
-            _copy = new DirectoryCopy(committee, ownership);
+            // The cluster's data was reset or restored.
+            _copy = new DirectoryCopy(_client.Cluster.Committee, ownership);
         }
 
         Publish();
         if (!isSame || _client.Cluster.Directory.Digest != known.Digest)
         {
-            if (_path is not null)
+            if (PathOf(_copy.Era) is { } path)
             {
-                _copy.Save(_path);
+                _copy.Save(path);
             }
 
             Changed.Set();
@@ -278,6 +281,9 @@ internal sealed class DirectoryFollower
             _client.Notify(new DirectoryChanged(_client.Cluster));
         }
     }
+
+    private string? PathOf(int era) =>
+        _client.DataDirectory is { } folder ? DataFolders.DirectoryOf(folder, _client.Cluster.Committee.Cluster, era) : null;
 
     private void Publish()
     {

@@ -39,9 +39,10 @@ internal sealed class PromiseConsents(IAdminHost host, DirectoryEdit edit)
                 return new DirectoryChange(edit.Organisation.Name, host.ClockMs, [wanted.Record]) { Consent = consent };
             }
 
+            ulong counterMax = host.Settings.Committee.CounterAt(host.ClockMs + AheadMaxMs);
             foreach ((WitnessIndex witness, DirectoryAnswer answer) in answers)
             {
-                claims.TryAdd(witness, answer.Counters is [var lowest] && lowest <= (ulong)(host.ClockMs + AheadMaxMs) ? lowest : 0);
+                claims.TryAdd(witness, answer.Counters is [var lowest] && lowest <= counterMax ? lowest : 0);
             }
 
             ulong tried = wanted.Promise.FirstCounter;

@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -135,7 +136,7 @@ internal sealed class ExportAudit
     }
 
     /// <summary>Makes the checks that need the whole file.</summary>
-    public void OnEnd(long offset)
+    public void OnEnd(long offset, Committee chain)
     {
         foreach ((StreamId stream, Part part) in _streams.Where(stream => !stream.Value.IsListed).Take(ProblemsMax))
         {
@@ -143,7 +144,7 @@ internal sealed class ExportAudit
         }
 
         // R2: a publisher's next stream proves how far its previous one went.
-        foreach (ExportedLink link in _links.All.Where(link => _streams.ContainsKey(link.Target.Id)))
+        foreach (ExportedLink link in _links.All.Where(link => _streams.ContainsKey(link.Target.Id) && !_links.MayBeLost(link, chain)))
         {
             if (_gaps.TrueForAll(gap => gap.First.Stream != link.Target.Id))
             {
@@ -151,7 +152,7 @@ internal sealed class ExportAudit
             }
         }
 
-        foreach (ExportedLink link in _links.OverMissingStreams.Where(link => !_omitted.Contains(link.Slot)))
+        foreach (ExportedLink link in _links.OverMissingStreams.Where(link => !_omitted.Contains(link.Slot) && !_links.MayBeLost(link, chain)))
         {
             if (!IsHopeless && _gaps.TrueForAll(gap => gap.First.Stream != link.Target.Id))
             {

@@ -28,8 +28,11 @@ public sealed class ExportCompleteness
             .Sum(slots => (long)(slots.End.Value - slots.First.Value));
     }
 
-    /// <summary>Whether the file is the whole topic: nothing is deleted, no head names more, and each stream is confirmed.</summary>
-    public bool IsWhole => this is { PurgedUpTo: 0, Deleted: [], Dissenters: [], Unconfirmed: [] };
+    /// <summary>Whether the file is the whole topic: nothing is deleted or restored, no head names more, and each stream is confirmed.</summary>
+    public bool IsWhole => this is { PurgedUpTo: 0, Deleted: [], Dissenters: [], Unconfirmed: [], IsRestored: false };
+
+    /// <summary>Whether the cluster was restored from backups. The heads then say nothing about the messages that this has lost.</summary>
+    public bool IsRestored { get; private set; }
 
     /// <summary>The streams that only a retired committee vouches for. A thief of its keys could have made them.</summary>
     public IReadOnlyList<StreamId> Unconfirmed { get; }
@@ -59,11 +62,25 @@ public sealed class ExportCompleteness
     public DateTimeOffset DeletedBy { get; }
 
     /// <summary>The promise of an append-only topic, or null. One that a purge has broken counts as none.</summary>
-    public AppendOnlyPromise? Promise { get; }
+    public AppendOnlyPromise? Promise { get; private set; }
 
     /// <summary>The witnesses whose heads name more batches than the file has, or a later purge. They may be ahead, or lie.</summary>
     public IReadOnlyList<WitnessIndex> Dissenters { get; }
 
     /// <summary>The number of the file's batches that too few heads name, usually because they came later.</summary>
     public long UnnamedBatches { get; }
+
+    /// <summary>B7: a restore may have lost promised messages, and the promise in earlier heads too.</summary>
+    internal void OnEnd(Committee chain)
+    {
+        IsRestored = chain.Restores is [_, ..];
+        if (chain.IsBeforeRestore(Committee.Epoch))
+        {
+            Promise = null;
+        }
+        else if (Promise?.FirstCounter < chain.EraStart)
+        {
+            Promise = Promise with { FirstCounter = chain.EraStart };
+        }
+    }
 }

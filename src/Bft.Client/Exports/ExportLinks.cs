@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 
@@ -8,20 +9,23 @@ namespace Bft.Client;
 internal sealed class ExportLinks
 {
     private readonly List<ExportedLink> _links = []; // bound: one for each stream
-    private readonly HashSet<StreamId> _streams = []; // bound: the certified streams
+    private readonly Dictionary<StreamId, Incarnation> _streams = []; // bound: the certified streams
     private readonly Dictionary<PublicKey, Incarnation> _earliest = []; // bound: the same; of streams that have their first batch
 
     public IReadOnlyList<ExportedLink> All => _links;
 
     /// <summary>The links whose target stream is missing between two streams of one publisher that the export has from their start.</summary>
     public IEnumerable<ExportedLink> OverMissingStreams =>
-        _links.Where(link => !_streams.Contains(link.Target.Id) && _earliest[link.Target.Publisher] < link.Target.Incarnation);
+        _links.Where(link => !_streams.ContainsKey(link.Target.Id) && _earliest[link.Target.Publisher] < link.Target.Incarnation);
+
+    /// <summary>B7: tells whether a link is that of a closed stream, whose target a restore may have lost.</summary>
+    public bool MayBeLost(ExportedLink link, Committee? chain) => chain?.HasClosed(_streams[link.Stream]) == true;
 
     /// <summary>Takes the next batch, and returns its link if it has one.</summary>
     public ExportedLink? Add(BatchStatement batch)
     {
         StreamHeader header = batch.Header;
-        _streams.Add(header.Id);
+        _streams[header.Id] = header.Incarnation;
         if (batch.Sequence.IsFirst && !(_earliest.TryGetValue(header.Publisher, out Incarnation earliest) && earliest < header.Incarnation))
         {
             _earliest[header.Publisher] = header.Incarnation;

@@ -66,6 +66,9 @@ public sealed class ExportReader
     /// <summary>What the export's heads prove. It is null until the end, and for a file that is invalid or has no heads.</summary>
     public ExportCompleteness? Completeness => _isOver && Problems.Count == 0 ? _heads.Completeness : null;
 
+    /// <summary>The epochs that began with a restore from backups, by the given committee and the export so far.</summary>
+    public IReadOnlyList<Epoch> Restores => _committee.Restores;
+
     /// <summary>Tells whether a file that starts with these bytes is an export.</summary>
     public static bool IsExport(ReadOnlySpan<byte> start) => start.StartsWith(ExportFormat.Magic);
 
@@ -150,7 +153,8 @@ public sealed class ExportReader
                 OnChain(content.Span);
                 break;
             case ExportFormat.End when length == 0 && _heads.MayEnd:
-                _audit.OnEnd(_recordAt);
+                _audit.OnEnd(_recordAt, _committee);
+                _heads.Completeness?.OnEnd(_committee);
                 _isOver = _input.ReadByte() < 0 ? true : throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
                 break;
             default:

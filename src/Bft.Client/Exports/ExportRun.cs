@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -7,6 +8,9 @@ namespace Bft.Client;
 /// <summary>The calls of one <see cref="ExportRun"/>. The client and the simulator each provide them.</summary>
 internal interface IExportHost
 {
+    /// <summary>The newest committee that is known.</summary>
+    Committee Committee { get; }
+
     /// <summary>Returns the witnesses' present heads, or null if too few give one.</summary>
     Task<HeadRound?> TryGetHeadsAsync();
 
@@ -94,6 +98,11 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
     private async Task ReadAsync(SubscriptionOptions options)
     {
         Cursor end = await host.ReadAsync(options with { OnSkipped = _gaps.Enqueue + options.OnSkipped }, Write).ConfigureAwait(false);
+        if (host.Committee.Restores is [_, ..])
+        {
+            // B7: the file shows a restore even if all its certificates are older.
+            writer.WriteChain(host.Committee);
+        }
 
         // A gap at the end of a stream is followed by no batch that would show it.
         foreach (StreamId stream in end.Positions.Keys.Where(IsShort).Concat(writer.ShortTargets))

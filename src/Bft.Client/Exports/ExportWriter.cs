@@ -17,7 +17,7 @@ public sealed class ExportWriter
     private readonly ExportLinks _links = new();
     private HeadEntry[] _list = [];
     private ulong _batches;
-    private uint _epoch;
+    private Committee? _chain;
 
     /// <summary>Writes the file's header. The caller keeps the stream, and closes it.</summary>
     public ExportWriter(Stream output, ClusterId cluster, Topic topic)
@@ -34,7 +34,7 @@ public sealed class ExportWriter
     internal IEnumerable<LastBatch> LastBatches => _streams.Values.Select(stream => stream.Last);
 
     /// <summary>The streams that end below a batch to which another one links. A reader rejects such a file.</summary>
-    internal IEnumerable<StreamId> ShortTargets => _links.All
+    internal IEnumerable<StreamId> ShortTargets => _links.All.Where(link => !_links.MayBeLost(link, _chain))
         .Where(link => RangeOf(link.Target.Id) is { IsEmpty: false } range && range.End <= link.Sequence).Select(link => link.Target.Id);
 
     /// <summary>Writes a whole batch. Pass the batches of one subscription without subjects, in the order of delivery.</summary>
@@ -132,11 +132,11 @@ public sealed class ExportWriter
         return [.. removed, .. changed, .. entries.AsSpan(next)];
     }
 
-    private void WriteChain(Committee? committee)
+    internal void WriteChain(Committee? committee)
     {
-        if (committee?.Epoch.Value > _epoch)
+        if (committee?.Epoch.Value > (_chain?.Epoch.Value ?? 0))
         {
-            _epoch = committee.Epoch.Value;
+            _chain = committee;
             WriteRecord(ExportFormat.Chain, committee.Chain.Span);
         }
     }

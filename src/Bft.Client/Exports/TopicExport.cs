@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -77,6 +78,8 @@ public sealed class TopicExport(BftClient client)
         private const int PauseMs = 250;
 
         private int _readings;
+
+        public Committee Committee => export._client.Cluster.Committee;
 
         public string? Failure { get; private set; }
 

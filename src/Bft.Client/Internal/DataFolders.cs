@@ -13,8 +13,8 @@ internal static class DataFolders
     public static string JournalOf(string folder, ClusterId cluster, PublicKey identity, Topic topic) =>
         Path.Combine(JournalsIn(folder), NameOf(cluster, identity, topic.Name));
 
-    public static string DirectoryOf(string folder, ClusterId cluster) =>
-        Path.Combine(folder, $"directory-{NameOf(cluster)}.bft");
+    public static string DirectoryOf(string folder, ClusterId cluster, int era = 0) =>
+        Path.Combine(folder, $"directory-{NameOf(cluster)}{(era == 0 ? "" : $"-{era}")}.bft");
 
     public static string ChainOf(string folder, ClusterId cluster) => Path.Combine(folder, $"committee-{NameOf(cluster)}.bft");
 

@@ -23,6 +23,7 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     private static readonly TimeSpan FirstBatchTimeout = TimeSpan.FromSeconds(12);
 
     private readonly Cursor _next = new(topic.Name);
+    private HeadRound? _sent;
     private ulong _purgedUpTo;
     private long _recent;
 
@@ -72,11 +73,19 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     private bool HasReached(HeadRound round) => round.Streams.All(stream => NextOf(stream.Header) >= stream.Due);
 
     private bool IsNext(BatchStatement batch) => batch.Sequence == NextOf(batch.Header)
-        && (batch.Ancestor is not { Kind: AncestorKind.Link } link
-            || NextOf(new StreamHeader(batch.Header.Cluster, batch.Header.Publisher, topic.Name, link.Incarnation)) > link.Sequence);
+        && (batch.Ancestor is not { Kind: AncestorKind.Link } link || IsLinkDelivered(batch.Header, link));
+
+    /// <summary>B7: a closed stream waits only for as much of its link's target as the restored witnesses have.</summary>
+    private bool IsLinkDelivered(StreamHeader stream, Ancestor link)
+    {
+        StreamHeader target = new(stream.Cluster, stream.Publisher, topic.Name, link.Incarnation);
+        return NextOf(target) > link.Sequence || (_sent!.Committee.HasClosed(stream.Incarnation)
+            && NextOf(target) >= _sent.Streams.FirstOrDefault(one => one.Header.Id == target.Id).End);
+    }
 
     private Task SendAsync(HeadRound round)
     {
+        _sent = round;
         _purgedUpTo = Math.Max(_purgedUpTo, round.PurgedUpTo);
         foreach (CredibleStream stream in round.Streams.Where(stream => stream.Floor > NextOf(stream.Header)))
         {

@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Messaging.Internal;
 using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
@@ -10,6 +11,7 @@ internal sealed class DoneReports(BftClient client, Topic topic, string consumer
     private const long RepeatMsMin = 4000;
     private const long RepeatMsMax = 60_000;
 
+    private readonly RestoreCheck _restore = new(client);
     private HashSet<Slot> _sent = []; // bound: the topic's streams
     private ulong _generation;
     private long _repeatedAt = long.MinValue;
@@ -22,7 +24,8 @@ internal sealed class DoneReports(BftClient client, Topic topic, string consumer
         HashSet<Slot> all = IsNamed ? [.. ends] : [];
         Slot[] changed = [.. generation == _generation ? all.Except(_sent) : all];
         bool isRepeat = Environment.TickCount64 >= _repeatedAt + _repeatMs;
-        await client.ReportDoneAsync(topic, consumer, generation, isRepeat ? all : changed, cancellationToken).ConfigureAwait(false);
+        await client.ReportDoneAsync(topic, consumer, generation, isRepeat ? all : changed, _restore.ThrowIfRestored, cancellationToken)
+            .ConfigureAwait(false);
         _sent = all;
         _generation = generation;
         if (isRepeat)

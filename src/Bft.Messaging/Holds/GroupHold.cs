@@ -29,7 +29,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
 
     /// <summary>A purge of the group's topic also ends its progress, and a new group may then take the name.</summary>
     public static ulong GenerationOf(BftClient client, Topic group, TopicProgress progress) =>
-        Math.Max((ulong)progress.Generation, client.LastPurgeOf(group)?.Counter ?? 0);
+        (ulong)Math.Max(progress.Generation, Incarnation.TimeOf(client.LastPurgeOf(group)?.Counter ?? 0).ToUnixTimeMilliseconds());
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Bft.Client;
+using Bft.Messaging.Internal;
 using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
@@ -20,6 +21,7 @@ public sealed class Consumer : IAsyncDisposable
 #pragma warning disable CA2213 // EndAsync disposes it.
     private readonly GroupHold? _hold;
 #pragma warning restore CA2213
+    private readonly RestoreCheck _restore;
     private readonly bool _awaitsHandlers;
     private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
 #pragma warning disable CA2213 // A late caller may still read their tokens.
@@ -50,6 +52,7 @@ public sealed class Consumer : IAsyncDisposable
         ContentLoader loader = new(bus, streams, store, _shared, options.OnSkipped);
         _records = new RecordExchange(bus, streams, store, _shared);
         _purges = new PurgedJobs(streams, options, _shared);
+        _restore = new RestoreCheck(bus.Client);
         _end = new Lazy<Task>(EndAsync);
         _running = Task.WhenAll(
             Run(ending => TickAsync(new ConsumerWatch(bus, topic, options.Group, _shared), ending)),
@@ -188,6 +191,11 @@ public sealed class Consumer : IAsyncDisposable
         using PeriodicTimer timer = new(Tick);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
         {
+            if (_store is GroupTopic)
+            {
+                _restore.ThrowIfRestored();
+            }
+
             _purges.Check();
             foreach (Job late in _shared.Tick().Select(delivery => (Job)delivery.Handle!))
             {

@@ -13,7 +13,15 @@ internal sealed class CommitteeMove(NodeOptions options, NodeIdentity identity, 
         identity.MoveTo(committee);
         lifetime.EndCalls("The committee has changed. Open the call again.");
         peers.Update(reconnects: true);
-        log.CommitteeChanged(committee.Epoch.Value, string.Join(", ", committee.Members));
+        if (committee.Change is { IsRestore: true })
+        {
+            log.Restored(committee.Epoch.Value);
+        }
+        else
+        {
+            log.CommitteeChanged(committee.Epoch.Value, string.Join(", ", committee.Members));
+        }
+
         if (string.Join(", ", identity.SettingsForRestart(options)) is { Length: > 0 } later)
         {
             log.RestartNeeded(later);

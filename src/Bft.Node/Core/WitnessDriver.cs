@@ -47,6 +47,7 @@ internal sealed class WitnessDriver
         _heldAcks = new HeldAcks(store);
         _replicatedEnd = role.ReplicatedEnd;
         role.FetchOnlyIf(stream => Space?.HasRoomFor(stream) != false);
+        role.MayDelete = topic => journal.HasRetention(topic) || Directory?.MayCutForShare(topic) == true;
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;
@@ -433,11 +434,16 @@ internal sealed class WitnessDriver
     {
         if (state != _state || _effects.LostMemory is not null)
         {
+            if (_state == WitnessState.TakingOver && _role.Unmerged.Count > 0)
+            {
+                _outputs.Log.SnapshotsNotMerged(string.Join(", ", _role.Committee.Members.Where(_role.Unmerged.Contains)));
+            }
+
             // At every start, too: whoever reads only that log must find why it does not ack. And again when that lasts longer.
             switch (_state, state)
             {
                 case (_, WitnessState.NotAcking):
-                    _outputs.Log.DataLoss($"{TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm}");
+                    _outputs.Log.DataLoss($"{Incarnation.TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm}");
                     break;
                 case (WitnessState.NotAcking, WitnessState.Serving):
                     _outputs.Log.DataLossOver();
@@ -450,6 +456,12 @@ internal sealed class WitnessDriver
                     break;
                 case (WitnessState.TakingOver, WitnessState.Serving):
                     _outputs.Log.TakenOver(_role.Committee.Epoch.Value);
+                    if (_role.Committee.Change is { IsRestore: true })
+                    {
+                        // This take-over is part of a start, and scripts wait for the usual line.
+                        _outputs.Log.Acknowledging();
+                    }
+
                     break;
                 case (_, WitnessState.Serving):
                     _outputs.Log.Acknowledging();
@@ -461,6 +473,4 @@ internal sealed class WitnessDriver
 
         _state = state;
     }
-
-    private static DateTimeOffset TimeOf(ulong unixMs) => DateTimeOffset.FromUnixTimeMilliseconds((long)Math.Min(unixMs, (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()));
 }

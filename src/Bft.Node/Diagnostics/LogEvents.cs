@@ -250,6 +250,15 @@ internal static partial class LogEvents
         "The copy of the chain of committees could not be written to {Path}: {Reason} The journal still has the chain.")]
     public static partial void ChainNotSaved(this ILogger log, string path, string reason);
 
+    [LoggerMessage(705, LogLevel.Warning,
+        "The operators have declared a restore from backups, which begins epoch {Epoch}. All earlier streams are closed, and this "
+        + "witness copies what the other snapshots have.")]
+    public static partial void Restored(this ILogger log, uint epoch);
+
+    [LoggerMessage(706, LogLevel.Warning,
+        "After the restore, this witness could not get all the data of witness {Members}, and goes on without it.")]
+    public static partial void SnapshotsNotMerged(this ILogger log, string members);
+
     [LoggerMessage(720, LogLevel.Warning,
         "A peer named batch {Slot} of stream {Stream} in the topic {Topic}, but lost its messages or named too many batches. This "
         + "witness acknowledges no other batch in its place. That is {Count} such batches since the start.")]

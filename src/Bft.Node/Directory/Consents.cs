@@ -43,7 +43,7 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         Record();
     }
 
-    public void OnTick(WitnessRole role, ulong nowMs)
+    public void OnTick(WitnessRole role, ulong counterNow)
     {
         if (!role.IsMember || !role.HasTakenOver)
         {
@@ -54,11 +54,11 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         if (_epoch != role.Committee.Epoch)
         {
             _epoch = role.Committee.Epoch;
-            Raise(AllTopics, nowMs + DirectoryKeeper.PurgeAheadMaxMs);
+            Raise(AllTopics, counterNow + DirectoryKeeper.PurgeAheadMaxMs);
             hasRisen = true;
         }
 
-        if (_isRecorded ? hasRisen : nowMs > _reach[AllTopics])
+        if (_isRecorded ? hasRisen : counterNow > _reach[AllTopics])
         {
             Record();
         }
@@ -76,7 +76,7 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         Topic.WhyIllegal(topic) is null && cluster().Directory.Promises.Made.ContainsKey(new Topic(topic));
 
     /// <summary>Returns null if this witness does not allow the records.</summary>
-    public Signature? Sign(IReadOnlyList<DirectoryRecord> records, PublicKey admin, WitnessRole role, ulong nowMs)
+    public Signature? Sign(IReadOnlyList<DirectoryRecord> records, PublicKey admin, WitnessRole role, ulong counterNow)
     {
         Ownership ownership = cluster().Ownership;
         if (records is [] || !ownership.Allows(admin, records))
@@ -84,9 +84,9 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
             return null;
         }
 
-        OnTick(role, nowMs);
+        OnTick(role, counterNow);
         Organisation owner = ownership.ManagedBy(admin)!;
-        if (!records.All(one => Allows(owner, one, nowMs + DirectoryKeeper.PurgeAheadMaxMs))
+        if (!records.All(one => Allows(owner, one, counterNow + DirectoryKeeper.PurgeAheadMaxMs))
             || role.SignConsent(PurgeConsent.Statement(role.Committee, admin, owner.Name, records)) is not { } signature)
         {
             return null;

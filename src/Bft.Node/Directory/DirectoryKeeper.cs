@@ -116,6 +116,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
             .Select(admin => new LimitUse(GrowingLimit.DirectoryStreams, admin.Value, AdminStreamsMax, admin.Key)))
         .Concat(Index?.Use ?? []);
 
+    private ulong CounterNow => _cluster().Committee.CounterAt(Volatile.Read(ref _nowMs));
+
+    /// <summary>D8: tells whether its owner's share may delete a topic's messages.</summary>
+    public bool MayCutForShare(Topic topic) => Applied.OwnerOf(topic)?.RetainBytes is not null && !_consents.IsPromised(topic.Name);
+
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
 
@@ -139,7 +144,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         BatchStatement statement = batch.Statement.Statement;
         DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
-        ulong counterMax = (ulong)Volatile.Read(ref _nowMs) + PurgeAheadMaxMs;
+        ulong counterMax = CounterNow + PurgeAheadMaxMs;
         bool onlyTakesAway = change?.Records.All(record => record.Entry
             is Removal or RetiredKey or TopicClosing or TopicPurge
             or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
@@ -160,14 +165,14 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     /// <summary>X1: signs an admin's purges or promises, or returns null if this witness does not allow them.</summary>
     public Signature? Consent(IReadOnlyList<DirectoryRecord> purges, PublicKey admin, WitnessRole role) =>
-        _consents.Sign(purges, admin, role, (ulong)_nowMs);
+        _consents.Sign(purges, admin, role, CounterNow);
 
     public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker, Signature? consent)
     {
         ClusterFile cluster = _cluster();
         ulong CounterOf(Topic topic) =>
             cluster.Directory.ManagedBy(asker) is not { } own || cluster.Directory.OwnerOf(topic) != own ? 0
-            : _store.StoredIn(topic).Select(log => log.Header.Incarnation.Counter).Append((ulong)_nowMs)
+            : _store.StoredIn(topic).Select(log => log.Header.Incarnation.Counter).Append(CounterNow)
                 .Append(_store.PurgedUpTo(topic) + 1).Append(cluster.Directory.ClosedUpTo(topic) + 1).Max();
         bool hasApplied = question.Tips.All(HasApplied);
 #if PLANTED
@@ -245,7 +250,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         if (Organisations > 0)
         {
-            _consents.OnTick(role, (ulong)_nowMs);
+            _consents.OnTick(role, CounterNow);
         }
     }
 
@@ -255,7 +260,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public PurgeMark[] TakePurges(WitnessRole role)
     {
         PurgeMark[] due = _purges.Count == 0 ? []
-            : [.. _purges.Where(purge => purge.Value <= (ulong)_nowMs + (2 * PurgeAheadMaxMs))
+            : [.. _purges.Where(purge => purge.Value <= CounterNow + (2 * PurgeAheadMaxMs))
                 .Select(purge => new PurgeMark(purge.Key, purge.Value))];
         Array.ForEach(due, purge => _purges.Remove(purge.Topic));
         due = Organisations > 0 && _orders.OnTick(role) is [_, ..] made ? [.. due, .. made] : due;

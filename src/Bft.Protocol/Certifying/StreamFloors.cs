@@ -25,6 +25,9 @@ public sealed class StreamFloors(Committee committee)
     private long _since; // when the first of them did
     private (Sequence OfCorrect, long At)? _lastRound;
 
+    /// <summary>B4: whether one floor is enough, because only the newest snapshot may know of a deletion.</summary>
+    internal bool TrustsOne { get; set; }
+
     /// <summary>The highest floor that this witness proved; null when it named none.</summary>
     public Sequence? FloorOf(WitnessIndex witness) => _floors[witness.Value];
 
@@ -117,6 +120,6 @@ public sealed class StreamFloors(Committee committee)
             }
         }
 
-        return lacking >= committee.Size.Responsive && byFloor >= committee.Size.OneCorrect ? lowestServed ?? lowest : null;
+        return lacking >= committee.Size.Responsive && (TrustsOne || byFloor >= committee.Size.OneCorrect) ? lowestServed ?? lowest : null;
     }
 }

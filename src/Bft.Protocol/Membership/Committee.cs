@@ -75,6 +75,15 @@ public sealed class Committee
     /// <summary>The confirmations of the previous committee that certify <see cref="Change"/>.</summary>
     public Votes? Proof { get; private init; }
 
+    /// <summary>The epochs that began with a restore from backups. Messages from before the last one may be lost.</summary>
+    public IReadOnlyList<Epoch> Restores { get; private init; } = [];
+
+    /// <summary>B2: the lowest incarnation counter of the present era.</summary>
+    internal ulong EraStart { get; private init; }
+
+    /// <summary>B4: the first epoch from which only restores lead to this one, so that it has the same keys.</summary>
+    internal Epoch KeysSince { get; private init; }
+
     /// <summary>What the next change must name as its predecessor.</summary>
     internal Digest Head => Change?.Digest ?? Cluster.Digest;
 
@@ -100,6 +109,9 @@ public sealed class Committee
 
     /// <summary>Returns the committee of this epoch or an earlier one, or null for a later epoch.</summary>
     public Committee? At(Epoch epoch) => epoch == Epoch ? this : epoch.Value < (uint)_earlier.Length ? _earlier[(int)epoch.Value] : null;
+
+    /// <summary>Returns the incarnation counter of a stream that begins at a time, which is given in Unix milliseconds.</summary>
+    public ulong CounterAt(long clockMs) => EraStart + (ulong)clockMs;
 
     /// <summary>Counts the members among these witnesses.</summary>
     public int CountIn(WitnessSet witnesses) => new WitnessSet(witnesses.Bits & Set.Bits).Count;
@@ -154,14 +166,26 @@ public sealed class Committee
     internal Committee After(Votes proof) => new(
         Cluster,
         proof.Change.Epoch,
-        [.. proof.Change.Members.Select(member => member.Index)],
-        [.. proof.Change.Members.Select(member => member.Key)],
+        proof.Change.IsRestore ? Members : [.. proof.Change.Members.Select(member => member.Index)],
+        proof.Change.IsRestore ? _keys : [.. proof.Change.Members.Select(member => member.Key)],
         Limits,
         _earlier.Add(this))
     {
         Proof = proof,
         Chain = (byte[])[.. Chain.Span, .. proof.Encode()],
+        Restores = proof.Change.IsRestore ? [.. Restores, proof.Change.Epoch] : Restores,
+        EraStart = proof.Change.IsRestore ? EraStart + Incarnation.EraLength : EraStart,
+        KeysSince = proof.Change.IsRestore ? KeysSince : proof.Change.Epoch,
     };
+
+    /// <summary>B2: tells whether a restore has ended a stream.</summary>
+    internal bool HasClosed(Incarnation incarnation) =>
+#if PLANTED
+        !Planted.Is("restore-closes-nothing") &&
+#endif
+        incarnation.Counter < EraStart;
+
+    internal bool IsBeforeRestore(Epoch epoch) => At(epoch)?.EraStart < EraStart;
 
     /// <summary>The highest slot that f + 1 members named, so that a correct one named it or a higher one; null when fewer named any.</summary>
     /// <param name="named">By index; null for whoever named none.</param>

@@ -16,20 +16,29 @@ public sealed record CommitteeMember(WitnessIndex Index, PublicKey Key, string A
 public sealed class CommitteeChange
 {
     private const int AddressLengthMax = 255;
-    private const int HeadLength = StatementTag.Length + Digest.Length + 4 + Digest.Length + 1;
+    private const int HeadLength = StatementTag.Length + Digest.Length + 4 + Digest.Length;
     private const int MemberFixedLength = 1 + PublicKey.Length + Digest.Length + 1;
 
-    private CommitteeChange(ClusterId cluster, Epoch epoch, Digest previous, CommitteeMember[] members)
+    private CommitteeChange(ClusterId cluster, Epoch epoch, Digest previous, CommitteeMember[]? members)
     {
-        (Cluster, Epoch, Previous, Members) = (cluster, epoch, previous, members);
-        byte[] bytes = new byte[HeadLength + members.Sum(member => MemberFixedLength + member.Address.Length)];
+        Cluster = cluster;
+        Epoch = epoch;
+        Previous = previous;
+        Members = members ?? [];
+        IsRestore = members is null;
+        int membersLength = IsRestore ? 0 : 1 + Members.Sum(member => MemberFixedLength + member.Address.Length);
+        byte[] bytes = new byte[HeadLength + membersLength];
         StatementWriter writer = new(bytes);
-        writer.Tag(StatementTag.Change);
+        writer.Tag(IsRestore ? StatementTag.Restore : StatementTag.Change);
         writer.Digest(cluster.Digest);
         writer.U32(epoch.Value);
         writer.Digest(previous);
-        writer.U8(members.Length);
-        foreach (CommitteeMember member in members)
+        if (!IsRestore)
+        {
+            writer.U8(Members.Count);
+        }
+
+        foreach (CommitteeMember member in Members)
         {
             writer.U8(member.Index.Value);
             writer.PublicKey(member.Key);
@@ -47,7 +56,10 @@ public sealed class CommitteeChange
     /// <summary>The epoch that the change begins.</summary>
     public Epoch Epoch { get; }
 
-    /// <summary>The members, in index order.</summary>
+    /// <summary>Whether the change declares a restore from backups, which keeps the members as they are.</summary>
+    public bool IsRestore { get; }
+
+    /// <summary>The members, in index order. A restore names none.</summary>
     public IReadOnlyList<CommitteeMember> Members { get; }
 
     /// <summary>The hash that identifies the change. Votes sign it.</summary>
@@ -73,12 +85,22 @@ public sealed class CommitteeChange
     public string? WhyNotAfter(Committee present)
     {
         ArgumentNullException.ThrowIfNull(present);
+        return IsRestore ? "Witnesses do not vote on a restore. Declare it with `bft committee restore`." : WhyNotInChain(present);
+    }
+
+    /// <summary>B1: a committee has only one possible restore, so its operators cannot sign different ones.</summary>
+    internal static CommitteeChange RestoreOf(Committee present) =>
+        new(present.Cluster, new Epoch(present.Epoch.Value + 1), present.Head, members: null);
+
+    internal string? WhyNotInChain(Committee present)
+    {
         int proofLength = Votes.LengthOf(this, present.Size.Count);
         return Cluster != present.Cluster ? $"The proposal belongs to the cluster {Cluster}, and this is the cluster {present.Cluster}."
             : Epoch.Value <= present.Epoch.Value ? $"The proposal is stale: it is for epoch {Epoch.Value}, and the cluster is already in epoch {present.Epoch.Value}."
             : Epoch.Value > present.Epoch.Value + 1 ? $"The proposal is for epoch {Epoch.Value}, but the latest known epoch is {present.Epoch.Value}."
             : Previous != present.Head ? "The proposal follows another committee than the one that this cluster has."
-            : Members.Count < CommitteeSize.Min ? $"A committee needs at least {CommitteeSize.Min} witnesses, and the proposal leaves {Members.Count}."
+            : !IsRestore && Members.Count < CommitteeSize.Min
+                ? $"A committee needs at least {CommitteeSize.Min} witnesses, and the proposal leaves {Members.Count}."
             : Members.DistinctBy(member => member.Index).Count() < Members.Count ? "The proposal has one index twice."
             : Members.DistinctBy(member => member.Key).Count() < Members.Count ? "The proposal has one key twice."
             : present.Chain.Length + proofLength > Committee.ChainLengthMax ? "The cluster has had as many changes of committee as its chain can hold."
@@ -87,10 +109,16 @@ public sealed class CommitteeChange
 
     internal static CommitteeChange? Read(ref StatementReader reader)
     {
-        reader.Tag(StatementTag.Change);
+        ReadOnlySpan<byte> tag = reader.Bytes(StatementTag.Length);
         (ClusterId cluster, Epoch epoch, Digest previous) = (new(reader.Digest()), new(reader.U32()), reader.Digest());
+        reader.Require(epoch != Epoch.Zero);
+        if (tag.SequenceEqual(StatementTag.Restore))
+        {
+            return reader.IsFailed ? null : new CommitteeChange(cluster, epoch, previous, members: null);
+        }
+
         int count = reader.U8();
-        reader.Require(count <= CommitteeSize.Max && epoch != Epoch.Zero);
+        reader.Require(tag.SequenceEqual(StatementTag.Change) && count <= CommitteeSize.Max);
         List<CommitteeMember> members = [];
         while (members.Count < count && !reader.IsFailed)
         {

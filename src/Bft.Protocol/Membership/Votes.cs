@@ -59,7 +59,7 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
     public bool TryVerify(Committee committee, ISignatureScheme scheme, [NotNullWhen(true)] out VerifiedVotes? verified, out RejectReason reason)
     {
         ArgumentNullException.ThrowIfNull(committee);
-        reason = Kind == VoteKind.Possession ? RejectReason.Malformed : WhyRejected(committee, scheme);
+        reason = Kind == VoteKind.Possession || Change.IsRestore ? RejectReason.Malformed : WhyRejected(committee, scheme);
         verified = reason == RejectReason.None ? new VerifiedVotes(this) : null;
         return verified is not null;
     }
@@ -124,7 +124,7 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
     internal RejectReason WhyRejected(Committee committee, ISignatureScheme scheme) =>
         Change.Cluster != committee.Cluster ? RejectReason.OtherCluster
         : Change.Epoch.Value != committee.Epoch.Value + 1 ? RejectReason.OtherEpoch
-        : Change.WhyNotAfter(committee) is not null ? RejectReason.OtherCommittee
+        : Change.WhyNotInChain(committee) is not null ? RejectReason.OtherCommittee
         : Signatures.DistinctBy(vote => vote.Witness).Count() < Signatures.Count ? RejectReason.DuplicateWitness
         : Signatures.Any(vote => !committee.Set.Contains(vote.Witness)) ? RejectReason.UnknownWitness
         : Signatures.Any(vote => !IsSignedBy(vote.Witness, committee.KeyOf(vote.Witness), scheme)) ? RejectReason.BadSignature

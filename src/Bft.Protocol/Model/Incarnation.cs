@@ -4,7 +4,8 @@ namespace Bft.Protocol.Model;
 /// Identifies a publisher's session. Each incarnation has its own stream, and later ones compare as greater.
 /// </summary>
 /// <param name="Counter">
-/// At least the publisher's clock in Unix milliseconds, and greater than any earlier counter that it knows of.
+/// At least the publisher's clock in Unix milliseconds, and greater than any earlier counter that it knows of. Each restore
+/// of the cluster from backups adds 2^44.
 /// </param>
 /// <param name="Random">Random bits that distinguish two sessions with the same counter.</param>
 public readonly record struct Incarnation(ulong Counter, ulong Random) : IComparable<Incarnation>
@@ -17,6 +18,9 @@ public readonly record struct Incarnation(ulong Counter, ulong Random) : ICompar
     /// <summary>The encoded length, in bytes.</summary>
     public const int Length = 16;
 
+    /// <summary>B2: the counters of one era. So many milliseconds reach the year 2527.</summary>
+    internal const ulong EraLength = 1UL << 44;
+
     public static bool operator <(Incarnation left, Incarnation right) => left.CompareTo(right) < 0;
 
     public static bool operator >(Incarnation left, Incarnation right) => left.CompareTo(right) > 0;
@@ -24,6 +28,9 @@ public readonly record struct Incarnation(ulong Counter, ulong Random) : ICompar
     public static bool operator <=(Incarnation left, Incarnation right) => left.CompareTo(right) <= 0;
 
     public static bool operator >=(Incarnation left, Incarnation right) => left.CompareTo(right) >= 0;
+
+    /// <summary>Returns the time that a counter stands for.</summary>
+    public static DateTimeOffset TimeOf(ulong counter) => DateTimeOffset.FromUnixTimeMilliseconds((long)(counter % EraLength));
 
     public int CompareTo(Incarnation other)
     {

@@ -87,6 +87,17 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
         }
     }
 
+    /// <summary>B6: the witnesses that list the stream with a certificate from before a restore.</summary>
+    public WitnessSet ClosedAt { get; set; }
+
+    /// <summary>B6: the witnesses whose complete lists end the stream below its next slot.</summary>
+    public WitnessSet EndedAt { get; set; }
+
+    public bool IsClosed => Counter is { } counter ? counter < committee.EraStart : ClosedAt.Count >= committee.Size.OneCorrect;
+
+    /// <summary>The last slot that a link or a known end calls for, if the reader has not passed it.</summary>
+    public Sequence? Awaited => _linked >= Next ? _linked : null;
+
     /// <summary>R4: what fewer than f + 1 witnesses had reached, some time ago; null when there was no such thing.</summary>
     public Sequence? AloneBefore { get; set; }
 

@@ -15,7 +15,11 @@ public readonly record struct ReceivedBatch(VerifiedBatch Batch, CertifiedRange 
 /// <param name="First">The first slot skipped.</param>
 /// <param name="Floor">The first slot not skipped.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Skipped(StreamId Stream, Sequence First, Sequence Floor);
+public readonly record struct Skipped(StreamId Stream, Sequence First, Sequence Floor)
+{
+    /// <summary>B6: whether a restore has lost them.</summary>
+    internal bool IsLost { get; init; }
+}
 
 /// <summary>Why a stream is wanted.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -1,10 +1,11 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Roles;
 
-// What a purge of its topic means to a receiver. Rule X6.
+// What a purge of its topic or a restore of the cluster means to a receiver. Rules X6 and B6.
 public sealed partial class ReceiverRole
 {
     /// <summary>
@@ -55,6 +56,49 @@ public sealed partial class ReceiverRole
             if (!_isStopped && _streams.Find(follower.Id) == follower)
             {
                 Deliver(follower, effects);
+            }
+        }
+    }
+
+    /// <summary>B6: a reader may know only a stream's id, and its tips then show whether it is closed.</summary>
+    internal void OnToldEpoch(WitnessIndex from, QuorumCertificate tip)
+    {
+        if (_committee.IsBeforeRestore(tip.Epoch) && _streams.Find(tip.Batch.Stream) is { } stream)
+        {
+            stream.ClosedAt = stream.ClosedAt.With(from);
+        }
+    }
+
+    /// <summary>B6: the rest of a stream is lost, so the reader skips what it waits for there.</summary>
+    internal void OnLost(StreamId id, ReceiverEffects effects)
+    {
+#if PLANTED
+        if (Crypto.Planted.Is("restore-reader-waits"))
+        {
+            return;
+        }
+#endif
+        if (!_isStopped && _streams.Find(id) is { Awaited: { } last } stream)
+        {
+            Skip(stream, last.Following, isLost: true, effects);
+        }
+    }
+
+    /// <summary>A closed stream does not grow, so a list still counts when its witness is no longer watched.</summary>
+    private void FindLost(WitnessIndex listed, ReceiverEffects effects)
+    {
+        if (_committee.Restores is [])
+        {
+            return;
+        }
+
+        foreach (ReceivedStream stream in _watched.FindAll(stream => stream.Awaited is not null))
+        {
+            bool hasMore = ListedTipOf(listed, stream.Id) >= stream.Next;
+            stream.EndedAt = hasMore ? stream.EndedAt.Without(listed) : stream.EndedAt.With(listed);
+            if (stream.IsClosed && stream.EndedAt.Count >= _committee.Size.Responsive)
+            {
+                OnLost(stream.Id, effects);
             }
         }
     }

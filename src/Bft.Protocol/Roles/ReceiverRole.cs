@@ -237,11 +237,7 @@ public sealed partial class ReceiverRole
             return;
         }
 
-        effects.Skipped.Add(new Skipped(stream, received.Next, floor));
-        (long bytes, int batches) = received.SkipTo(floor);
-        _bufferedBytes -= bytes;
-        _bufferedBatches -= batches;
-        Deliver(received, effects);
+        Skip(received, floor, isLost: false, effects);
     }
 
     /// <summary>R4: a witness has cut the slot that it is asked for. When enough say so it is skipped; until then another is to serve.</summary>
@@ -302,6 +298,7 @@ public sealed partial class ReceiverRole
             return;
         }
 
+        FindLost(from, effects);
         foreach (ReceivedStream stream in _cut)
         {
             if (_watchedTips.TipOf(from, stream.Id) is null)
@@ -521,6 +518,15 @@ public sealed partial class ReceiverRole
                 Watch(stream);
             }
         }
+    }
+
+    private void Skip(ReceivedStream stream, Sequence floor, bool isLost, ReceiverEffects effects)
+    {
+        effects.Skipped.Add(new Skipped(stream.Id, stream.Next, floor) { IsLost = isLost });
+        (long bytes, int batches) = stream.SkipTo(floor);
+        _bufferedBytes -= bytes;
+        _bufferedBatches -= batches;
+        Deliver(stream, effects);
     }
 
     private void ForgetTips(WitnessIndex witness) => _cut.ForEach(stream => stream.Floors!.ForgetTip(witness));

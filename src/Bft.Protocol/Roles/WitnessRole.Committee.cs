@@ -57,6 +57,12 @@ public sealed partial class WitnessRole
         set => _streams.IsDamaged = value;
     }
 
+    /// <summary>B4: tells whether a retention or a share may delete a topic's messages.</summary>
+    internal Predicate<Topic> MayDelete { get; set; } = static _ => false;
+
+    /// <summary>B4: the members of whose snapshots the last take-over after a restore has not got everything.</summary>
+    internal WitnessSet Unmerged => _succession.TakeOver.Unmerged;
+
     /// <summary>S5: lets the witness fetch only the streams for which its disk has room.</summary>
     internal void FetchOnlyIf(Predicate<StreamHeader> hasRoom) => _fetches.HasRoomFor = hasRoom;
 
@@ -79,6 +85,12 @@ public sealed partial class WitnessRole
 
         effects.NewCommittee = next;
         _succession.MoveTo(next);
+        if (_isLossDeclared && LostMemory is null)
+        {
+            // B3: the lost disk may have acked after a restore of which this witness learns only now.
+            LoseMemory(effects);
+        }
+
         foreach (KnownStream stream in _streams.All)
         {
             stream.Witness.KeepAcked(effects);
@@ -186,7 +198,8 @@ public sealed partial class WitnessRole
     /// <summary>C3: the most entries that are held of one peer's inventory, for those who check.</summary>
     internal int PendingEntriesMax => _succession.TakeOver.PendingEntriesMax;
 
-    internal bool IsBarred(StreamHeader header) => Committee.Epoch != Epoch.Zero && _incarnations.IsBarred(header);
+    internal bool IsBarred(StreamHeader header) =>
+        Committee.Epoch != Epoch.Zero && (Committee.HasClosed(header.Incarnation) || _incarnations.IsBarred(header));
 
     private StreamWitness StreamToKeep(StreamId id, WitnessEffects effects)
     {
@@ -222,7 +235,7 @@ public sealed partial class WitnessRole
         _signer.DropWithheld();
         PurgeExchange.OnCommittee();
         _unknownAcks = new UnknownAcks(Committee.IndexEnd, _limits.UnknownAcksMax);
-        _streams.IsClear = header => !_incarnations.IsBarred(header) && _succession.TakeOver.IsClear(header);
+        _streams.IsClear = header => !IsBarred(header) && _succession.TakeOver.IsClear(header);
         foreach (KnownStream stream in _streams.All)
         {
             stream.OnCommittee();
@@ -240,7 +253,8 @@ public sealed partial class WitnessRole
     {
         _succession.OnTick(_open, effects);
         FollowDecision(effects);
-        _fetches.IsHurried = IsMember && !_succession.TakeOver.IsDone;
+        bool isTakingOver = IsMember && !_succession.TakeOver.IsDone;
+        _fetches.HurriedRounds = _succession.TakeOver.Merge is not null ? SnapshotMerge.HurriedRounds : isTakingOver ? 1 : 0;
         if (_streams.Waiting.Count > 0)
         {
             ResumeWaiting(WaitingPerTickMax, effects);
@@ -274,7 +288,7 @@ public sealed partial class WitnessRole
             Resume(stream, effects);
         }
 
-        if (stream?.Witness.IsWaitingForTakeOver != true)
+        if (stream?.Witness.IsWaitingForTakeOver != true || Committee.HasClosed(stream.Witness.Header!.Incarnation))
         {
             _streams.Waiting.Remove(id);
         }

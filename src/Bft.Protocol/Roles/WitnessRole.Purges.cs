@@ -95,8 +95,10 @@ public sealed partial class WitnessRole
     internal void OnPeerPurge(WitnessIndex peer, PurgeMark mark) => PurgeExchange.OnClaim(peer, mark, PurgingCommittees);
 
     /// <summary>X6: tells whether the witness has acked, kept or stored anything of a stream in this topic.</summary>
+    /// <remarks>B6: acks alone do not count in a closed stream, because no certificate can follow.</remarks>
     internal bool Knows(StreamId stream, Topic topic) =>
-        Find(stream) is { } known && (known.Header?.Topic == topic || known.SetAside is not null);
+        Find(stream) is { } known && (known.Header?.Topic == topic || known.SetAside is not null)
+        && !(known is { IsCertifiedAnywhere: false, Header: { } header } && Committee.HasClosed(header.Incarnation));
 
     private void OnPurgeTick(WitnessEffects effects)
     {

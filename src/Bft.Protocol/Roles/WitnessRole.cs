@@ -37,6 +37,7 @@ public sealed partial class WitnessRole
     private UnknownAcks _unknownAcks;
     private CommitGroup _open = new();
     private long _now;
+    private bool _isLossDeclared;
 
     public WitnessRole(Committee committee, WitnessIndex self, ISigner signer, NodeLimits limits)
     {
@@ -137,6 +138,7 @@ public sealed partial class WitnessRole
     public void LoseMemory(WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
+        _isLossDeclared = true;
         LoseMemory(forgotten: default, effects);
     }
 
@@ -280,6 +282,7 @@ public sealed partial class WitnessRole
         if (_streams.Find(floor.Stream) is { Witness.IsBehind: true } stream)
         {
             _succession.TakeOver.OnFloor(peer, floor);
+            SkippingOf(stream).TrustsOneFloor = _succession.TakeOver.Merge?.TrustsOneFloor(stream, MayDelete) == true;
             SkippingOf(stream).OnFloor(peer, floor, certificate, isOfStatements, isOfStatements && Believes(certificate, effects), _open, effects);
         }
     }
@@ -544,6 +547,7 @@ public sealed partial class WitnessRole
             KnownStream stream = _streams.Find(witness.Id)!;
             witness.OnTipDurable(certificate, _open, effects);
             stream.OnRisen();
+            _succession.TakeOver.Merge?.OnStored(witness.Header!);
             _streams.CountIn(witness);
             _tips.OnRisen(witness);
             Releases.OnStored(witness.Header!);

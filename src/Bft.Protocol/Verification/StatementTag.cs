@@ -26,6 +26,8 @@ public static class StatementTag
 
     public static ReadOnlySpan<byte> Vote => "bft.vote\0\0\0\0\0\0\0\u0001"u8;
 
+    internal static ReadOnlySpan<byte> Restore => "bft.restore\0\0\0\0\u0001"u8;
+
     internal static ReadOnlySpan<byte> Release => "bft.release\0\0\0\0\u0001"u8;
 
     internal static ReadOnlySpan<byte> Directory => "bft.directory\0\0\u0001"u8;

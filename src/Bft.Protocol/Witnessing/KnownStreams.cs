@@ -185,5 +185,5 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
         return !_counts.HasRoomFor(header, Count - _uncounted.Count, Directory);
     }
 
-    private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > (ulong)NowMs + Incarnation.AheadMax;
+    private bool IsTooFarAhead(StreamHeader header) => header.Incarnation.Counter > Committee.CounterAt(NowMs) + Incarnation.AheadMax;
 }

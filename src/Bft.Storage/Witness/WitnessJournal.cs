@@ -186,7 +186,7 @@ public sealed class WitnessJournal : IDisposable
                 Journal.Append((byte)kind, of);
 
                 // Each release record replaces the one before, and a key can write them without any batch.
-                _cutBytes += record is ReleaseRecord release && _retention?.Limits(release.Header.Topic) == true ? of.Length : 0;
+                _cutBytes += record is ReleaseRecord release && HasRetention(release.Header.Topic) ? of.Length : 0;
                 break;
         }
     }
@@ -403,6 +403,8 @@ public sealed class WitnessJournal : IDisposable
             _cutBytes += head.Length;
         }
     }
+
+    internal bool HasRetention(Topic topic) => _retention?.Limits(topic) == true;
 
     internal void AppendDirectory(byte[] part) => Journal.Append((byte)WitnessRecordKind.Directory, part);
 

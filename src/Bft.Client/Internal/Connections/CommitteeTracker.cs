@@ -24,11 +24,13 @@ internal sealed class CommitteeTracker : IDisposable
     private readonly Dictionary<WitnessEntry, WitnessConnection> _connections = []; // bound: the entries in the chain and in the files loaded
 #pragma warning disable CA2213 // It has no timer, and views that are still in use hold its token.
     private CancellationTokenSource _replaced = new();
+    private volatile CancellationTokenSource _restored = new();
 #pragma warning restore CA2213
     private volatile CommitteeView _current;
     private long _batches;
     private long _storeBytes;
     private bool _isDisposed;
+    private bool _hasUsedEra; // in a view before the current one
 
     public CommitteeTracker(BftClientOptions options, ISigner identity)
     {
@@ -39,6 +41,9 @@ internal sealed class CommitteeTracker : IDisposable
     }
 
     public CommitteeView Current => _current;
+
+    /// <inheritdoc cref="BftClient.NextRestore"/>
+    public CancellationToken NextRestore => _restored.Token;
 
     public DirectoryFollower? Directory { get; set; }
 
@@ -169,6 +174,15 @@ internal sealed class CommitteeTracker : IDisposable
     /// <summary>Makes a new view. The caller cancels the result outside the lock, which ends the calls of the old one.</summary>
     private CancellationTokenSource Replace(ClusterFile file, Committee committee)
     {
+        _hasUsedEra |= Current.Session.WasOpened;
+        if (_hasUsedEra && committee.EraStart > Current.Committee.EraStart)
+        {
+            // B5: the token is cancelled before any call can reach a restored witness. Only its callbacks run later.
+            _ = _restored.CancelAsync();
+            _restored = new CancellationTokenSource();
+            _hasUsedEra = false;
+        }
+
         (CancellationTokenSource replaced, _replaced) = (_replaced, new CancellationTokenSource());
         _current = ViewOf(file, committee);
         return replaced;

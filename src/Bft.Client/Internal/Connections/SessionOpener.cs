@@ -25,6 +25,9 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
     /// <summary>Is told of a verified later committee that a witness shows.</summary>
     public Action<Committee>? OnLearned { get; init; }
 
+    /// <summary>Whether a witness has accepted a call.</summary>
+    public bool WasOpened { get; private set; }
+
     /// <summary>D9: is told which directory a witness says that it has.</summary>
     public Action<WitnessIndex, Digest>? OnDirectory { get; init; }
 
@@ -78,6 +81,7 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
             }
 
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
+            WasOpened = true;
         }
         catch (Exception) when (limit.Token.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {

@@ -50,7 +50,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
     }
 
     /// <summary>Replaces the options that need the witnesses' answers with the positions that they stand for.</summary>
-    public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, Cursor? saved, CancellationToken cancellationToken)
+    public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, CursorStore? saved, CancellationToken cancellationToken)
     {
         bool isResumed = saved is not null;
         int? tail = isResumed ? null : options.Tail;
@@ -61,7 +61,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
         if (options.UntilEnd || tail is not null || isFromEnd)
         {
             TopicEnd end = await FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
-            CheckPosition(saved ?? options.StartAt, end);
+            CheckPosition(saved?.Cursor ?? options.StartAt, end, saved);
             start = tail is { } count ? await PositionsOfTailAsync(end.Positions, count, options, cancellationToken).ConfigureAwait(false)
                 : isFromEnd ? end.Positions
                 : start;
@@ -78,11 +78,13 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return options with { StartAt = start, Tail = null, Since = null, UntilEnd = false };
     }
 
-    private void CheckPosition(Cursor? position, TopicEnd end)
+    private void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null)
     {
-        if (position is not null && PositionCheck.Beyond(position, end.Positions, end.Unconfirmed, end.PurgedUpTo > 0) is [_, ..] lost)
+        bool isPurged = PositionCheck.IsPurged(end.PurgedUpTo, saved?.PurgedUpTo ?? 0, end.IsAfterRestore);
+        if (position is not null && PositionCheck.Beyond(position, end.Positions, end.Unconfirmed, isPurged) is [_, ..] lost
+            && !(end.IsAfterRestore && saved?.TryNoteLoss(lost) == false))
         {
-            host.Notify(new PositionBeyondEnd(position.Topic, lost));
+            host.Notify(new PositionBeyondEnd(position.Topic, lost) { IsAfterRestore = end.IsAfterRestore });
         }
     }
 

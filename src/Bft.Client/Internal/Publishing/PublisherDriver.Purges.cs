@@ -2,11 +2,12 @@ using Bft.Configuration;
 using Bft.Protocol.Certifying;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
-// What a purge of its topic means to a publisher. Rule X5.
+// What a purge of its topic or a restore of the cluster means to a publisher. Rules X5 and B5.
 internal sealed partial class PublisherDriver
 {
     private const int IdleTicks = 25;
@@ -16,7 +17,7 @@ internal sealed partial class PublisherDriver
     private long? _certifiedAt;
     private bool _isPurgeClaimed;
 
-    /// <summary>Is called when an earlier run's batches are given up because of a purge.</summary>
+    /// <summary>Is called when an earlier run's batches are given up because of a purge or a restore.</summary>
     public Action? OnDropped { get; init; }
 
     /// <summary>Tells whether the cluster has a directory.</summary>
@@ -24,6 +25,45 @@ internal sealed partial class PublisherDriver
 
     /// <summary>After a crash and a purge, a batch without its certificate would be published again.</summary>
     private bool MustSaveCertificates => _ticks - _certifiedAt >= IdleTicks && MayBePurged?.Invoke() == true;
+
+    /// <summary>The current stream, unless a restore has closed it. Nothing of a closed one is sent, because it may be lost.</summary>
+    private PublisherRole? OpenRole => _role is { } role && !_committee.HasClosed(role.Header.Incarnation) ? role : null;
+
+    /// <summary>Whether the topic has the state of a group or gateway, in which each record builds on the earlier ones.</summary>
+    private bool IsStateTopic => BuiltInTopics.ConsumerOf(_topic.Name) is not null;
+
+    private bool LosesState(IReadOnlyList<VerifiedBatch> earlier) =>
+        IsStateTopic && earlier is [var first, ..] && _committee.HasClosed(first.Statement.Statement.Header.Incarnation);
+
+    /// <summary>B5: goes on in a new stream once the restored witnesses have said what they have.</summary>
+    private void LeaveClosedStream()
+    {
+        if (_role is null || OpenRole is not null || !_recovery.IsAnswered)
+        {
+            return;
+        }
+
+        Perform();
+        if (IsStateTopic)
+        {
+            EndWith(new PublishRefusedException(RefusalReason.Retired, _topic, "the cluster was restored from backups. Start this program again."));
+        }
+
+        if (IsEnded)
+        {
+            return;
+        }
+
+        _callForNew = null;
+        Begin(_recovery.DescribeRestore(_role.Header, _covered));
+        foreach ((VerifiedBatch batch, object? ticket) in _inFlight.ToArray())
+        {
+            PublishAgain(batch, ticket);
+            _inFlight.Dequeue();
+        }
+
+        _recovery.FinishShown(Role.Header.Id);
+    }
 
     private void OnPurge(WitnessIndex witness, PurgeReply told)
     {

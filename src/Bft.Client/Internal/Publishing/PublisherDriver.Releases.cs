@@ -53,7 +53,7 @@ internal sealed partial class PublisherDriver
 #if PLANTED
         isClean |= Crypto.Planted.Is("release-with-open-batch");
 #endif
-        if (isClean && _role is { End: null } role && _covered is { } tip && tip.Epoch == _committee.Epoch)
+        if (isClean && OpenRole is { End: null } role && _covered is { } tip && tip.Epoch == _committee.Epoch)
         {
             // The next run gets the certificate from the witnesses, which may not have assembled it yet.
             SendToAll(new CertifiedFrame(tip.Certificate.Bytes, []));

@@ -129,7 +129,7 @@ internal sealed partial class PublisherDriver
             _outputs.Send(witness, claim);
         }
 
-        _role?.OnConnected(witness, _effects);
+        OpenRole?.OnConnected(witness, _effects);
         Perform();
     }
 
@@ -246,7 +246,7 @@ internal sealed partial class PublisherDriver
     }
 
     /// <summary>P4: why a body of this many bytes cannot be submitted now; null when it can.</summary>
-    public WaitReason? WhyMustWait(int bodyLength) => IsEnded ? WaitReason.Ended : _role is null ? WaitReason.Asking : _role.WhyMustWait(bodyLength);
+    public WaitReason? WhyMustWait(int bodyLength) => IsEnded ? WaitReason.Ended : OpenRole is null ? WaitReason.Asking : Role.WhyMustWait(bodyLength);
 
     /// <summary>Signs the next batch (P1).</summary>
     /// <param name="messages">Of the batch; the caller's again afterwards.</param>
@@ -328,19 +328,20 @@ internal sealed partial class PublisherDriver
         }
 
         _claims?.OnStanding(witness, reply.Offer);
-        if (_role is null)
+        if (OpenRole is null)
         {
             TryOpen();
         }
         else
         {
-            _recovery.FinishShown(_role.Header.Id);
+            _recovery.FinishShown(Role.Header.Id);
         }
     }
 
     /// <summary>Chooses the stream once n − f witnesses have answered (P7), and no claim is open (P9).</summary>
     private void TryOpen()
     {
+        LeaveClosedStream();
         if (_role is not null || IsEnded || !_recovery.IsAnswered
             || _claims?.GoOn(_recovery.HighestCertified, Reuse == StreamReuse.Overlapping) == true)
         {
@@ -358,7 +359,7 @@ internal sealed partial class PublisherDriver
 
             // A purge that faulty witnesses hide looks like a reset of the cluster.
             bool isPurged = why == PublisherRecovery.Purged || (why == PublisherRecovery.ClusterReset && _isPurgeClaimed);
-            foreach (VerifiedBatch batch in isPurged && TryDrop(heldBack) ? [] : heldBack)
+            foreach (VerifiedBatch batch in (isPurged || LosesState(heldBack)) && TryDrop(heldBack) ? [] : heldBack)
             {
                 PublishAgain(batch, null);
             }
@@ -394,7 +395,7 @@ internal sealed partial class PublisherDriver
     private void Begin(string why)
     {
         (Incarnation above, Ancestor link) = _recovery.Succeed();
-        Incarnation incarnation = new(Math.Max((ulong)_nowMs, above.Counter + 1), _random());
+        Incarnation incarnation = new(Math.Max(_committee.CounterAt(_nowMs), above.Counter + 1), _random());
         _journal?.Append(incarnation);
         _role = new PublisherRole(_committee, _recovery.HeaderOf(incarnation), _signer, _patience, link);
         _role.Continue();
@@ -546,7 +547,7 @@ internal sealed partial class PublisherDriver
     /// <summary>P6: what is not certified is published again in a new incarnation, and finished in the old one beside it; not twice in one time-out, for "full" is not helped by many.</summary>
     private void BeginAgain()
     {
-        if (_callForNew is not { } reason || _ticks < _newNotBefore)
+        if (_callForNew is not { } reason || _ticks < _newNotBefore || OpenRole is null)
         {
             return;
         }

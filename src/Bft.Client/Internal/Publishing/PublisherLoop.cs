@@ -66,7 +66,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         {
             Reuse = reuse,
             OnDropped = () => notify(new JournalTrouble(
-                topic, $"The journal of '{topic}' held uncertified messages from before a purge. They are not published again.")),
+                topic, $"The journal of '{topic}' held uncertified messages from before a purge or restore. They are not published again.")),
         };
         _fits = length => _driver.WhyMustWait(length) is null;
         _lastInJournal = _driver.Uncovered.LastOrDefault()?.Reference.Slot;
@@ -327,7 +327,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
         _notify(new IncarnationOpened(_topic, stream.Incarnation, why)
         {
-            IsAfterReset = why == PublisherRecovery.ClusterReset,
+            IsAfterReset = why == PublisherRecovery.ClusterReset || why.StartsWith(PublisherRecovery.Restored, StringComparison.Ordinal),
             EarlierMessages = _earlierMessages,
         });
         _earlierMessages = 0;

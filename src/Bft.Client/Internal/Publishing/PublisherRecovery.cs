@@ -21,21 +21,23 @@ internal sealed class PublisherRecovery
 
     public const string Purged = "The topic was purged, so publishing goes on in a new stream.";
 
+    public const string Restored = "The cluster was restored from backups, so publishing goes on in a new stream.";
+
     private readonly Topic _topic;
     private readonly ISigner _signer;
     private readonly PublisherPatience _patience;
     private PublisherReplay? _journal; // null, too, when it is of no use
     private readonly IPublisherOutputs _outputs;
-    private readonly Inquiry _inquiry;
     private readonly FinishingStreams _finishing;
     private readonly RefusedBatches _refused;
     private Committee _committee;
+    private Inquiry _inquiry;
     private RestoredStream? _restored;
     private ShownStream? _linkTarget;
     private readonly int[] _questions; // to each witness, on this call, that it did not answer yet
     private WitnessSet _connected;
     private bool _isClusterReset;
-    private bool _isJournalPurged;
+    private string? _whySetAside;
     private ulong? _purgedUpTo;
     private ulong? _closedUpTo; // never below the purge
     private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
@@ -128,6 +130,16 @@ internal sealed class PublisherRecovery
     /// <summary>E9: the committee has changed, and all connections have ended.</summary>
     public void OnCommittee(Committee next)
     {
+        if (next.EraStart > _committee.EraStart)
+        {
+            // B5: what the witnesses have shown or purged before may be lost.
+            _inquiry = new Inquiry(next, _patience);
+            _finishing.End();
+            _linkTarget = null;
+            _purgedUpTo = null;
+            OwnTip = null;
+        }
+
         (_committee, _connected) = (next, WitnessSet.Empty);
         Array.Clear(_questions);
         _inquiry.OnCommittee(next);
@@ -187,10 +199,16 @@ internal sealed class PublisherRecovery
     /// </remarks>
     public IReadOnlyList<VerifiedBatch> TakeHeldBack(long nowMs)
     {
-        _inquiry.CounterMax = (ulong)nowMs + Incarnation.AheadMax;
+        _inquiry.CounterMax = _committee.CounterAt(nowMs) + Incarnation.AheadMax;
         if (_journal?.Incarnation is { } own && IsPurged(own))
         {
-            _isJournalPurged = true;
+            _whySetAside = Purged;
+            return SetJournalAside();
+        }
+
+        if (_journal?.Incarnation is { } closed && _committee.HasClosed(closed))
+        {
+            _whySetAside = DescribeRestore(HeaderOf(closed), _restored?.Covered);
             return SetJournalAside();
         }
 
@@ -209,6 +227,22 @@ internal sealed class PublisherRecovery
 
         _above = _isClusterReset ? last : default;
         return SetJournalAside();
+    }
+
+    /// <summary>B5: returns sentences that name the certified batches of a closed stream that the witnesses have not shown.</summary>
+    public string DescribeRestore(StreamHeader closed, VerifiedCertificate? covered)
+    {
+#if PLANTED
+        OwnTip = Planted.Is("restore-links-to-lost") && covered is not null ? (closed, covered) : null;
+#endif
+        Sequence kept = _inquiry.StreamOf(closed).Certificate?.Batch.Sequence.Following ?? Sequence.Zero;
+        if (covered is null || covered.Batch.Sequence < kept)
+        {
+            return Restored;
+        }
+
+        return $"{Restored} The witnesses no longer show the certified batches {kept} to {covered.Batch.Sequence} of stream {closed.Id} "
+            + $"in '{_topic}'{(kept.IsFirst ? ", and earlier streams may be lost too" : "")}. Publish those messages again if they are needed.";
     }
 
     /// <summary>P6, X5: a refusal or closing ends the stream, but the batches that were kept before it must stay in the journal.</summary>
@@ -236,7 +270,7 @@ internal sealed class PublisherRecovery
         Planted.Is("sequence-reused") && _restored is not null ? null :
 #endif
         _isClusterReset ? ClusterReset
-        : _isJournalPurged ? Purged
+        : _whySetAside is { } why ? why
         : IsJournalClosed ? "The topic's streams were closed for a purge, so publishing goes on in a new one."
         : _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
         : _journal.Incarnation is not { } incarnation || _restored is not { } restored
@@ -302,8 +336,9 @@ internal sealed class PublisherRecovery
                 continue;
             }
 
-            List<VerifiedStatement> unfinished =
-                [.. shown.Unfinished().TakeWhile(batch => !_refused.Contains(batch.Reference.Slot))];
+            List<VerifiedStatement> unfinished = _committee.HasClosed(shown.Header.Incarnation)
+                ? []
+                : [.. shown.Unfinished().TakeWhile(batch => !_refused.Contains(batch.Reference.Slot))];
             if (unfinished.Count > 0 || shown == _linkTarget)
             {
                 List<VerifiedBatch> held = [];

@@ -67,6 +67,7 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
         {
             reason += $" Data loss was detected by {Names(lost)}. A witness detects it when a peer or an old client shows it "
                 + "its own signature from before its data was wiped or restored. It then acknowledges nothing for two days. "
+                + "If all witnesses were restored from backups, their operators must declare that; see docs/restore.md. "
                 + "To start a test cluster afresh, create a new one with `bft init`.";
         }
 

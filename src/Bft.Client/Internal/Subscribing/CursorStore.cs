@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -31,10 +33,14 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>No stream has this id either. Its lease is the counter up to which the topic is purged (X6).</summary>
     private static StreamId Purged { get; } = new(Sha256.Hash("bft.purged"u8));
 
+    /// <summary>The lease of this id is a hash of the lost batches that the reader was last told of (B6).</summary>
+    private static StreamId Lost { get; } = new(Sha256.Hash("bft.lost"u8));
+
     private readonly SortedDictionary<StreamId, Sequence> _leases = []; // one entry per stream of the topic, as the cursor
     private readonly SortedDictionary<StreamId, Sequence> _found;
     private readonly Journal _journal;
     private readonly long _segmentBytes;
+    private ulong _loss; // 0 unless this run has reported one
     private long _compactedAt; // of the journal's bytes; those of earlier runs count too
 
     private CursorStore(IDisk disk, JournalId newId, Topic topic, long segmentBytes)
@@ -56,7 +62,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     public ulong PurgedUpTo => _found.GetValueOrDefault(Purged).Value;
 
     /// <summary>The streams in which an earlier run has a lease.</summary>
-    public IEnumerable<StreamId> FoundStreams => _found.Keys.Except([Begun, Purged]);
+    public IEnumerable<StreamId> FoundStreams => _found.Keys.Except([Begun, Purged, Lost]);
 
     /// <param name="disk">Its directory, used by nobody else.</param>
     /// <param name="newId">Random, for a journal that is new.</param>
@@ -70,6 +76,15 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     public bool MayBeRepeat(StreamId stream, Sequence sequence) => _found.TryGetValue(stream, out Sequence until) && sequence < until;
 
     public bool IsLeased(StreamId stream, Sequence sequence) => _leases.TryGetValue(stream, out Sequence until) && sequence < until;
+
+    /// <summary>Returns false if an earlier run that ended cleanly has reported just these batches. Any thread may call it.</summary>
+    public bool TryNoteLoss(IEnumerable<Slot> lost)
+    {
+        string text = string.Join(' ', lost.OrderBy(batch => batch.Stream).Select(batch => $"{batch.Stream}:{batch.Sequence}"));
+        ulong hash = BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Encoding.ASCII.GetBytes(text))) % Sequence.MaxValue;
+        Volatile.Write(ref _loss, hash);
+        return _found.GetValueOrDefault(Lost).Value != hash;
+    }
 
     /// <summary>Makes durable where a new cursor begins, all of it or nothing: what was left out at the start stays out, and nothing else.</summary>
     public void Begin(Cursor start)
@@ -156,6 +171,11 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <param name="unfinished">The batch that the application stopped in, and how many of its messages it has seen.</param>
     public void Close(IReadOnlyDictionary<StreamId, Sequence> delivered, (StreamId Stream, CursorPosition Seen)? unfinished = null)
     {
+        if (Volatile.Read(ref _loss) is > 0 and var loss)
+        {
+            Append(Lost, new Sequence(loss));
+        }
+
         foreach ((StreamId stream, Sequence taken) in delivered)
         {
             Sequence next = unfinished is { } last && last.Stream == stream && IsAllCommitted(stream, last.Seen) ? last.Seen.Next : taken;

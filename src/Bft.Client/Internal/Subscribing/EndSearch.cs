@@ -13,6 +13,8 @@ internal sealed record TopicEnd(Cursor Positions, IReadOnlyList<UnconfirmedTip> 
 {
     /// <summary>X6: the counter up to which the topic is purged, or 0.</summary>
     public ulong PurgedUpTo { get; init; }
+
+    public bool IsAfterRestore { get; init; }
 }
 
 /// <summary>R9: settles the tips that fewer than f + 1 witnesses have reached, before a topic's end is named.</summary>

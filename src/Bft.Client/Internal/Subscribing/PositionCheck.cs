@@ -18,6 +18,9 @@ internal sealed class PositionCheck(CommitteeSize size)
             .Where(last => !unconfirmed.Any(tip => tip.Stream == last.Stream && tip.Last >= last.Sequence)),
     ];
 
+    /// <summary>After a restore, a missing stream is more likely lost than left over from a purge that the reader has seen.</summary>
+    public static bool IsPurged(ulong purgedUpTo, ulong seenPurge, bool isAfterRestore) => purgedUpTo > (isAfterRestore ? seenPurge : 0);
+
     /// <summary>A list counts only for what was read before it was asked for.</summary>
     public void OnAsked(WitnessIndex witness, Cursor position) => _asked[witness] = [.. PassedBy(position)];
 

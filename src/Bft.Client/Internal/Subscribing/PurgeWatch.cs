@@ -15,7 +15,7 @@ internal sealed record Purge(ulong Counter, IReadOnlyList<StreamId> Streams, boo
 
 /// <summary>
 /// X6: finds the streams that a purge has deleted. A cursor has only their ids, so the witnesses are asked. At least f
-/// + 1 correct ones know each certified stream, so one that n − f do not know is gone.
+/// + 1 correct ones know each certified stream, so one that n − f do not know is gone. B6: without a purge, a restore has lost it.
 /// </summary>
 internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutputs outputs)
 {
@@ -31,7 +31,7 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
     private WitnessSet _answered;
     private ulong _applied;
     private ulong _question;
-    private long _dueMs;
+    private long? _dueMs;
     private long _rounds;
     private int _waits; // for the last f answers
 
@@ -102,7 +102,18 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
         needed = Crypto.Planted.Is("cursor-shrinks-on-one-word") ? 1 : needed;
 #endif
         KeyValuePair<StreamId, Tally>[] gone = [.. _asked.Where(one => one.Value.Unknown >= needed)];
-        role.OnGone(gone.Select(one => one.Key), effects);
+        if (Counter > 0)
+        {
+            role.OnGone(gone.Select(one => one.Key), effects);
+        }
+        else
+        {
+            foreach ((StreamId stream, _) in gone)
+            {
+                role.OnLost(stream, effects);
+            }
+        }
+
         if (gone.Where(one => one.Value.IsDoubtful).Select(one => one.Key).ToArray() is [_, ..] lost)
         {
             Report(lost);
@@ -118,7 +129,8 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
 
     public void OnTick(ReceiverRole role, long nowMs)
     {
-        if (Counter == 0 || nowMs < _dueMs)
+        _dueMs ??= nowMs + AgainMs;
+        if ((Counter == 0 && committee.Restores is []) || nowMs < _dueMs)
         {
             return;
         }

@@ -44,6 +44,16 @@ internal sealed class ReadingEnd
         PurgedUpTo = purge.Counter;
     }
 
+    public void OnSkipped(SlotsSkipped gap)
+    {
+        OnPassed(gap.Stream, gap.Floor);
+        if (gap.IsLost)
+        {
+            // B6: a link to lost batches keeps no stream out.
+            _start.Set(gap.Stream, new CursorPosition(gap.Floor));
+        }
+    }
+
     /// <summary>All batches of the stream below this one were delivered, or deleted by retention.</summary>
     public void OnPassed(StreamId stream, Sequence next)
     {

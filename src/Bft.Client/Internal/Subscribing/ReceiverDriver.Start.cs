@@ -11,13 +11,19 @@ namespace Bft.Client;
 // Where a subscription starts.
 internal sealed partial class ReceiverDriver
 {
+    private readonly ulong _seenPurge;
+
+    public bool IsAfterRestore => _committee.Restores is [_, ..];
+
     private PositionCheck Positions => field ??= new PositionCheck(_committee.Size);
 
     private void CheckPositions(WitnessIndex listed)
     {
-        if (Positions.OnListed(listed, stream => _role!.ListedTipOf(listed, stream), isPurged: _purges.Counter > 0) is [_, ..] lost)
+        bool isPurged = PositionCheck.IsPurged(_purges.Counter, _seenPurge, IsAfterRestore);
+        if (Positions.OnListed(listed, stream => _role!.ListedTipOf(listed, stream), isPurged) is [_, ..] lost
+            && !(IsAfterRestore && _cursor?.TryNoteLoss(lost) == false))
         {
-            _outputs.Notify(new PositionBeyondEnd(_topic, lost));
+            _outputs.Notify(new PositionBeyondEnd(_topic, lost) { IsAfterRestore = IsAfterRestore });
         }
     }
 

@@ -101,6 +101,7 @@ internal sealed partial class ReceiverDriver
             Ends = [.. options.Until?.Positions.Keys ?? []],
             Awaited = [.. options.Until?.Positions.Keys ?? [], .. cursor?.FoundStreams ?? []],
         };
+        _seenPurge = previous?._purges.Counter ?? cursor?.PurgedUpTo ?? 0;
         int places = _search is null ? committee.Size.Responsive : committee.Size.Count;
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);
         if (_search is not null || (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null))
@@ -420,6 +421,7 @@ internal sealed partial class ReceiverDriver
         if (isListed)
         {
             _role!.OnTold(from, tip.Batch);
+            _role.OnToldEpoch(from, tip);
         }
 
         if (_search?.IsOpen(tip.Batch.Stream) != false)
@@ -489,7 +491,7 @@ internal sealed partial class ReceiverDriver
         // Before what follows the gap is delivered.
         foreach (Skipped skipped in _effects.Skipped)
         {
-            _outputs.Notify(new SlotsSkipped(skipped.Stream, skipped.First, skipped.Floor));
+            _outputs.Notify(new SlotsSkipped(skipped.Stream, skipped.First, skipped.Floor) { IsLost = skipped.IsLost });
         }
 
         foreach (HandOverAnswer answer in _effects.Answers)

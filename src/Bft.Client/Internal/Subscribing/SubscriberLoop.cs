@@ -211,7 +211,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         if (notice is SlotsSkipped skipped)
         {
             _onSkipped?.Invoke(skipped);
-            _until?.OnPassed(skipped.Stream, skipped.Floor);
+            _until?.OnSkipped(skipped);
         }
     }
 

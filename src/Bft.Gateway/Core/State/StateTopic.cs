@@ -13,6 +13,8 @@ namespace Bft.Gateway;
 /// </remarks>
 internal sealed class StateTopic
 {
+    public const string Restored = "the cluster was restored from backups while the gateway ran. Start the gateway again.";
+
     private const int PartBytesMax = 512 * 1024;
     private const int ChangeBytesMin = 256 * 1024;
 
@@ -25,6 +27,7 @@ internal sealed class StateTopic
 
     private readonly Hub _hub;
     private readonly StateReader _reader;
+    private readonly CancellationToken _restored;
     private long _records;
     private long _changeBytes;
     private long _snapshotAt;
@@ -33,6 +36,7 @@ internal sealed class StateTopic
     public StateTopic(Hub hub, Topic topic)
     {
         (_hub, Topic, _reader) = (hub, topic, new StateReader(hub, topic));
+        _restored = hub.Client.NextRestore;
         Lease = new RunLease(hub, topic, _reader);
     }
 
@@ -145,6 +149,11 @@ internal sealed class StateTopic
         (List<Task> certified, long bytes) = ([], 0);
         foreach (byte[] part in record.Encode(values, Math.Min(PartBytesMax, _hub.Client.Cluster.Limits.MessageBytesMax / 2)))
         {
+            if (_restored.IsCancellationRequested)
+            {
+                throw new GatewayException(Restored);
+            }
+
             Message message = new(part) { Subject = StateReader.Subject };
             certified.Add((await _hub.Publishers.EnqueueAsync(Topic, message, cancellationToken)).Certified);
             bytes += part.Length + RecordOverhead;

@@ -60,16 +60,18 @@ internal sealed class Roster
             .Where(sources.Contains)];
     }
 
-    /// <summary>E12: tells whether a witness still has the key with which it signed in an epoch.</summary>
-    public bool IsCurrentKey(WitnessIndex witness, Model.Epoch epoch)
+    /// <summary>E12, B3: tells whether a witness must remember what it signed in an epoch.</summary>
+    public bool MustRemember(WitnessIndex witness, Model.Epoch epoch)
     {
 #if PLANTED
         if (Planted.Is("retired-key-silences"))
         {
             return true;
         }
+
+        epoch = Planted.Is("restore-silences") && Committee.IsBeforeRestore(epoch) ? Committee.Epoch : epoch;
 #endif
-        return epoch == Committee.Epoch
-            || (Committee.Set.Contains(witness) && Committee.At(epoch)?.IndexOf(Committee.KeyOf(witness)) == witness);
+        return epoch == Committee.Epoch || (!Committee.IsBeforeRestore(epoch)
+            && Committee.Set.Contains(witness) && Committee.At(epoch)?.IndexOf(Committee.KeyOf(witness)) == witness);
     }
 }

@@ -110,6 +110,16 @@ internal sealed class Succession
             return true;
         }
 
+        // B4: a restore retires no key, and a single snapshot may have the only copy of any epoch's batch.
+        bool isOfSnapshot = certificate.Epoch.Value >= Committee.KeysSince.Value || TakeOver.Merge is not null;
+#if PLANTED
+        isOfSnapshot &= !Crypto.Planted.Is("restore-doubts-one-snapshot");
+#endif
+        if (isOfSnapshot)
+        {
+            return true;
+        }
+
         StreamWitness? stream = _streams.Find(certificate.Batch.Stream)?.Witness;
         bool isKept = stream?.IsKeptChain(certificate.Batch) == true;
 #if PLANTED

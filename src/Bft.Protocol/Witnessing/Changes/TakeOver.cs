@@ -29,6 +29,16 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
     /// <summary>E8: whether the previous committee's word still counts. After data loss, its keys may be long retired.</summary>
     public bool TrustsPrevious => roster.IsMember && !IsDone && !recall.IsSilenced;
 
+    /// <summary>B4: it is null unless the witness is taking over after a restore.</summary>
+    public SnapshotMerge? Merge
+    {
+        get => field is not null && TrustsPrevious ? field : null;
+        private set;
+    }
+
+    /// <summary>B4: the members whose inventories were not absorbed when the witness gave up waiting for them.</summary>
+    public WitnessSet Unmerged { get; private set; }
+
     /// <summary>E11: the leaving witnesses whose tips are all stored here.</summary>
     public WitnessSet Released { get; private set; }
 
@@ -50,6 +60,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
         IEnumerable<WitnessIndex> peers = roster.IsMember && Committee.Previous is { } previous ? previous.Members.Union(Committee.Members) : [];
         _readers = [.. peers.Where(peer => peer != roster.Self && (!IsDone || IsLeaving(peer))).Select(peer => new InventoryReader(peer, limits))];
         _absorption = Committee.Previous is null ? null : new Absorption(streams, _readers, limits);
+        Merge = !IsDone && Committee.Change is { IsRestore: true } ? new SnapshotMerge(Committee, limits) : null;
     }
 
     /// <summary>Tells whether enough inventories hold nothing about this stream that the witness still lacks.</summary>
@@ -140,6 +151,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
             Ask(reader, effects);
         }
 
+        Merge?.OnTick(SetOf(reader => reader.HeardAt is not null).With(roster.Self));
         Advance(open, effects);
     }
 
@@ -186,8 +198,10 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
             return true;
         }
 #endif
-        return Committee.CountIn(done) >= Committee.Size.OneCorrect
-            || (TrustsPrevious && previous.CountIn(closed) >= previous.Size.Quorum && previous.CountIn(knowing) >= previous.Size.OneCorrect);
+        bool hasReadPrevious = Merge is { } merge
+            ? closed == Committee.Set || merge.HasStalled
+            : TrustsPrevious && previous.CountIn(closed) >= previous.Size.Quorum && previous.CountIn(knowing) >= previous.Size.OneCorrect;
+        return hasReadPrevious || Committee.CountIn(done) >= Committee.Size.OneCorrect;
     }
 
     private void Advance(CommitGroup open, WitnessEffects effects)
@@ -205,6 +219,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
 
         if (!IsDone && _readers.Length > 0 && IsEnough((_, pass) => pass.Streams.Count == 0))
         {
+            Unmerged = SetOf(reader => Merge is { HasStalled: true } && !reader.IsAbsorbed);
             Level = Committee.Epoch;
             effects.Records.Add(new TakenOverRecord(Level));
             open.TakenOver = Level;
@@ -236,7 +251,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
             _absorption.Pursue(reader, entries, _tick, open, effects);
         }
 
-        if (_absorption!.IsAbsorbed(reader, entries, mustStore: IsDone))
+        if (_absorption!.IsAbsorbed(reader, entries, mustStore: IsDone || Merge is not null))
         {
             pass.Remove(id);
             reader.OnProgress(_tick);

@@ -49,8 +49,8 @@ internal sealed class Recall(Roster roster)
     /// <summary>What may be forgotten; null when memory was never lost.</summary>
     public LostMemoryRecord? Lost { get; private set; }
 
-    /// <summary>Also before the first tick. Unit: milliseconds since 1970.</summary>
-    private ulong ClockMs => Math.Max((ulong)_nowMs, Run.BeganMs);
+    /// <summary>The clock as an incarnation counter, also before the first tick.</summary>
+    private ulong ClockMs => roster.Committee.EraStart + Math.Max((ulong)_nowMs, Run.BeganMs);
 
     /// <summary>S2: records that rebuild what this holds of peers and of runs, the one that goes on last.</summary>
     public IEnumerable<WitnessRecord> Remembered() =>
@@ -73,7 +73,7 @@ internal sealed class Recall(Roster roster)
     /// <param name="header">The stream; null for one that is not known yet.</param>
     public bool MayClaim(StreamHeader? header)
     {
-        if (!roster.IsMember)
+        if (!roster.IsMember || (header is not null && roster.Committee.HasClosed(header.Incarnation)))
         {
             return false;
         }
@@ -127,7 +127,13 @@ internal sealed class Recall(Roster roster)
     {
         for (int peer = 0; peer < _highest.Length; peer++)
         {
-            _highest[peer] = _highest[peer] is { } root && roster.IsCurrentKey(root.Witness, root.Epoch) ? root : null;
+            _highest[peer] = _highest[peer] is { } root && roster.MustRemember(root.Witness, root.Epoch) ? root : null;
+        }
+
+        if (Lost?.Until < roster.Committee.EraStart)
+        {
+            // B3: all that may be forgotten is in closed streams.
+            Lost = null;
         }
 
         IsAsking = _isStarted && roster.IsMember;
@@ -194,7 +200,7 @@ internal sealed class Recall(Roster roster)
     public Run? See(VerifiedAck ack, StreamHeader? header)
     {
         AckRootStatement root = ack.Root.Statement;
-        if (!roster.IsCurrentKey(root.Witness, root.Epoch))
+        if (!roster.MustRemember(root.Witness, root.Epoch))
         {
             return null;
         }
@@ -215,7 +221,7 @@ internal sealed class Recall(Roster roster)
         Run? forgotten = null;
         foreach (CertificateEntry entry in certificate.Certificate.Entries)
         {
-            if (!roster.IsCurrentKey(entry.Witness, certificate.Epoch))
+            if (!roster.MustRemember(entry.Witness, certificate.Epoch))
             {
                 continue;
             }
@@ -242,7 +248,7 @@ internal sealed class Recall(Roster roster)
     public void LoseMemory(Run forgotten, WitnessEffects effects)
     {
         Run before = forgotten < Run ? Run : forgotten.Following();
-        ulong until = Math.Max(ClockMs, before.BeganMs) + Incarnation.AheadMax + (2 * ClockErrorMax);
+        ulong until = Math.Max(ClockMs, roster.Committee.EraStart + before.BeganMs) + Incarnation.AheadMax + (2 * ClockErrorMax);
         Lost = new LostMemoryRecord(before, Math.Max(until, Lost?.Until ?? 0));
         effects.Records.Add(Lost);
         effects.LostMemory = Lost;

@@ -18,6 +18,9 @@ internal sealed class Skipping(Committee[] committees, WitnessIndex self, Stream
 
     private readonly VerifiedCertificate?[] _proofs = new VerifiedCertificate?[committees.Max(committee => committee.IndexEnd)];
 
+    /// <inheritdoc cref="StreamFloors.TrustsOne"/>
+    public bool TrustsOneFloor { get; set; }
+
     /// <summary>A peer answered that it stores nothing so high.</summary>
     public void OnLacking(WitnessIndex peer, Sequence slot)
     {
@@ -83,6 +86,7 @@ internal sealed class Skipping(Committee[] committees, WitnessIndex self, Stream
             floors.OnTip(self, witness.StoredTip?.Sequence);
         }
 
+        floors.TrustsOne = TrustsOneFloor;
         return floors.Accepted(missing);
     }
 }

@@ -1,0 +1,37 @@
+namespace Bft.Configuration;
+
+/// <summary>B6: compares copies of the directory from before a restore with the present one.</summary>
+internal static class LostChanges
+{
+    /// <param name="earlier">The copies, the newest first.</param>
+    /// <param name="now">The present directory.</param>
+    public static IEnumerable<DirectoryEntry> Between(IEnumerable<ClusterDirectory> earlier, ClusterDirectory now) => earlier
+        .SelectMany(copy => copy.Organisations.SelectMany(one => RecordsOf(copy.EntriesOf(one.Name), now.EntriesOf(one.Name)))
+            .Concat(PromisesOf(copy, now)))
+        .DistinctBy(entry => entry.Id);
+
+    private static IEnumerable<DirectoryEntry> RecordsOf(OrganisationEntries? earlier, OrganisationEntries? now) =>
+        (earlier?.Records.Values ?? []).Select(signed => signed.Record).Where(record => IsLost(record, now))
+            .OrderBy(record => record.Version).Select(record => record.Entry);
+
+    /// <summary>A record that takes away what the restored directory does not have needs no repeat.</summary>
+    private static bool IsLost(DirectoryRecord record, OrganisationEntries? now)
+    {
+        if (now is not null && now.Records.TryGetValue(record.Entry.Id, out SignedRecord present) && present.Record.Version >= record.Version)
+        {
+            return false;
+        }
+
+        return record.Entry switch
+        {
+            Removal removal => now?.Find(removal.Kind, removal.Name) is not (null or Removal),
+            RetiredKey retired => now?.ClaimOf(retired.Key)?.Client is not null,
+            TopicClosing or TopicPromise => false,
+            _ => true,
+        };
+    }
+
+    private static IEnumerable<DirectoryEntry> PromisesOf(ClusterDirectory earlier, ClusterDirectory now) => earlier.Promises.Made
+        .Where(made => !(now.Promises.Made.GetValueOrDefault(made.Key)?.Seconds >= made.Value.Seconds))
+        .OrderBy(made => made.Key).Select(made => new TopicPromise(made.Key.Name, made.Value));
+}
