@@ -101,6 +101,11 @@ internal abstract class Checker
     {
     }
 
+    /// <summary>A correct receiver warned that the witnesses lack batches which it has passed (R10).</summary>
+    public virtual void OnBeyondEnd(int receiver, IReadOnlyList<Slot> batches)
+    {
+    }
+
     /// <summary>A correct receiver saw two certificates that conflict, and stopped (R1, R4).</summary>
     public virtual void OnForked(int receiver, Fork fork)
     {

@@ -40,7 +40,12 @@ internal static class Checkers
         new StaysPurged(),
         new Proofs(),
         new UntilDone(),
+        new Restores(),
     ];
+
+    /// <summary>Tells whether a checker applies to a run with restores. The others assume that disks keep what is durable.</summary>
+    public static bool SurvivesRestores(Checker checker) => checker
+        is Consistency or Integrity or NoDuplication or CertificateValidity or Bounded or Accountability or NoCrash or Authenticity or Restores;
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>
     public static int ExitCodeOf(string name) => Array.IndexOf(Names, name) is var index and >= 0

@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -14,6 +15,7 @@ internal sealed class NoDuplication : Checker
     private readonly Dictionary<(int Receiver, StreamId Stream), ulong> _committed = [];
     private readonly Dictionary<(int Receiver, Slot Slot), int> _delivered = [];
     private readonly Dictionary<int, int> _runs = [];
+    private readonly Dictionary<int, int> _restores = [];
     private readonly Dictionary<UInt128, BatchRef> _made = [];
     private readonly Dictionary<int, StreamId> _current = [];
     private readonly Dictionary<StreamId, Calls> _calls = [];
@@ -24,6 +26,16 @@ internal sealed class NoDuplication : Checker
     {
         _runs[party] = _runs.GetValueOrDefault(party) + 1;
         _current.Remove(party);
+    }
+
+    /// <summary>B5: a restore ends the publisher's stream.</summary>
+    public override void OnAdopted(int party, Committee committee)
+    {
+        if (committee.Restores.Count > _restores.GetValueOrDefault(party))
+        {
+            _restores[party] = committee.Restores.Count;
+            _current.Remove(party);
+        }
     }
 
     public override void OnBroadcast(int publisher, VerifiedBatch batch)

@@ -66,6 +66,7 @@ internal static class ExitCodes
         ["stays-purged"] = "a purged stream came back or was acked again, or a purge was not its owner's or never finished",
         ["proofs"] = "a true export failed, an incomplete one passed, or a message of an append-only topic was lost",
         ["until-done"] = "a message was deleted that a named consumer still needed",
+        ["restores"] = "a restore from backups lost a snapshot's batch, or left a party stuck or uninformed",
     };
 
     /// <summary>Codes of findings, in the order of the numbers.</summary>

@@ -14,6 +14,7 @@ internal sealed class CommitteeSchedule
     private readonly List<Membership> _committees = [];
     private readonly List<ISigner[]> _signers = []; // by epoch and witness
     private readonly List<int> _byzantine = [];
+    private readonly SortedSet<uint> _restores = [];
 
     /// <param name="plan">The plan.</param>
     /// <param name="choices">The run's chance.</param>
@@ -30,6 +31,14 @@ internal sealed class CommitteeSchedule
         {
             Lot lot = choices.Next(ChoiceStream.Plan, Entity);
             Membership last = _committees[^1];
+            if (plan.HasRestores && (lot.Below(2) == 0 || (_committees.Count == plan.Changes && _restores.Count == 0)))
+            {
+                _restores.Add((uint)_committees.Count);
+                _committees.Add(last);
+                _signers.Add(_signers[^1]);
+                continue;
+            }
+
             Membership next = DrawNext(last, ref lot);
             int rotatedPpm = next.Members.SequenceEqual(last.Members) ? lot.Of([400_000, 1_000_000]) : lot.Of([0, 0, 400_000]);
             ISigner[] signers = [.. _signers[^1]];
@@ -47,6 +56,9 @@ internal sealed class CommitteeSchedule
     public IReadOnlyList<Membership> Committees => _committees;
 
     public IReadOnlyList<int> Byzantine => _byzantine;
+
+    /// <summary>The epochs that begin with a restore.</summary>
+    public IReadOnlySet<uint> Restores => _restores;
 
     public ISigner SignerOf(int witness, uint epoch) => _signers[(int)epoch][witness];
 

@@ -36,7 +36,9 @@ internal sealed class Operators(SimulatedCluster cluster)
     public Func<bool> MayChange { get; set; } = () => true;
 
     /// <summary>Whether every change has been made, and every leaver dealt with.</summary>
-    public bool IsDone => Epoch == cluster.Plan.Changes && !Leavers.Any();
+    public bool IsDone => Epoch == cluster.Plan.Changes && !Leavers.Any() && !Backups.IsMerging;
+
+    private Backups Backups => field ??= new Backups(cluster);
 
     private uint Epoch => Newest.Epoch.Value;
 
@@ -54,7 +56,8 @@ internal sealed class Operators(SimulatedCluster cluster)
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Workload, Entity);
         SwitchLeaversOff();
         ShipChain();
-        if (Epoch < cluster.Plan.Changes && !Leavers.Any(leaver => cluster.IsReliable(leaver.Id)))
+        Backups.Step(ref lot);
+        if (Epoch < cluster.Plan.Changes && !Backups.IsMerging && !Leavers.Any(leaver => cluster.IsReliable(leaver.Id)))
         {
             Change(ref lot);
         }
@@ -74,6 +77,18 @@ internal sealed class Operators(SimulatedCluster cluster)
         {
             long left = Math.Max(0, (cluster.Plan.ChaosMilliseconds * Millisecond) - now) / (cluster.Plan.Changes - Epoch);
             _dueAt = now + (lot.Below(3) == 0 && Epoch > 0 ? 0 : lot.Between(0, left));
+        }
+
+        if (cluster.Schedule.Restores.Contains(Epoch + 1))
+        {
+            if (now >= _dueAt && Backups.TryRestore(Newest, ref lot) is { } restored)
+            {
+                Newest = restored;
+                _dueAt = -1;
+                _reports.Clear();
+            }
+
+            return;
         }
 
         if (_proposeAt < 0 && now >= _dueAt && MayChange())

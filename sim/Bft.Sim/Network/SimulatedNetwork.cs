@@ -32,6 +32,9 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
     /// <summary>Tells whether the start of a session lets a call open.</summary>
     public Predicate<Connection> Admits { get; set; } = _ => true;
 
+    /// <summary>Whether no message is lost or slow for now.</summary>
+    public bool IsPaused { get; set; }
+
     /// <summary>From now on delays are short, and only the lasting loss goes on. Cuts stay for those who are named.</summary>
     public void Calm() => _isCalm = true;
 
@@ -105,7 +108,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
         return _lastBytes;
     }
 
-    private int LossPpm => _isCalm ? plan.LastingLossPpm : plan.LossPpm;
+    private int LossPpm => IsPaused ? 0 : _isCalm ? plan.LastingLossPpm : plan.LossPpm;
 
     private void Send(Connection connection, Party from, IFrame frame, byte[] bytes, ulong hash)
     {
@@ -292,7 +295,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
     private long DelayOf(ref Lot lot)
     {
         long delay = lot.Between(plan.DelayMinMicroseconds, Math.Max(plan.DelayMinMicroseconds, plan.DelayMaxMicroseconds)) * 1_000;
-        bool isSlow = lot.Chance(plan.DelayTailPpm) && !_isCalm && !simulation.Choices.IsRemoved(lot.Id);
+        bool isSlow = lot.Chance(plan.DelayTailPpm) && !_isCalm && !IsPaused && !simulation.Choices.IsRemoved(lot.Id);
         long factor = lot.Between(2, 100);
         return isSlow ? delay * factor : delay;
     }

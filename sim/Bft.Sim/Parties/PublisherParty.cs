@@ -32,7 +32,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
     public Topic Topic { get; } = topic;
 
     /// <summary>Batches that the application still wants to send.</summary>
-    public int Left { get; private set; } = share;
+    public int Left { get; set; } = share;
 
     /// <summary>Submitted, and not complete.</summary>
     public int InFlight => IsUp ? _driver.InFlight : 0;

@@ -304,7 +304,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
         else if (notice is SlotsSkipped skipped)
         {
-            Cluster.Checks.ForEach(check => check.OnSkipped(Id, new Skipped(skipped.Stream, skipped.First, skipped.Floor)));
+            Cluster.Checks.ForEach(check => check.OnSkipped(Id, new Skipped(skipped.Stream, skipped.First, skipped.Floor) { IsLost = skipped.IsLost }));
+        }
+        else if (notice is PositionBeyondEnd position)
+        {
+            Cluster.Checks.ForEach(check => check.OnBeyondEnd(Id, position.Batches));
         }
 
         Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, $"{notice}"));

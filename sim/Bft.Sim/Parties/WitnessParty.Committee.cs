@@ -40,6 +40,9 @@ internal partial class WitnessParty
         Start();
     }
 
+    /// <summary>Its operator puts a chain beside its cluster.yaml while it is stopped.</summary>
+    public void Ship(Committee exported) => _exported = exported;
+
     /// <summary>Its operator asks for a report, after a command if there is one. The report proves a proposal's key, as the node's does.</summary>
     public void Ask(CommitteeMessage? command, Votes? proposal, Action<CommitteeReport> reply) => Act(Life, () => Apply(new ReportInput(command, report =>
         reply(report with

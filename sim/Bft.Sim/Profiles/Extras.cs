@@ -43,6 +43,22 @@ internal static class Extras
         WitnessesKeepingAll = 0,
     };
 
+    /// <summary>Released streams are what a restore could fork, and lost journals make the links that it can break.</summary>
+    public static RunPlan Restores(PlanLot lot, RunPlan plan) => (lot.Sometimes(Knob.ReplicasAreOn, 1, 2) ? Replicas(lot, plan) : plan) with
+    {
+        HasRestores = true,
+        Changes = plan.Changes + 1,
+        PublisherCrashPpm = Math.Max(plan.PublisherCrashPpm, 20_000),
+        PublisherWipePpm = Math.Max(plan.PublisherWipePpm, 500_000),
+
+        // A restore believes every epoch's keys, needs the buckets restored too, and cannot repair a snapshot's only copy.
+        TheftPpm = 0,
+        LocalBytes = 0,
+        StoreRotPpm = 0,
+        TakeOverFaultPpm = 0,
+        WitnessesKeepingAll = 0,
+    };
+
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.

@@ -124,6 +124,7 @@ internal static class PlanKeys
         new("AdminCommands", 0, 32, 0, "commands of each admin of the directory; with 0 the cluster has no organisations"),
         new("HasPurges", 0, 1, 0, "true: the admins also purge topics"),
         new("HasProofs", 0, 1, 0, "true: the auditor makes exports with heads, and admins make topics append-only"),
+        new("HasRestores", 0, 1, 0, "true: some of the changes are restores of all witnesses from snapshots"),
         new("HasConsumers", 0, 1, 0, "true: topics keep messages until their consumers are done, and disks run short of room"),
         new("HasHostileOrganisation", 0, 1, 0, "true: one organisation fills its tiny shares of memory, time, streams and disk"),
         new("CarriesCertificates", 0, 1, 0, "true: certificates wait for the next batch and travel with it"),
@@ -146,6 +147,8 @@ internal static class PlanKeys
         : plan.HasPurges && !plan.HasProofs && plan.AuditEveryMilliseconds > 0 ? "hasPurges needs hasProofs, or 0 for auditEveryMilliseconds"
         : plan.HasHostileOrganisation && (plan.AdminCommands == 0 || plan.RetainBytes + (long)plan.RetainMilliseconds > 0)
             ? "hasHostileOrganisation needs adminCommands, and 0 for retainBytes and retainMilliseconds"
+        : plan.HasRestores && (plan.Changes == 0 || plan.AdminCommands + plan.AuditEveryMilliseconds + plan.LocalBytes + plan.TheftPpm > 0)
+            ? "hasRestores needs changes, and does not go with adminCommands, auditEveryMilliseconds, localBytes or theftPpm."
         : plan.HasConsumers && (plan.AdminCommands == 0 || plan.HasHostileOrganisation || plan.HasProofs)
             ? "hasConsumers needs adminCommands, and false for hasHostileOrganisation and hasProofs"
         : plan.Changes > 0 && plan.Byzantine.Count > plan.FaultyMax ? $"with changes, {Byzantine} names at most f witnesses"

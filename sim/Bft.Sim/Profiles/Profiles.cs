@@ -20,6 +20,8 @@ internal static class Profiles
 
     public const string UntilDone = "until-done";
 
+    public const string Restores = "restores";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -39,6 +41,7 @@ internal static class Profiles
         (Directory, "admins change rights and purge topics, under the faults of other profiles"),
         (Proofs, "an auditor exports topics, which admins purge or make append-only, under the faults of other profiles"),
         (UntilDone, "topics keep messages for consumers, and disks fill, under the faults of other profiles"),
+        (Restores, "all witnesses are restored from snapshots of different times, also between changes of committee"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
@@ -76,6 +79,11 @@ internal static class Profiles
         if (name == UntilDone)
         {
             return Extras.Consumers(RetentionPolicies(lot, DrawSmall(lot, seed)));
+        }
+
+        if (name == Restores)
+        {
+            return Extras.Restores(lot, DrawSmall(lot, seed));
         }
 
         if (name is not (Default or Directory))

@@ -32,7 +32,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
 
     private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
         "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys", Profiles.Directory, Profiles.Proofs,
-        Profiles.UntilDone];
+        Profiles.UntilDone, Profiles.Restores];
 
     private bool IsOfGroups => bug.StartsWith("group-", StringComparison.Ordinal);
 

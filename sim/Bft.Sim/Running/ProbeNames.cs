@@ -64,6 +64,8 @@ internal static class ProbeNames
         .. OfDirectory,
         .. OfProofs,
         UntilDone.Deleted,
+        Restores.Merged,
+        Restores.ReaderAhead,
         "segment evicted (S4)",
         "segment brought back (S4)",
         "proposal dropped (E2)",

@@ -239,6 +239,9 @@ public sealed record RunPlan
     /// <summary>Changes of committee. Each later committee has as many Byzantine members as the first, or f of its own.</summary>
     public int Changes { get; init; }
 
+    /// <summary>One or more of the changes are restores of all witnesses from snapshots of different times.</summary>
+    public bool HasRestores { get; init; }
+
     /// <summary>Further witnesses, which the changes may add.</summary>
     public int Joiners { get; init; }
 

@@ -20,6 +20,8 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
     /// <summary>The one witness whose store rots. The others have what it lacks.</summary>
     public int? Rotting { get; private set; }
 
+    public bool IsPaused { get; set; }
+
     private Choices Choices => cluster.Simulation.Choices;
 
     private RunPlan Plan => cluster.Plan;
@@ -27,7 +29,7 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
     /// <summary>Before each tick of a party.</summary>
     public void OnTick(Party party)
     {
-        if (_isHealed)
+        if (_isHealed || IsPaused)
         {
             return;
         }
@@ -109,7 +111,7 @@ internal sealed class FaultDirector(SimulatedCluster cluster)
         sendsLeft = int.MaxValue;
         Lot lot = Choices.Next(ChoiceStream.Disk, party.Id);
         long delay = lot.Between(1, Math.Max(1, Plan.DiskMicroseconds)) * 1_000;
-        if (_isHealed || Choices.IsRemoved(lot.Id))
+        if (_isHealed || IsPaused || Choices.IsRemoved(lot.Id))
         {
             return delay;
         }

@@ -32,6 +32,20 @@ internal sealed partial class SimulatedCluster
     public bool MayFail(Party witness) => Schedule.Committees.All(members =>
         !members.Contains(witness.Identity) || members.Members.Count(member => !IsReliable(member) || LeavesDamaged(member)) < members.FaultyMax);
 
+    /// <summary>While faults pause, only the witnesses that are left out for ever stay cut off.</summary>
+    public void PauseFaults(bool isPaused)
+    {
+        Faults.IsPaused = isPaused;
+        Network.IsPaused = isPaused;
+        foreach (Party one in isPaused && !IsHealed ? All : [])
+        {
+            foreach (Party other in All)
+            {
+                Network.Mend(one.Id, other.Id);
+            }
+        }
+    }
+
     public void OnAdopted(Party party, Committee committee)
     {
         Simulation.Note(TraceKind.Note, party.Id, $"epoch {committee.Epoch.Value}: {string.Join(' ', committee.Members.Select(member => $"W{member}"))}");

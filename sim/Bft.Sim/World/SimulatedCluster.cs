@@ -345,6 +345,12 @@ internal sealed partial class SimulatedCluster : RunFacts
         }
 
         Simulation.RunUntil(Plan.ChaosMilliseconds * Millisecond, () => Violation is not null);
+        if (Faults.IsPaused)
+        {
+            // Healing cuts some witnesses off, which must not happen while their snapshots are merged.
+            Simulation.RunUntil(Simulation.Now + (HealMilliseconds * Millisecond), () => Violation is not null || !Faults.IsPaused);
+        }
+
         if (Violation is null)
         {
             Heal();

@@ -2,7 +2,7 @@ using Bft.Style.Tests;
 
 namespace Bft.Sim.Tests;
 
-/// <summary>Checks sim/take-over.pml with Spin.</summary>
+/// <summary>Checks sim/take-over.pml and sim/restore.pml with Spin.</summary>
 [Trait("Category", "Long")]
 public sealed class TakeOverModelTests : IDisposable
 {
@@ -50,9 +50,23 @@ public sealed class TakeOverModelTests : IDisposable
         Assert.Contains(
             "assertion violated", await CheckAsync($"{change} -DSCENE={scene} -DWEAK={rule}"), StringComparison.Ordinal);
 
-    private async Task<string> CheckAsync(string definitions)
+    [ProgramTheory("spin", "cc")]
+    [InlineData("-DCORRECT=3 -DFAULTY=1", "errors: 0")]
+    [InlineData("-DCORRECT=5 -DFAULTY=2", "errors: 0")]
+    [InlineData("-DCORRECT=3 -DFAULTY=1 -DWEAK=B2_STREAMS_GO_ON", "assertion violated")]
+    [InlineData("-DCORRECT=3 -DFAULTY=1 -DWEAK=B4_READS_A_QUORUM", "assertion violated")]
+    [InlineData("-DCORRECT=3 -DFAULTY=1 -DWEAK=B4_NEEDS_TWO_COPIES", "assertion violated")]
+    public async Task B2_B4_a_restore_keeps_its_guarantees_unless_a_rule_is_weakened(string definitions, string verdict)
     {
-        File.Copy(Path.Combine(Repository.Root, "sim", "take-over.pml"), Path.Combine(_folder.FullName, "model"), true);
+        string report = await CheckAsync(definitions, "restore.pml");
+
+        Assert.Contains(verdict, report, StringComparison.Ordinal);
+        Assert.DoesNotMatch("too small|out of memory", report);
+    }
+
+    private async Task<string> CheckAsync(string definitions, string model = "take-over.pml")
+    {
+        File.Copy(Path.Combine(Repository.Root, "sim", model), Path.Combine(_folder.FullName, "model"), true);
         string script = $"spin {definitions} -a model && cc -O1 -DSAFETY -o pan pan.c && ./pan -E -n";
         (int code, string output, string error) =
             await SimProcess.RunAsync("sh", _folder.FullName, TimeSpan.FromMinutes(20), "-c", script);
