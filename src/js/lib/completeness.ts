@@ -79,6 +79,8 @@ export function appendOnlyOf(
 ): AppendOnly | undefined {
   const { promised } = round;
   if (!promised || deletions.isPurged(promised.fromCounter)) return undefined;
+  // The backups may be older than the promise, so only heads from after the restore show that it still holds.
+  if (!chain.isInPresentEra(round.epoch)) return undefined;
   // This comes after the comparison with the purge, or a restore would mend a broken promise.
   const fromCounter = chain.isClosed(promised.fromCounter) ? chain.eraStart : promised.fromCounter;
   // A correct publisher's next counter is at least the era's first plus its clock in milliseconds.

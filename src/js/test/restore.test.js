@@ -88,6 +88,16 @@ test('A2: the promise begins no earlier than the era, and a broken one stays bro
   assert.deepEqual(events[1].appendOnly, { fromCounter: era, seconds: 60, coversAll: true });
 });
 
+test('A2: a promise in heads of an earlier era counts as none', async () => {
+  const promisedFrom = async (writer, reader) => (await reportOf(writer, reader)).completeness.appendOnly?.fromCounter;
+  assert.equal(await promisedFrom(new Writer().round({ age: 60 }), knowing), undefined);
+  assert.equal(await promisedFrom(new Writer().round({ age: 60 }).record(5, chainOf(once))), undefined);
+  assert.equal(await promisedFrom(after(once).round({ age: 60, promised: era })), undefined);
+  assert.equal(await promisedFrom(after(twice).round({ ...thenChanged, age: 60 })), undefined);
+  // A change of committee begins no era.
+  assert.equal(await promisedFrom(after(thenChanged).round({ ...once, age: 60 })), era);
+});
+
 test("R2: an export may lack the target of a closed stream's link, but not move it or hide a stored one", async () => {
   const [oldest] = new Stream({ counter: 5 }).add('x').batches;
   const [open] = new Stream({ counter: era, link: c }).add('x').batches;
