@@ -26,7 +26,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
     public static string TimeOf(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
 
     /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
-    public static string TimeOf(ulong counter) => TimeOf(Incarnation.TimeOf(counter));
+    public static string TimeOf(ulong counter) => TimeOf(DateTimeOffset.FromUnixTimeMilliseconds(Incarnation.TimeOf(counter)));
 
     /// <summary>Returns the sentences of the report.</summary>
     public IEnumerable<string> Describe()
@@ -77,7 +77,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
         {
             int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
             string term = $"The topic is append-only {TopicPromise.TermOf(promise)}";
-            string start = Incarnation.TimeOf(promise.FirstCounter) == DateTimeOffset.UnixEpoch
+            string start = Incarnation.TimeOf(promise.FirstCounter) == 0
                 ? "began after the last restore"
                 : $"their publishers have dated from {TimeOf(promise.FirstCounter)}";
             yield return promise.FirstCounter == 0 ? $"{term}."

@@ -130,7 +130,8 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         ulong first = host.Settings.PromiseOf(topic)?.FirstCounter ?? 0;
         if (first > host.Settings.Committee.CounterAt(host.ClockMs + ClosingAheadMaxMs))
         {
-            string time = FormattableString.Invariant($"{Incarnation.TimeOf(first):yyyy-MM-dd HH:mm:ss} UTC");
+            DateTimeOffset start = DateTimeOffset.FromUnixTimeMilliseconds(Incarnation.TimeOf(first));
+            string time = FormattableString.Invariant($"{start:yyyy-MM-dd HH:mm:ss} UTC");
             _edit.Note($"Proofs call only the streams of '{topic}' append-only that begin after {time}, because a purge may have been "
                 + "prepared for earlier ones. Run this command again then, to move the publishers to new streams.");
         }

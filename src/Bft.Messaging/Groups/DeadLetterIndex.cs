@@ -100,6 +100,9 @@ internal sealed class DeadLetterIndex
         }
     }
 
+    public static MessagePosition? JobOf(in Message letter) =>
+        MessagePosition.TryParse(TextOf(letter, "dead-position"), out MessagePosition job) ? job : null;
+
     private static string IdOf(MessagePosition letter) => Sha256.Hash(Encoding.UTF8.GetBytes(letter.ToString())).ToString()[..IdLength];
 
     /// <summary>The job's own headers follow those of the letter, so the first of a name counts.</summary>
@@ -166,7 +169,7 @@ internal sealed class DeadLetterIndex
         if (delivery.Error != DecodeError.None
             || TextOf(message, "dead-topic") is not { } name || Topic.WhyIllegal(name) is not null
             || !IsOurs(new Topic(name), TextOf(message, "dead-group"), isFromMember)
-            || !MessagePosition.TryParse(TextOf(message, "dead-position"), out MessagePosition position)
+            || JobOf(message) is not { } position
             || !PublicKey.TryParse(TextOf(message, "dead-sender"), out PublicKey sender)
             || !int.TryParse(TextOf(message, "dead-deliveries"), NumberStyles.None, CultureInfo.InvariantCulture, out int deliveries))
         {

@@ -20,10 +20,11 @@ internal sealed record ParkedCopy(CopyRank Rank, JobRange[] Messages)
 }
 
 /// <summary>All members of a group order two copies alike, so none of them gives up the last one.</summary>
-/// <param name="KeepUntilMs">The copy stays until this time even if its messages are finished, as for a dead letter.</param>
+/// <param name="KeepUntilMs">A dead letter keeps the copy of its finished job at most until this time.</param>
 /// <param name="Round">Rises each time that the copy is moved.</param>
 /// <param name="Id">A random number.</param>
-internal readonly record struct CopyRank(long KeepUntilMs, long Round, long Id)
+/// <param name="Letters">The <see cref="LetterSweep.Tag"/> if it is the job of a dead letter.</param>
+internal readonly record struct CopyRank(long KeepUntilMs, long Round, long Id, int Letters = 0)
 {
     public bool Beats(CopyRank other) => (KeepUntilMs, Round, Id).CompareTo((other.KeepUntilMs, other.Round, other.Id)) > 0;
 }

@@ -6,7 +6,7 @@ namespace Bft.Messaging;
 internal readonly record struct CopyPart(CopyRank Rank, int Number, int Count, ReadOnlyMemory<byte> Bytes)
 {
     private const byte Version = 1;
-    private const int HeadBytes = 1 + (3 * sizeof(long)) + (2 * sizeof(int));
+    private const int HeadBytes = 1 + (3 * sizeof(long)) + (3 * sizeof(int));
 
     public static IEnumerable<byte[]> Split(CopyRank rank, byte[] receipt, int bytesMax)
     {
@@ -26,7 +26,8 @@ internal readonly record struct CopyPart(CopyRank Rank, int Number, int Count, R
         CopyRank rank = new(
             BinaryPrimitives.ReadInt64LittleEndian(head[1..]),
             BinaryPrimitives.ReadInt64LittleEndian(head[9..]),
-            BinaryPrimitives.ReadInt64LittleEndian(head[17..]));
+            BinaryPrimitives.ReadInt64LittleEndian(head[17..]),
+            BinaryPrimitives.ReadInt32LittleEndian(head[33..]));
         int number = BinaryPrimitives.ReadInt32LittleEndian(head[25..]);
         int count = BinaryPrimitives.ReadInt32LittleEndian(head[29..]);
         return number >= 0 && number < count && rank.Round < long.MaxValue ? new CopyPart(rank, number, count, payload[HeadBytes..]) : null;
@@ -41,6 +42,7 @@ internal readonly record struct CopyPart(CopyRank Rank, int Number, int Count, R
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(17), Rank.Id);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(25), Number);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(29), Count);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(33), Rank.Letters);
         Bytes.Span.CopyTo(bytes.AsSpan(HeadBytes));
         return bytes;
     }

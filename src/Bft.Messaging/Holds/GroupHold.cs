@@ -6,7 +6,8 @@ using Bft.Protocol.Receiving;
 namespace Bft.Messaging;
 
 /// <summary>U2: tells the witnesses what a group has finished, of its jobs and of its own records.</summary>
-internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic records, SharedMember shared) : IAsyncDisposable
+internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic records, SharedMember shared, string? deadLetters)
+    : IAsyncDisposable
 {
     /// <summary>The members of a group together report about this often.</summary>
     private const int IntervalMs = 500;
@@ -22,6 +23,8 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
 
     private readonly TopicHold _jobs = streams.Hold = new TopicHold(streams, records.Topic.Name);
     private readonly DoneReports _records = new(bus.Client, records.Topic, records.Topic.Name);
+    private readonly LetterSweep? _letters = deadLetters is null ? null : new LetterSweep(bus.Client, new Topic(deadLetters), shared);
+    private TopicProgress? _reported;
     private TimeSpan _lockTime;
     private Task _copying = Task.CompletedTask;
     private long _sweptMs;
@@ -29,7 +32,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
 
     /// <summary>A purge of the group's topic also ends its progress, and a new group may then take the name.</summary>
     public static ulong GenerationOf(BftClient client, Topic group, TopicProgress progress) =>
-        (ulong)Math.Max(progress.Generation, Incarnation.TimeOf(client.LastPurgeOf(group)?.Counter ?? 0).ToUnixTimeMilliseconds());
+        (ulong)Math.Max(progress.Generation, Incarnation.TimeOf(client.LastPurgeOf(group)?.Counter ?? 0));
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -53,7 +56,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             {
                 // Copies may wait for room, which only further reports can make.
                 await _copying.ConfigureAwait(false);
-                _copying = CopyStalledPartsAsync(cancellationToken);
+                _copying = TendCopiesAsync(cancellationToken);
             }
 
             double pauseMs = IntervalMs * shared.Use(member => member.MemberCount) * (0.5 + Random.Shared.NextDouble());
@@ -69,7 +72,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
     }
 
     /// <summary>U4: copies the jobs of dead letters, because a retry delivers the job itself, and a finished one is deleted.</summary>
-    public async Task KeepForRetryAsync(MessagePosition[] jobs, Topic deadLetters, CancellationToken cancellationToken)
+    public async Task KeepForRetryAsync(MessagePosition[] jobs, Topic letters, CancellationToken cancellationToken)
     {
         if (_jobs.Parked is not { } parked || !_jobs.IsNamed)
         {
@@ -79,13 +82,14 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         // Senders can cause any number of dead letters, which must not use up the room for the jobs that wait.
         long room = Math.Min(DeadBytesMax, (bus.Client.Cluster.Directory.OwnerOf(parked.Topic)?.RetainBytes ?? long.MaxValue) / 16);
         room = parked.Use(index => index.Count > CopyIndex.MessagesMax / 2 ? 0 : room - index.Copies.Sum(copy => (long)copy.Bytes));
-        TimeSpan? age = bus.Client.Cluster.PolicyFor(deadLetters)?.RetainAge;
-        CopyRank rank = new((DateTimeOffset.UtcNow + age)?.ToUnixTimeMilliseconds() ?? long.MaxValue, 0, 0);
+        TimeSpan? age = bus.Client.Cluster.PolicyFor(letters)?.RetainAge;
+        CopyRank rank = new((DateTimeOffset.UtcNow + age)?.ToUnixTimeMilliseconds() ?? long.MaxValue, 0, 0, _letters!.Tag);
         JobRange[] parts = shared.Use(member => jobs.SelectMany(job => member.Intake.Parts.Of(JobId.Of(job))).ToArray());
         if (await CopyAsync(jobs.Concat(PositionsOf(parts)), rank, room, cancellationToken).ConfigureAwait(false) <= 0)
         {
             bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null,
-                "The group keeps no more jobs of dead letters, so new ones can be retried only while their topic has them.");
+                "The group keeps no more jobs of dead letters, so new ones can be retried only while their topic has them. "
+                + "Retry or drop older letters.");
         }
     }
 
@@ -121,6 +125,24 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         return room;
     }
 
+    private async Task TendCopiesAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The sweep comes first, because new copies may wait for the room that it makes.
+            if (_letters is not null && _reported is not null && _jobs.Parked is { } parked)
+            {
+                await _letters.RunIfDueAsync(parked, _reported, streams.Ends(), cancellationToken).ConfigureAwait(false);
+            }
+
+            await CopyStalledPartsAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (BftException error)
+        {
+            OnNotReleased(error);
+        }
+    }
+
     /// <summary>U4: the first parts of large jobs can fill a topic, and their senders would then wait for ever.</summary>
     private async Task CopyStalledPartsAsync(CancellationToken cancellationToken)
     {
@@ -130,17 +152,10 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         }
 
         JobRange[] stalled = shared.Use(member => member.Intake.Parts.StalledSince(shared.NowMs - StalledMs).ToArray());
-        try
+        if (parked.Use(Uncopied) is [_, ..])
         {
-            if (parked.Use(Uncopied) is [_, ..])
-            {
-                await parked.RefreshAsync(cancellationToken).ConfigureAwait(false);
-                await CopyAsync(PositionsOf(parked.Use(Uncopied)), default, long.MaxValue, cancellationToken).ConfigureAwait(false);
-            }
-        }
-        catch (BftException error)
-        {
-            OnNotReleased(error);
+            await parked.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            await CopyAsync(PositionsOf(parked.Use(Uncopied)), default, long.MaxValue, cancellationToken).ConfigureAwait(false);
         }
 
         JobRange[] Uncopied(CopyIndex index) =>
@@ -156,6 +171,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             {
                 TopicProgress done = shared.Use(member => CopyOf(progressOf(member)));
                 await _jobs.ReleaseAsync(done, GenerationOf(bus.Client, records.Topic, done), cancellationToken).ConfigureAwait(false);
+                _reported = done;
                 await SweepPartsAsync(cancellationToken).ConfigureAwait(false);
             }
         }

@@ -164,7 +164,7 @@ internal sealed class ParkedMessages(BftClient client, Topic source, Topic topic
 
     public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
 
-    private void Forget(Predicate<ParkedCopy> isGone)
+    public void Forget(Predicate<ParkedCopy> isGone)
     {
         lock (_lock)
         {

@@ -48,7 +48,7 @@ public sealed class Consumer : IAsyncDisposable
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
-        _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared) : null;
+        _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared, options.DeadLetterTopic) : null;
         ContentLoader loader = new(bus, streams, store, _shared, options.OnSkipped);
         _records = new RecordExchange(bus, streams, store, _shared);
         _purges = new PurgedJobs(streams, options, _shared);

@@ -17,7 +17,7 @@ internal readonly record struct Write(PublicKey Publisher, Incarnation Incarnati
     public const long AheadMaxMs = 60_000;
 
     /// <summary>When its stream began. Witnesses accept no stream that begins more than a day ahead of their clocks.</summary>
-    public long StartMs => Incarnation.TimeOf(Incarnation.Counter).ToUnixTimeMilliseconds();
+    public long StartMs => Incarnation.TimeOf(Incarnation.Counter);
 
     public static Write Of(in Delivery delivery, Envelope envelope) => new(
         delivery.Publisher, delivery.Incarnation, delivery.Sequence, delivery.Position, envelope.Time?.ToUnixTimeMilliseconds(), delivery.IsPossibleRepeat);

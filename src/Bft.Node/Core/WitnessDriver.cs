@@ -443,7 +443,8 @@ internal sealed class WitnessDriver
             switch (_state, state)
             {
                 case (_, WitnessState.NotAcking):
-                    _outputs.Log.DataLoss($"{Incarnation.TimeOf(_role.LostMemory!.Until):yyyy-MM-dd HH:mm}");
+                    long untilMs = Incarnation.TimeOf(_role.LostMemory!.Until);
+                    _outputs.Log.DataLoss($"{DateTimeOffset.FromUnixTimeMilliseconds(untilMs):yyyy-MM-dd HH:mm}");
                     break;
                 case (WitnessState.NotAcking, WitnessState.Serving):
                     _outputs.Log.DataLossOver();

@@ -29,8 +29,8 @@ public readonly record struct Incarnation(ulong Counter, ulong Random) : ICompar
 
     public static bool operator >=(Incarnation left, Incarnation right) => left.CompareTo(right) >= 0;
 
-    /// <summary>Returns the time that a counter stands for.</summary>
-    public static DateTimeOffset TimeOf(ulong counter) => DateTimeOffset.FromUnixTimeMilliseconds((long)(counter % EraLength));
+    /// <summary>Returns the time that a counter stands for, in milliseconds since 1970.</summary>
+    public static long TimeOf(ulong counter) => (long)(counter % EraLength);
 
     public int CompareTo(Incarnation other)
     {

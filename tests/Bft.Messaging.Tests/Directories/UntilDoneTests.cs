@@ -96,6 +96,38 @@ public sealed class UntilDoneTests : DirectoryTest
         Assert.Equal(5_000_000, large.Length);
     }
 
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task U4_a_dropped_letter_frees_its_job_and_one_that_has_failed_twice_keeps_it()
+    {
+        await KeepAsync(retainBytes: null, "mill");
+        MessageBus ann = Start("ann");
+        GroupAdmin mill = new(ann, "mill");
+        await ann.PublishAsync(Jobs, Bytes(500_000), null, Limit);
+        await ann.PublishLargeAsync(Jobs, new MemoryStream(RandomNumberGenerator.GetBytes(3_000_000)), cancellationToken: Limit);
+        await using (Consumer first = await ann.OpenConsumerAsync(Jobs, Mill))
+        {
+            await FailNextAsync(first);
+            await mill.DropAllDeadLettersAsync(null, Limit);
+            await FailNextAsync(first);
+            await mill.RetryAllDeadLettersAsync(null, Limit);
+            await FailNextAsync(first);
+        }
+
+        await using Consumer second = await Start("ben").OpenConsumerAsync(Jobs, Mill);
+        await UntilAsync(async () => (await ann.Client.GetHoldsAsync(new Topic(Jobs), Limit))[0].CopiedBytes < 3_400_000);
+        Assert.Single((await mill.RetryAllDeadLettersAsync(null, Limit)).Handled);
+        Job large = (await second.FetchAsync(1, Limit))[0];
+        Assert.Null(large.Error);
+        Assert.Equal(3_000_000, large.Length);
+
+        async Task FailNextAsync(Consumer consumer)
+        {
+            await (await consumer.FetchAsync(1, Limit))[0].TermAsync("broken");
+            await UntilAsync(async () => (await mill.ListDeadLettersAsync(null, Limit)).Letters.Count == 1);
+        }
+    }
+
     private static Message Bytes(int count) => new(RandomNumberGenerator.GetBytes(count));
 
     private IEnumerable<string> Refusals() =>

@@ -66,6 +66,10 @@ internal sealed class QueueMember : IProgressListener
 
     public Dispatcher Dispatcher { get; }
 
+    /// <summary>The jobs of the dead letters that are being retried.</summary>
+    public IEnumerable<JobId> RetriedJobs =>
+        _progress.Marks.Select(mark => mark.Value.Origin).OfType<Origin>().Select(origin => JobId.Of(origin.Job));
+
     /// <summary>U2: the jobs that the records in the group's topic show as finished. It has no marks.</summary>
     public TopicProgress Recorded =>
 #if PLANTED

@@ -1,6 +1,5 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
-using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
 
