@@ -62,12 +62,15 @@ internal sealed class Backups(SimulatedCluster cluster)
 
         Committee restored = declaration.Declared!;
         cluster.Simulation.Note(TraceKind.DiskFault, -1, "all witnesses are restored");
+        WitnessParty? survivor = lot.Below(2) == 0 ? lot.Of<WitnessParty>([.. MembersOf(present)]) : null;
         foreach (WitnessParty member in MembersOf(present))
         {
             member.Crash(isPowerCut: true, ref lot, "disaster");
-            if (!member.IsByzantine || lot.Below(2) == 0)
+            if (member != survivor && (!member.IsByzantine || lot.Below(2) == 0))
             {
-                member.Disk = _snapshots.TryGetValue(member.Id, out List<SimulatedDisk>? own) ? lot.Of(own).Clone() : new SimulatedDisk();
+                // If one disk survives, the others are as far behind it as they can be.
+                List<SimulatedDisk> own = _snapshots.GetValueOrDefault(member.Id) ?? [new SimulatedDisk()];
+                member.Disk = (survivor is null ? lot.Of(own) : own[0]).Clone();
                 member.IsDiskLost = true;
             }
 

@@ -288,7 +288,10 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         }
 
         Lot lot = Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id);
-        _nextAt = Cluster.Simulation.Now + lot.Between(0, 2L * Cluster.Plan.BroadcastEveryMicroseconds * 1_000);
+
+        // Each restore adds batches, which must not use up the time in which the run has to settle.
+        long pauseMax = Cluster.Plan.HasRestores && Cluster.IsHealed ? 200_000 : long.MaxValue;
+        _nextAt = Cluster.Simulation.Now + lot.Between(0, 2 * Math.Min(pauseMax, Cluster.Plan.BroadcastEveryMicroseconds) * 1_000);
         if (Cluster.Simulation.Choices.IsRemoved(lot.Id))
         {
             Left--;

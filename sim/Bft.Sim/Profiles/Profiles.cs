@@ -83,7 +83,7 @@ internal static class Profiles
 
         if (name == Restores)
         {
-            return Extras.Restores(lot, DrawSmall(lot, seed));
+            return Extras.Restores(lot, RetentionPolicies(lot, DrawSmall(lot, seed)));
         }
 
         if (name is not (Default or Directory))

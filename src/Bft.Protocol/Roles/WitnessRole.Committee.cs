@@ -235,6 +235,7 @@ public sealed partial class WitnessRole
         _signer.DropWithheld();
         PurgeExchange.OnCommittee();
         _unknownAcks = new UnknownAcks(Committee.IndexEnd, _limits.UnknownAcksMax);
+        _incarnations.EraStart = Committee.EraStart;
         _streams.IsClear = header => !IsBarred(header) && _succession.TakeOver.IsClear(header);
         foreach (KnownStream stream in _streams.All)
         {

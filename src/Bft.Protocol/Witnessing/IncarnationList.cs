@@ -30,7 +30,7 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     public bool IsAboveMark(Incarnation incarnation) => HighestRetired is not { } mark || incarnation > mark;
 
     /// <summary>Who must go for a newcomer; null when there is room. False when none may go.</summary>
-    public bool TryMakeRoom(out StreamWitness? leaving)
+    public bool TryMakeRoom(ulong eraStart, out StreamWitness? leaving)
     {
         leaving = null;
         if (_live.Length < limits.LiveIncarnationsMax)
@@ -38,7 +38,8 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
             return true;
         }
 
-        leaving = Array.Find(_live, IsIdle);
+        // B2: no certificate can follow the acks in a closed stream.
+        leaving = Array.Find(_live, stream => IsIdle(stream) || stream.Header!.Incarnation.Counter < eraStart);
         return leaving is not null;
     }
 

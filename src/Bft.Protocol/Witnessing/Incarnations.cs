@@ -19,6 +19,9 @@ internal sealed class Incarnations(NodeLimits limits)
 
     public void OnTick(long now) => _clock.OnTick(now);
 
+    /// <summary>B2: a restore has closed the incarnations below this counter.</summary>
+    public ulong EraStart { get; set; }
+
     public int ListCount => _lists.Count;
 
     /// <summary>E5: returns the highest incarnation in which acks may be forgotten, for each of some lists that has one.</summary>
@@ -77,7 +80,7 @@ internal sealed class Incarnations(NodeLimits limits)
             return RefusalReason.Retired;
         }
 
-        if (!list.TryMakeRoom(out StreamWitness? leaving))
+        if (!list.TryMakeRoom(EraStart, out StreamWitness? leaving))
         {
             return RefusalReason.Full;
         }

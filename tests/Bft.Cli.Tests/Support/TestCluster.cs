@@ -43,6 +43,12 @@ public sealed class TestCluster : IDisposable
         await Task.WhenAll(indices.Select(index => _witnesses[index].SeenAsync(" ready ")));
     }
 
+    public void Stop(params int[] indices)
+    {
+        BftProcess.StopWithInput([.. indices.Select(Witness)]);
+        Array.ForEach(indices, index => _witnesses.Remove(index));
+    }
+
     /// <summary>Runs a command that must succeed.</summary>
     public async Task<BftResult> OkAsync(params string[] arguments)
     {

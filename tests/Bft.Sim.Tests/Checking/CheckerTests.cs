@@ -25,7 +25,7 @@ public sealed class CheckerTests
         history.End();
 
         Assert.Empty(history.Found);
-        Assert.Equal(29, Checkers.All().Select(checker => checker.Name).Distinct(StringComparer.Ordinal).Count());
+        Assert.Equal(30, Checkers.All().Select(checker => checker.Name).Distinct(StringComparer.Ordinal).Count());
     }
 
     [Fact]

@@ -1,0 +1,99 @@
+using System.Text.Json;
+using Bft.Cli.Tests.Support;
+using Bft.Compatibility.Tests;
+
+namespace Bft.Cli.Tests.Committees;
+
+/// <summary>Runs the commands of docs/restore.md.</summary>
+public sealed class RestoreTests : IDisposable
+{
+    private static readonly int[] All = [0, 1, 2, 3];
+
+    private readonly TestCluster _cluster = new();
+
+    private string Declaration => _cluster["restore.bft"];
+
+    [Fact]
+    public async Task B1_only_a_quorum_of_this_clusters_operators_declares_a_restore()
+    {
+        string chain = _cluster["cluster/committee.bft"];
+        Assert.Contains("Pass --yes", (await _cluster.RunAsync("committee", "restore", Declaration, "--index", "0")).Error);
+        Assert.False(File.Exists(Declaration));
+
+        await DeclareAsync(0, 1, 1);
+        Assert.False(File.Exists(chain));
+        using TestCluster other = new();
+        Assert.Contains("belongs to the cluster", (await other.RunAsync("committee", "restore", Declaration, "--index", "2", "--yes")).Error);
+
+        await DeclareAsync(3);
+        Assert.Contains("epoch 1", File.ReadLines(chain).First());
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task B4_B5_B6_B7_the_newest_snapshot_survives_and_everybody_learns_what_is_lost()
+    {
+        await _cluster.StartAsync(All);
+        await OkAsync("client add carol");
+        await OkAsync("publish log --message old");
+        StopAndBackUp(0, 1, 2);
+
+        // While witness 0 is down, witness 3 must take each batch.
+        await _cluster.StartAsync(1, 2);
+        await OkAsync("publish log --message newer");
+        await OkAsync("publish other --message filler");
+        StopAndBackUp(3);
+        await _cluster.StartAsync(0, 3);
+        await OkAsync("publish log --message lost");
+        await OkAsync("client remove carol");
+        await OkAsync("subscribe log --cursor ledger --until-end");
+        Assert.Contains("is running", (await _cluster.RunAsync("committee", "restore", Declaration, "--index", "0", "--yes")).Error);
+
+        await RestoreAsync();
+
+        Assert.Contains("carol", (await OkAsync("directory lost")).Output);
+        Assert.Contains("certified batches 2 to 2", (await OkAsync("publish log --message after")).Error);
+        BftResult resumed = await OkAsync("subscribe log --cursor ledger --until-end --raw");
+        Assert.Equal("after", resumed.Output);
+        Assert.Contains("restored from backups", resumed.Error);
+        Assert.Equal("oldnewerafter", (await OkAsync("subscribe log --until-end --raw")).Output);
+        await _cluster.OkAsync("export", "log", "--out", _cluster["log.bftx"]);
+        JsonElement verified = (await _cluster.OkAsync("verify", _cluster["log.bftx"], "--json")).Events[^1];
+        Assert.Equal("[1]", verified.GetProperty("restores").GetRawText());
+        Assert.False(verified.GetProperty("whole").GetBoolean());
+    }
+
+    public void Dispose() => _cluster.Dispose();
+
+    private Task<BftResult> OkAsync(string line) => _cluster.OkAsync(line.Split(' '));
+
+    private string DataOf(int witness) => _cluster[$"cluster/witness-{witness}/data"];
+
+    private void StopAndBackUp(params int[] witnesses)
+    {
+        _cluster.Stop(witnesses);
+        Array.ForEach(witnesses, witness => Folders.Copy(DataOf(witness), _cluster[$"snapshot-{witness}"]));
+    }
+
+    private async Task DeclareAsync(params int[] operators)
+    {
+        foreach (int witness in operators)
+        {
+            await _cluster.OkAsync("committee", "restore", Declaration, "--index", $"{witness}", "--yes");
+        }
+    }
+
+    private async Task RestoreAsync()
+    {
+        _cluster.Stop(All);
+        foreach (int witness in All)
+        {
+            Directory.Delete(DataOf(witness), recursive: true);
+            Directory.Move(_cluster[$"snapshot-{witness}"], DataOf(witness));
+        }
+
+        await DeclareAsync(0, 1, 2);
+        await _cluster.StartAsync(3, 0, 1, 2);
+        await OkAsync("committee status --wait 1m --index 0");
+    }
+}

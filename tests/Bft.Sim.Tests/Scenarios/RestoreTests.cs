@@ -1,0 +1,20 @@
+namespace Bft.Sim.Tests.Scenarios;
+
+public sealed class RestoreTests
+{
+    [Fact]
+    [Trait("Category", "CI")]
+    public void B2_B3_B4_B5_B6_seeds_pass_in_which_all_witnesses_are_restored_from_snapshots_of_different_times()
+    {
+        HashSet<string> reached = [];
+        for (ulong seed = 1; seed <= TestRun.Size(10UL, 400UL); seed++)
+        {
+            RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Restores, seed)));
+            Assert.True(result.Violation is null, $"seed {seed}: {result.Violation}");
+            reached.UnionWith(result.Probes.Keys);
+        }
+
+        Assert.Contains(Restores.Merged, reached);
+        Assert.Contains(Restores.ReaderAhead, reached);
+    }
+}
