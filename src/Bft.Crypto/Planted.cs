@@ -163,7 +163,6 @@ public static class Planted
         new("restore-needs-two-floors", "a deletion that only the newest snapshot knows keeps its stream from being copied"),
         new("restore-doubts-one-snapshot", "an old certificate that only one snapshot has is not believed"),
         new("restore-links-to-lost", "a publisher links to its own last batch, which a restore has lost"),
-        new("restore-reader-waits", "a receiver waits for the target of a link that a restore has lost"),
         new("group-stop-forgets-acks", "a consumer's last record leaves out its acknowledgements"),
         new("group-runs-unclaimed", "a job runs before the record that claims it is stored"),
         new("group-never-lends", "an owner lends no job to an idle member"),

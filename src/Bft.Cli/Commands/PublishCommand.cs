@@ -112,7 +112,8 @@ internal static class PublishCommand
             Stamp = timestamps.AddAsync,
             IsWithoutJournal = session.Get(PublishOptions.NoJournal),
         };
-        await using Patience waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting, "nothing was certified", session.Interrupted);
+        await using Patience waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting,
+            "no waiting message was certified", session.Interrupted);
         Volatile.Write(ref patience, waiting);
         await using (new ProgressLine(session, () => Progress(run), isHidden: source.IsTyped))
         {

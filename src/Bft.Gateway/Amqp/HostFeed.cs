@@ -299,7 +299,7 @@ internal sealed class HostFeed : IHostEvents
     private void DropPurged()
     {
         if (_reader is not null && Host.Streams.Purge(stream => !Host.Streams.Position.Positions.ContainsKey(stream.Id)
-            || (stream.Counter != 0 && stream.Counter <= _feed!.PurgedUpTo)))
+            || (stream.Counter != 0 && _feed!.IsPurged(stream.Counter))))
         {
             Host.DropLost();
         }

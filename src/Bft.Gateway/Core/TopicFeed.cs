@@ -245,7 +245,11 @@ internal sealed class TopicFeed : ISaved
         }
     }
 
-    private bool IsPurged(StreamHeader stream) => PurgedUpTo > 0 && stream.Incarnation.Counter <= PurgedUpTo;
+    /// <summary>B6: a purge from before a restore counts only if the restored directory has it.</summary>
+    public bool IsPurged(ulong counter) => PurgedUpTo > 0 && counter <= PurgedUpTo
+        && (PurgedUpTo >= _hub.Client.Cluster.Committee.CounterAt(0) || counter <= _hub.Directory.PurgeOf(Topic));
+
+    private bool IsPurged(StreamHeader stream) => IsPurged(stream.Incarnation.Counter);
 
     /// <summary>Nobody must wait for a batch that the feed cannot read, so that counts as passed.</summary>
     private bool HasPassed(CertifiedBatch batch) =>

@@ -149,7 +149,7 @@ internal static partial class GatewayLog
     public static partial void QueueLost(this ILogger log, string queue, long count, string topic);
 
     [LoggerMessage(745, LogLevel.Error,
-        "Retention deleted {Count} batches of topic {Topic} before they were routed, so its queues may lack messages.")]
+        "Retention deleted {Count} batches of topic {Topic} before they were routed, or a restore lost them, so its queues may lack messages.")]
     public static partial void NotRouted(this ILogger log, long count, string topic);
 
     [LoggerMessage(746, LogLevel.Warning, "Queue {Queue} of topic {Topic} dropped {Count} messages, because {Reason}.")]

@@ -1,4 +1,6 @@
 using System.Text;
+using System.Threading.RateLimiting;
+using Bft.Client;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -9,8 +11,13 @@ namespace Bft.Gateway;
 /// <summary>The routes of Server-Sent Events: where a stream begins, and the commits of its cursor. Thread-safe.</summary>
 internal sealed class EventStreams(Hub hub)
 {
+    private const string BeyondEnd = "The event id is beyond the end of the topic.";
+
+    private static readonly TimeSpan EndTimeout = TimeSpan.FromSeconds(10);
+
     private readonly EventIds _ids = IdsOf(hub);
     private readonly NamedCursors _cursors = new(hub);
+    private int _checks; // of ids that are ahead of their feeds
 
     public async Task ServeAsync(HttpContext http, User user, Topic topic)
     {
@@ -38,15 +45,21 @@ internal sealed class EventStreams(Hub hub)
         }
     }
 
-    public Task CommitAsync(HttpContext http, User user, string name, byte[] body)
+    public async Task CommitAsync(HttpContext http, User user, string name, byte[] body)
     {
         http.Request.Allow("id");
         string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"]
             ?? Encoding.UTF8.GetString(body).Trim();
+        bool isBeyondEnd = hub.State.Locked(() => _cursors.Find(user, name)) is { } saved
+            && await IsBeyondEndAsync(saved.Topic, id, http.RequestAborted);
+        if (isBeyondEnd)
+        {
+            throw new Problem(400, $"{BeyondEnd} The cursor has not moved.");
+        }
+
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        return hub.State.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
-            ? _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0) ?? throw new Problem(400,
-                "The event id is unknown, so the cursor has not moved.")
+        await hub.State.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
+            ? Resolve(id, feed) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
             : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.")));
     }
 
@@ -70,8 +83,60 @@ internal sealed class EventStreams(Hub hub)
     private static void Open(HttpResponse response) =>
         (response.ContentType, response.Headers["X-Accel-Buffering"]) = ("text/event-stream", "no");
 
+    private static string? IdIn(HttpRequest request) => (string?)request.Headers["Last-Event-ID"] ?? request.Text("lastEventId");
+
+    private Cursor? Resolve(string? id, TopicFeed feed) => string.IsNullOrEmpty(id) ? null : _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0);
+
+    /// <summary>R10: an id that is ahead of the feed may be another gateway's, so the witnesses decide.</summary>
+    private async Task<bool> IsBeyondEndAsync(Topic topic, string? id, CancellationToken cancellationToken)
+    {
+        Cursor? position, known;
+        using (hub.State.Enter())
+        {
+            if (hub.Topics.Find(topic) is not { IsBarred: false } feed || (position = Resolve(id, feed)) is null)
+            {
+                return false;
+            }
+
+            known = feed.Now();
+        }
+
+        if (known.Covers(position))
+        {
+            return false;
+        }
+
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, hub.Stopping);
+        limit.CancelAfter(EndTimeout);
+        try
+        {
+            // Clients must not take the feeds' turns.
+            if (Interlocked.Increment(ref _checks) > 1)
+            {
+                throw new Problem(503, "The event id is ahead of this gateway, which is checking another. Try again.");
+            }
+
+            using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, limit.Token);
+            return !known.Raise(await hub.Client.GetHeadAsync(topic, limit.Token)).Covers(position);
+        }
+        catch (Exception error) when (error is BftException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            throw new Problem(503, "The event id is ahead of this gateway, and too few witnesses answer to check it.");
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _checks);
+        }
+    }
+
     private async Task<EventSender.Start> BeginAsync(HttpRequest request, User user, Topic topic)
     {
+        bool isBeyondEnd = await IsBeyondEndAsync(topic, IdIn(request), request.HttpContext.RequestAborted);
+        if (isBeyondEnd && !IsEventSource(request))
+        {
+            throw new Problem(410, $"{BeyondEnd} Start again without it.");
+        }
+
         EventSender.Start? start = null;
         Task saved = Task.CompletedTask;
         using (hub.State.Enter())
@@ -81,17 +146,17 @@ internal sealed class EventStreams(Hub hub)
                     "The topic cannot be read yet, because too few witnesses answer or the gateway is catching up.");
             if (request.Text("cursor") is { } name)
             {
-                saved = _cursors.CommitAsync(user, name, named => (start = StartOf(request, feed, named)).Position);
+                saved = _cursors.CommitAsync(user, name, named => (start = StartOf(request, feed, named, isBeyondEnd)).Position);
             }
 
-            start ??= StartOf(request, feed, named: null);
+            start ??= StartOf(request, feed, named: null, isBeyondEnd);
         }
 
         await saved;
         return start;
     }
 
-    private EventSender.Start StartOf(HttpRequest request, TopicFeed feed, Cursor? named)
+    private EventSender.Start StartOf(HttpRequest request, TopicFeed feed, Cursor? named, bool isBeyondEnd)
     {
         Cursor fresh = request.Text("from") switch
         {
@@ -104,9 +169,9 @@ internal sealed class EventStreams(Hub hub)
             throw new Problem(409, $"The cursor belongs to the topic '{named.Topic}'. Choose another name.");
         }
 
-        string? id = (string?)request.Headers["Last-Event-ID"] ?? request.Text("lastEventId");
-        Cursor? known = (string.IsNullOrEmpty(id) ? null : _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0)) ?? named;
-        bool isReset = known is null && !string.IsNullOrEmpty(id);
+        string? id = IdIn(request);
+        Cursor? known = (isBeyondEnd ? null : Resolve(id, feed)) ?? named;
+        bool isReset = isBeyondEnd || (known is null && !string.IsNullOrEmpty(id));
         return isReset && !IsEventSource(request)
             ? throw new Problem(410, "The event id is unknown. Start again without it, or use a cursor.")
             : new(feed, known ?? fresh, isReset);

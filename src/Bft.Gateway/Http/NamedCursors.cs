@@ -20,10 +20,12 @@ internal sealed class NamedCursors
         hub.Holds.OnAsked += AddNeeds;
     }
 
+    public Cursor? Find(User user, string name) => _cursors.GetValueOrDefault((user.Name, name));
+
     /// <summary>Creates a cursor or moves it forward, to the position that a function chooses from its present one.</summary>
     public Task CommitAsync(User user, string name, Func<Cursor?, Cursor> choose)
     {
-        Cursor? old = _cursors.GetValueOrDefault((user.Name, name));
+        Cursor? old = Find(user, name);
         Cursor position = name.Length is 0 or > Limits.NameLength ? throw new Problem(400, "A cursor's name must have 1 to 255 characters.")
             : old is null && _cursors.Count >= _hub.Limits.Cursors
                 ? throw new Problem(429, $"The gateway has {_cursors.Count} cursors. Delete some, or raise --limit cursors.")

@@ -72,12 +72,6 @@ public sealed partial class ReceiverRole
     /// <summary>B6: the rest of a stream is lost, so the reader skips what it waits for there.</summary>
     internal void OnLost(StreamId id, ReceiverEffects effects)
     {
-#if PLANTED
-        if (Crypto.Planted.Is("restore-reader-waits"))
-        {
-            return;
-        }
-#endif
         if (!_isStopped && _streams.Find(id) is { Awaited: { } last } stream)
         {
             Skip(stream, last.Following, isLost: true, effects);

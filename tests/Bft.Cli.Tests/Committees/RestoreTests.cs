@@ -35,6 +35,7 @@ public sealed class RestoreTests : IDisposable
     {
         await _cluster.StartAsync(All);
         await OkAsync("client add carol");
+        await OkAsync("publish secrets --message purged");
         await OkAsync("publish log --message old");
         StopAndBackUp(0, 1, 2);
 
@@ -45,6 +46,8 @@ public sealed class RestoreTests : IDisposable
         StopAndBackUp(3);
         await _cluster.StartAsync(0, 3);
         await OkAsync("publish log --message lost");
+        await OkAsync("topic purge secrets --yes");
+        await OkAsync("subscribe secrets --cursor ledger --until-end");
         await OkAsync("client remove carol");
         await OkAsync("subscribe log --cursor ledger --until-end");
         Assert.Contains("is running", (await _cluster.RunAsync("committee", "restore", Declaration, "--index", "0", "--yes")).Error);
@@ -57,6 +60,7 @@ public sealed class RestoreTests : IDisposable
         Assert.Equal("after", resumed.Output);
         Assert.Contains("restored from backups", resumed.Error);
         Assert.Equal("oldnewerafter", (await OkAsync("subscribe log --until-end --raw")).Output);
+        Assert.Equal("purged", (await OkAsync("subscribe secrets --cursor ledger --until-end --raw")).Output);
         await _cluster.OkAsync("export", "log", "--out", _cluster["log.bftx"]);
         JsonElement verified = (await _cluster.OkAsync("verify", _cluster["log.bftx"], "--json")).Events[^1];
         Assert.Equal("[1]", verified.GetProperty("restores").GetRawText());

@@ -80,6 +80,20 @@ public sealed class EventStreamTests(GatewayCluster cluster)
             ["reset", "message"], (await ReadAsync(gateway, $"{path}?lastEventId=x", 2)).Select(one => one.Data.GetProperty("event").GetString()));
     }
 
+    [Fact]
+    public async Task R10_an_id_beyond_the_end_neither_starts_a_stream_nor_moves_a_cursor()
+    {
+        await using TestGateway gateway = await cluster.StartAsync();
+        string path = $"/topics/{gateway.Name}";
+        await gateway.PostAsync(path, "first");
+        string beyond = (await ReadAsync(gateway, $"{path}?cursor=c", 1))[0].Id.Split('.')[0] + ".99.0";
+
+        Assert.Equal(HttpStatusCode.Gone, (await gateway.Http.GetAsync($"{path}?cursor=c&lastEventId={beyond}")).StatusCode);
+        Assert.Equal(HttpStatusCode.BadRequest, (await gateway.Http.PostAsync($"/cursors/c?id={beyond}", null)).StatusCode);
+
+        Assert.Equal("first", (await ReadAsync(gateway, $"{path}?cursor=c", 1))[0].Data.GetProperty("payload").GetString());
+    }
+
     [Theory]
     [InlineData("fx/+/usd", "fx/eur/usd")]
     [InlineData("%2B%2F+%2Fusd", "fx/eur/usd")]

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -236,7 +237,7 @@ internal sealed class PublisherRecovery
         OwnTip = Planted.Is("restore-links-to-lost") && covered is not null ? (closed, covered) : null;
 #endif
         Sequence kept = _inquiry.StreamOf(closed).Certificate?.Batch.Sequence.Following ?? Sequence.Zero;
-        if (covered is null || covered.Batch.Sequence < kept)
+        if (covered is null || covered.Batch.Sequence < kept || BuiltInTopics.ConsumerOf(_topic.Name) is not null)
         {
             return Restored;
         }

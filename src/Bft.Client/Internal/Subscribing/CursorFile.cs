@@ -13,10 +13,12 @@ internal sealed class CursorFile : IDisposable
     private readonly SemaphoreSlim _turn = new(1);
 #pragma warning restore CA2213
     private readonly DirectoryLock _lock;
+    private readonly string _begun;
     private bool _isClosed; // whose turn it is
 
-    private CursorFile(DirectoryLock taken, CursorStore store)
+    private CursorFile(DirectoryLock taken, CursorStore store, string begun)
     {
+        _begun = begun;
         _lock = taken;
         Store = store;
     }
@@ -32,7 +34,17 @@ internal sealed class CursorFile : IDisposable
         try
         {
             JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
-            return new CursorFile(taken, CursorStore.Open(FileDisk.At(Path.Combine(folder, "run")), newId, topic));
+            CursorStore store = CursorStore.Open(FileDisk.At(Path.Combine(folder, "run")), newId, topic);
+
+            // Only this empty folder tells an emptied journal from one whose creation a crash has interrupted.
+            string begun = Path.Combine(folder, "run", "begun");
+            if (store.IsNew && Directory.Exists(begun))
+            {
+                store.Dispose();
+                throw new JournalDamageException(SegmentName.Of(1), 0, "the cursor was in use, but its journal has no position.");
+            }
+
+            return new CursorFile(taken, store, begun);
         }
         catch
         {
@@ -42,7 +54,13 @@ internal sealed class CursorFile : IDisposable
     }
 
     /// <inheritdoc cref="CursorStore.Begin"/>
-    public Task BeginAsync(Cursor start) => TryWriteAsync(() => Store.Begin(start), isLast: false, CancellationToken.None);
+    public async Task BeginAsync(Cursor start)
+    {
+        if (await TryWriteAsync(() => Store.Begin(start), isLast: false, CancellationToken.None).ConfigureAwait(false))
+        {
+            Directory.CreateDirectory(_begun);
+        }
+    }
 
     /// <inheritdoc cref="CursorStore.Lease"/>
     /// <returns>False when the cursor was closed before.</returns>

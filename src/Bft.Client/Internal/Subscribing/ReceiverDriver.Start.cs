@@ -17,6 +17,10 @@ internal sealed partial class ReceiverDriver
 
     private PositionCheck Positions => field ??= new PositionCheck(_committee.Size);
 
+    /// <summary>B6: the reader has dropped its positions in the streams that a lost purge has brought back.</summary>
+    private bool MayBeRepeat(BatchStatement batch) => _cursor?.MayBeRepeat(batch.Header.Id, batch.Sequence) == true
+        || (_seenPurge > 0 && batch.Header.Incarnation.Counter <= _seenPurge);
+
     private void CheckPositions(WitnessIndex listed)
     {
         bool isPurged = PositionCheck.IsPurged(_purges.Counter, _seenPurge, IsAfterRestore);

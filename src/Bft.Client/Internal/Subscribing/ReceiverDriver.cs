@@ -93,15 +93,16 @@ internal sealed partial class ReceiverDriver
         _serving = new SubscriptionLink(SubscriptionChannel.Bodies, chance, outputs, speeds);
         _turn = new ServingTurn(_serving, speeds, committee.Size.Count);
         _search = previous?._search ?? (options.IsEndSearch ? new EndSearch(2 * (long)options.SilenceMax.TotalMilliseconds) : null);
+        _seenPurge = previous is null ? cursor?.PurgedUpTo ?? 0 : Math.Max(previous._seenPurge, previous._purges.Counter);
         _purges = new PurgeWatch(committee, topic, outputs)
         {
-            Counter = previous?._purges.Counter ?? Math.Max(cursor?.PurgedUpTo ?? 0, options.KnownPurge),
+            // B6: a restore may have lost the purge, so the witnesses must show it again.
+            Counter = Math.Max(_seenPurge < committee.EraStart ? 0 : _seenPurge, previous is null ? options.KnownPurge : 0),
             Reported = previous?._purges.Reported ?? cursor?.PurgedUpTo ?? 0,
             WasReading = previous?._purges.WasReading ?? cursor is { IsNew: false },
             Ends = [.. options.Until?.Positions.Keys ?? []],
             Awaited = [.. options.Until?.Positions.Keys ?? [], .. cursor?.FoundStreams ?? []],
         };
-        _seenPurge = previous?._purges.Counter ?? cursor?.PurgedUpTo ?? 0;
         int places = _search is null ? committee.Size.Responsive : committee.Size.Count;
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);
         if (_search is not null || (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null))
@@ -513,7 +514,7 @@ internal sealed partial class ReceiverDriver
             }
 
             Credit.Add(CostOf(delivery.Batch));
-            _outputs.Deliver(delivery, _cursor?.MayBeRepeat(delivery.Batch.Reference.Stream, delivery.Batch.Sequence) ?? false);
+            _outputs.Deliver(delivery, MayBeRepeat(delivery.Batch.Statement.Statement));
         }
 
         Credit.SetHeld(_role?.BufferedBytes ?? 0);

@@ -36,6 +36,9 @@ internal sealed class StateLog(string folder) : IDisposable
         {
             using IDiskFile file = _disk.Open(Name);
             (Dictionary<string, Line> lines, _length) = Scan(file);
+
+            // The file is created for its first commit, so one without any has lost something.
+            DamagedLines = Math.Max(DamagedLines, _length == 0 ? 1 : 0);
             foreach ((string key, Line line) in lines)
             {
                 values[key] = line.Read(file).AsMemory(line.ValueAt..^2);
