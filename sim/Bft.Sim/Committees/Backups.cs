@@ -96,7 +96,8 @@ internal sealed class Backups(SimulatedCluster cluster)
         List<SimulatedDisk> own = _snapshots[witness.Id];
         if (own.Count == SnapshotsMax)
         {
-            own.RemoveAt(lot.Below(own.Count));
+            // The first one stays, so that some restores go back by several epochs.
+            own.RemoveAt(1 + lot.Below(own.Count - 1));
         }
 
         own.Add(witness.Disk.Clone());

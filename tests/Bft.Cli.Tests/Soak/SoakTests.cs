@@ -15,8 +15,9 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
     private readonly TestCluster _cluster = new("client", "loader", "reader", "worker", "responder", "gateway", "spare");
     private readonly Dictionary<string, BftProcess> _clients = [];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
-    private readonly Growth _growth = new(TimeSpan.FromMinutes(
-        int.TryParse(Environment.GetEnvironmentVariable("BFT_SOAK_MINUTES"), null, out int minutes) ? minutes : 60));
+    private readonly Growth _growth = new(TimeSpan.FromMinutes(Minutes));
+
+    private static int Minutes => int.TryParse(Environment.GetEnvironmentVariable("BFT_SOAK_MINUTES"), null, out int minutes) ? minutes : 60;
 
     public void Dispose()
     {
@@ -76,9 +77,12 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         await OkAsync($"topic add bulk --publish loader --read loader {Retention}");
         await OkAsync($"topic add jobs --publish gateway --read * {Retention}");
         await OkAsync("group add mill --members worker,client");
+        if (Minutes < 120)
+        {
+            // Every retention must be full by the second half, and a group's defaults take an hour for that.
+            await OkAsync("topic add group/mill --retain-bytes 200000 --retain-history-age 2m");
+        }
 
-        // Every retention must be full by the second half, and a group's default size takes most of the run.
-        await OkAsync("topic add group/mill --retain-bytes 200000 --retain-history-age 2m");
         _clients["loader"] = Start("publish bulk --lines - --quiet --identity loader");
         _clients["reader"] = Start("subscribe jobs --cursor soak --raw --identity reader");
         _clients["worker"] = Start("consume jobs --group mill --raw --identity worker");
