@@ -83,7 +83,7 @@ public sealed class EventStreamTests(GatewayCluster cluster)
     [Fact]
     public async Task R10_an_id_beyond_the_end_neither_starts_a_stream_nor_moves_a_cursor()
     {
-        await using TestGateway gateway = await cluster.StartAsync();
+        await using LocalGateway gateway = await cluster.StartAsync();
         string path = $"/topics/{gateway.Name}";
         await gateway.PostAsync(path, "first");
         string beyond = (await ReadAsync(gateway, $"{path}?cursor=c", 1))[0].Id.Split('.')[0] + ".99.0";

@@ -1,7 +1,6 @@
 using Bft.Protocol.Certifying;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receiving;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 
