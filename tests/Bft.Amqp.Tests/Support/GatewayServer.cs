@@ -31,14 +31,18 @@ public sealed class GatewayServer : IBroker, IAsyncDisposable
     public string Log => string.Join('\n', _runs.Select(run => run.Log));
 
     /// <summary>Starts a new cluster and its gateway.</summary>
-    public static async Task<GatewayServer> StartAsync(params string[] arguments)
+    public static Task<GatewayServer> StartAsync(params string[] arguments) =>
+        StartAsync(cluster => cluster.StartAsync(), arguments);
+
+    /// <summary>The same, but the test starts the witnesses.</summary>
+    public static async Task<GatewayServer> StartAsync(Func<ProcessCluster, Task> startWitnesses, params string[] arguments)
     {
         GatewayServer server = new(arguments);
         try
         {
             await server.Cluster.InitAsync(Programs.Bft, Identity, "client").WaitAsync(ChildProcess.StepTimeout);
             server.Cluster.Read();
-            await server.Cluster.StartAsync();
+            await startWitnesses(server.Cluster);
             await server.StartAgainAsync();
             return server;
         }

@@ -9,23 +9,16 @@ namespace Bft.Cluster.Tests.Faults;
 public sealed class FullDiskTests : IAsyncLifetime
 {
     private const int Full = 3;
-    private readonly string _mount = Directory.CreateTempSubdirectory("bft-full-").FullName;
     private ProcessCluster _cluster = null!;
 
     public async Task InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
 
-    public async Task DisposeAsync()
-    {
-        await _cluster.DisposeAsync();
-        OutsideProgram.ErrorOf("umount", "-l", _mount);
-        Directory.Delete(_mount, recursive: true);
-    }
+    public async Task DisposeAsync() => await _cluster.DisposeAsync();
 
     [MountFact]
     public async Task S5_a_full_witness_stays_up_starts_on_a_disk_that_others_have_filled_and_catches_up_when_there_is_room()
     {
-        Assert.Null(OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", "size=72m,mode=0700", "tmpfs", _mount));
-        _cluster.PutData(Full, Path.Combine(_mount, "data"));
+        SmallDisk disk = _cluster.PutOnSmallDisk(Full, "72m");
         await _cluster.StartAsync();
         AckBook book = new(_cluster.File.Committee);
         await using AckTap honest = new(_cluster, "publisher", book);
@@ -47,40 +40,16 @@ public sealed class FullDiskTests : IAsyncLifetime
         await _cluster.AssertServesAsync(0);
 
         await _cluster.KillAsync(Full);
-        await File.WriteAllBytesAsync(Path.Combine(_mount, "other"), new byte[new DriveInfo(_mount).AvailableFreeSpace]);
+        disk.Fill();
         await _cluster.StartAsync();
         await _cluster[Full].SaysAsync($"witness {Full} Start-up check passed");
 
-        Resize("400m");
+        disk.Resize("400m");
         await _cluster[Full].SaysAsync("The disk has room for");
         await forged.OpenAsync(Full);
         await twin.OfferOtherAsync();
         await Levels.ReachedAsync(_cluster);
         await _cluster.AssertServesAsync(Full);
         book.AssertNoDoubles();
-    }
-
-    private void Resize(string size) => Assert.Null(OutsideProgram.ErrorOf("mount", "-o", $"remount,size={size}", _mount));
-}
-
-/// <summary>Needs the right to mount a file system of a chosen size.</summary>
-[AttributeUsage(AttributeTargets.Method)]
-public sealed class MountFactAttribute : ProgramFactAttribute
-{
-    public MountFactAttribute(params string[] programs) => Skip = Why ?? OutsideProgram.SkipReason(programs);
-
-    private static string? Why { get; } = OutsideProgram.IsOnPath("mount") ? Probe() : OutsideProgram.SkipReason("mount");
-
-    private static string? Probe()
-    {
-        string folder = Directory.CreateTempSubdirectory("bft-mount-").FullName;
-        string? problem = OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder);
-        if (problem is null)
-        {
-            OutsideProgram.ErrorOf("umount", folder);
-        }
-
-        Directory.Delete(folder);
-        return problem is null ? null : $"Needs the right to mount a file system of limited size (root): {problem}";
     }
 }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Bft.Cluster.Tests.Faults;
 using Bft.Cluster.Tests.Support;
 using Xunit.Abstractions;
 
@@ -18,7 +17,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         ProcessCluster cluster = tiered.Cluster;
         for (int witness = 0; witness < ProcessCluster.Count; witness++)
         {
-            tiered.Mount(witness, $"{diskMiB}m");
+            cluster.PutOnSmallDisk(witness, $"{diskMiB}m");
         }
 
         await cluster.StartAsync();
@@ -75,7 +74,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
         ProcessCluster cluster = tiered.Cluster;
-        tiered.Mount(0, "160m");
+        cluster.PutOnSmallDisk(0, "160m");
         Assert.Null(OutsideProgram.ErrorOf("kill", "-STOP", $"{tiered.Server.ProcessId}"));
         await cluster.StartAsync();
         Blobs blobs = new(cluster);
@@ -99,7 +98,7 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();
         ProcessCluster cluster = tiered.Cluster;
-        tiered.Mount(0, "160m");
+        SmallDisk disk = cluster.PutOnSmallDisk(0, "160m");
         await tiered.Server.KillAsync();
         await cluster.StartAsync();
         Blobs blobs = new(cluster);
@@ -108,14 +107,13 @@ public sealed class SmallDiskTests(ITestOutputHelper output)
         await cluster.KillAsync(0);
 
         // The witness leaves some space free, which another program takes.
-        string disk = Path.GetDirectoryName(cluster.DataOf(0))!;
-        await File.WriteAllBytesAsync(Path.Combine(disk, "other"), new byte[new DriveInfo(disk).AvailableFreeSpace]);
+        disk.Fill();
         await cluster.StartAsync(0);
         await cluster[0].SaysAsync("error[510]");
 
         await tiered.Server.StartAsync();
         await tiered.EvictedAsync();
-        File.Delete(Path.Combine(disk, "other"));
+        disk.Free();
         await blobs.AssertServedByAsync(0);
     }
 }

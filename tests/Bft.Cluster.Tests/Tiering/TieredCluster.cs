@@ -13,7 +13,6 @@ internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer se
     /// <summary>These tests move much data, so they run one at a time.</summary>
     public const string Collection = "object store";
 
-    private readonly List<string> _mounts = [];
 
     public ProcessCluster Cluster => cluster;
 
@@ -56,15 +55,6 @@ internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer se
     {
         TieringFile settings = TieringFile.Load(server.SettingsFor($"test-{prefix}")) with { Prefix = $"{prefix}/" };
         return new S3ObjectStore(settings, StoreCredentials.Of(settings), CancellationToken.None) { PageSize = 3 };
-    }
-
-    /// <summary>Puts a witness's data on a file system of this size, such as 256m.</summary>
-    public void Mount(int witness, string size)
-    {
-        string mount = Directory.CreateTempSubdirectory("bft-tier-").FullName;
-        _mounts.Add(mount);
-        Assert.Null(OutsideProgram.ErrorOf("mount", "-t", "tmpfs", "-o", $"size={size},mode=0700", "tmpfs", mount));
-        cluster.PutData(witness, Path.Combine(mount, "data"));
     }
 
     /// <summary>The objects of witness 0's segments, oldest first.</summary>
@@ -116,10 +106,5 @@ internal sealed class TieredCluster(ProcessCluster cluster, ObjectStoreServer se
         await cluster.DisposeAsync();
         Store.Dispose();
         await server.DisposeAsync();
-        foreach (string mount in _mounts)
-        {
-            OutsideProgram.ErrorOf("umount", "-l", mount);
-            Directory.Delete(mount, recursive: true);
-        }
     }
 }

@@ -16,6 +16,7 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
 
     private readonly CancellationTokenSource _timeout = new(timeout);
     private readonly List<ChildProcess> _started = [];
+    private readonly List<SmallDisk> _disks = [];
     private readonly ChildProcess?[] _witnesses = new ChildProcess?[Count];
     private readonly string?[] _data = new string?[Count];
     private readonly string?[] _paths = new string?[Count];
@@ -79,6 +80,14 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
     public string DataOf(int index) => _data[index] ?? Folder.WitnessData(index);
 
     public void PutData(int index, string folder) => _data[index] = folder;
+
+    /// <summary>Puts a witness's data on a file system of this size, such as 256m, which goes with the cluster.</summary>
+    public SmallDisk PutOnSmallDisk(int index, string size)
+    {
+        _disks.Add(new SmallDisk(size));
+        PutData(index, _disks[^1].PathOf("data"));
+        return _disks[^1];
+    }
 
     /// <summary>Gives a witness more options of `bft node` from its next start on.</summary>
     public void PutOptions(int index, params string[] options) => _options[index] = options;
@@ -187,6 +196,11 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
         foreach (ChildProcess process in _started)
         {
             await process.DisposeAsync();
+        }
+
+        foreach (SmallDisk disk in _disks)
+        {
+            disk.Dispose();
         }
 
         _timeout.Dispose();
