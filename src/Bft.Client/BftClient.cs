@@ -275,8 +275,9 @@ public sealed partial class BftClient : IBftClient
     private Task<Publisher> OpenAsync(Topic topic, PublisherOptions options)
     {
         string? journal = options.KeepJournal && _options.DataFolder is { } folder ? DataFolders.JournalOf(folder, Committee.Cluster, Identity, topic) : null;
+        StreamHeader own = new(Committee.Cluster, Identity, topic, default);
         PublisherFolder? kept = journal is not null
-            ? PublisherFolder.TryOpenFor(topic, journal, trouble => Notify(new JournalTrouble(topic, trouble)))
+            ? PublisherFolder.TryOpenFor(journal, own, trouble => Notify(new JournalTrouble(topic, trouble)))
             : null;
         MemoryShare memory = JoinMemory();
         (ClusterLimits limits, options) = WithinRates(options);

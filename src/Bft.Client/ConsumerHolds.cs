@@ -61,6 +61,10 @@ public static class ConsumerHolds
             (await client.ListAsync(new QueryFrame { Topic = held, Consumer = consumer }, cancellationToken).ConfigureAwait(false)).MergeStreams();
     }
 
+    /// <summary>U1: tells whether a topic keeps its messages until this consumer is done.</summary>
+    internal static bool IsKeptFor(this BftClient client, Topic topic, string? consumer) =>
+        client.Cluster.PolicyFor(topic)?.UntilDone.Contains(consumer, StringComparer.Ordinal) == true;
+
     /// <inheritdoc cref="ClusterFile.WhyAtRisk"/>
     internal static string? WhyAtRisk(this BftClient client, Topic topic, string consumer) => client.Cluster.WhyAtRisk(topic, consumer);
 

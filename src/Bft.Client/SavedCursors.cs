@@ -44,6 +44,7 @@ public sealed class SavedCursors
             DirectoryInfo copy = Directory.CreateTempSubdirectory("bft-cursor-");
             try
             {
+                bool hasBegun = CursorFile.HasBegun(journal);
                 foreach (string file in Directory.GetFiles(journal))
                 {
                     using FileStream from = new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
@@ -51,7 +52,7 @@ public sealed class SavedCursors
                     from.CopyTo(to);
                 }
 
-                using CursorStore store = CursorStore.Open(FileDisk.At(copy.FullName), JournalId.FromRandom(Guid.NewGuid().ToByteArray()), topic);
+                using CursorStore store = CursorFile.OpenStore(copy.FullName, topic, hasBegun);
                 return store.IsNew ? null : store.Cursor;
             }
             catch (Exception error) when (attempt < ReadAttempts && error is IOException or JournalDamageException)
@@ -82,7 +83,7 @@ public sealed class SavedCursors
             () =>
             {
                 using CursorFile cursor = Open(topic, name, to.ToFilter());
-                cursor.Store.Reset(start);
+                cursor.Reset(start);
             },
             cancellationToken).ConfigureAwait(false);
     }

@@ -37,7 +37,8 @@ public sealed class SavedJournals
             return [];
         }
 
-        using PublisherFolder folder = PublisherFolder.TryOpen(path, what => _client.Notify(new JournalTrouble(topic, what)))
+        StreamHeader own = new(committee.Cluster, _client.Identity, topic, default);
+        using PublisherFolder folder = PublisherFolder.TryOpen(path, own, what => _client.Notify(new JournalTrouble(topic, what)))
             ?? throw new JournalInUseException(topic);
         PublisherJournal journal = folder.Journal;
         RestoredStream? found = journal.Found.Incarnation is not { } last ? null : journal.Found.TryRestore(

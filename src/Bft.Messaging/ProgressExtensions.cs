@@ -40,7 +40,7 @@ public static class ProgressExtensions
         ArgumentException.ThrowIfNullOrEmpty(name);
         await bus.Client.LearnOwnNameAsync(cancellationToken).ConfigureAwait(false);
         (Topic jobs, GroupLog log) = (new Topic(topic), new GroupLog());
-        foreach ((int number, byte[] record) in ProgressFile.Read(bus.FolderFor("consumers", jobs, name)).Index())
+        foreach ((int number, byte[] record) in ProgressFile.Read(bus.FolderFor("consumers", jobs, name), jobs).Index())
         {
             if (log.OnMessage(new GroupMessage(default, (ulong)number, GroupTopic.SubjectOf(jobs), record, record.Length)).IsMalformed)
             {

@@ -43,7 +43,8 @@ public sealed class PublishSubscribeTests(SharedCluster shared)
 
         await Assert.ThrowsAsync<ObjectDisposedException>(() => client.OpenPublisherAsync(topic, cancellationToken: Clients.Deadline));
 
-        using PublisherFolder? journal = PublisherFolder.TryOpen(DataFolders.JournalOf(data.Path, client.Cluster.Committee.Cluster, client.Identity, topic), _ => { });
+        StreamHeader own = new(client.Cluster.Committee.Cluster, client.Identity, topic, default);
+        using PublisherFolder? journal = PublisherFolder.TryOpen(DataFolders.JournalOf(data.Path, own.Cluster, own.Publisher, topic), own, _ => { });
         Assert.NotNull(journal);
     }
 

@@ -148,6 +148,19 @@ public sealed class QueueProgressTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_consumer_without_a_group_refuses_the_progress_of_another_topic()
+    {
+        MessageBus bus = Cluster.CreateBus("alice");
+        await PublishAsync("jobs", 1);
+        await bus.ConsumeAsync("jobs", (_, _) => Task.CompletedTask, new() { StopAfter = 1 }, Limit);
+        Directory.Move(bus.FolderFor("consumers", new("jobs"), "consume"), bus.FolderFor("consumers", new("other"), "consume"));
+
+        MessagingStateException refusal = await Assert.ThrowsAsync<MessagingStateException>(() => bus.OpenConsumerAsync("other"));
+
+        Assert.Contains("belongs to another topic", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_consumer_without_a_group_ignores_a_torn_last_change_and_refuses_other_damage()
     {
         MessageBus bus = Cluster.CreateBus("alice");

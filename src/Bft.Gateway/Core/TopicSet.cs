@@ -28,7 +28,7 @@ internal sealed class TopicSet : IDisposable
     {
         _hub = hub;
         Slots = new CallSlots(hub.CallsForTopics);
-        Searches = new(new() { PermitLimit = Math.Max(1, hub.CallsForTopics / 4), QueueLimit = int.MaxValue }); // bound: the feeds
+        Searches = new(new() { PermitLimit = Math.Max(1, hub.CallsForTopics / 4), QueueLimit = int.MaxValue }); // bound: feeds and users
         IsListed = !hub.Options.Patterns.Any();
     }
 

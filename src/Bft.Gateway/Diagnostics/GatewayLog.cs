@@ -88,6 +88,11 @@ internal static partial class GatewayLog
         "Ignoring {Count} damaged lines of {File}, and keeping a copy as .damaged. What they held is lost.")]
     public static partial void DamagedLines(this ILogger log, int count, string file);
 
+    [LoggerMessage(729, LogLevel.Warning,
+        "{File} ends with {Bytes} bytes of an unfinished write. After a crash or a full disk, that is harmless. Otherwise "
+        + "the file was cut short, and the sessions, cursors and retained messages are those of an earlier time.")]
+    public static partial void StateCutShort(this ILogger log, string file, long bytes);
+
     [LoggerMessage(725, LogLevel.Error, "Ignoring the saved value {Key}: {Reason}")]
     public static partial void DamagedValue(this ILogger log, string key, string reason);
 

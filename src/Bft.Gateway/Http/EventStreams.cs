@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 using System.Threading.RateLimiting;
 using Bft.Client;
@@ -17,7 +18,7 @@ internal sealed class EventStreams(Hub hub)
 
     private readonly EventIds _ids = IdsOf(hub);
     private readonly NamedCursors _cursors = new(hub);
-    private int _checks; // of ids that are ahead of their feeds
+    private readonly ConcurrentDictionary<string, SemaphoreSlim> _checks = new(StringComparer.Ordinal); // bound: the users
 
     public async Task ServeAsync(HttpContext http, User user, Topic topic)
     {
@@ -51,7 +52,7 @@ internal sealed class EventStreams(Hub hub)
         string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"]
             ?? Encoding.UTF8.GetString(body).Trim();
         bool isBeyondEnd = hub.State.Locked(() => _cursors.Find(user, name)) is { } saved
-            && await IsBeyondEndAsync(saved.Topic, id, http.RequestAborted);
+            && await IsBeyondEndAsync(user, saved.Topic, id, http.RequestAborted);
         if (isBeyondEnd)
         {
             throw new Problem(400, $"{BeyondEnd} The cursor has not moved.");
@@ -88,7 +89,7 @@ internal sealed class EventStreams(Hub hub)
     private Cursor? Resolve(string? id, TopicFeed feed) => string.IsNullOrEmpty(id) ? null : _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0);
 
     /// <summary>R10: an id that is ahead of the feed may be another gateway's, so the witnesses decide.</summary>
-    private async Task<bool> IsBeyondEndAsync(Topic topic, string? id, CancellationToken cancellationToken)
+    private async Task<bool> IsBeyondEndAsync(User user, Topic topic, string? id, CancellationToken cancellationToken)
     {
         Cursor? position, known;
         using (hub.State.Enter())
@@ -110,28 +111,33 @@ internal sealed class EventStreams(Hub hub)
         limit.CancelAfter(EndTimeout);
         try
         {
-            // Clients must not take the feeds' turns.
-            if (Interlocked.Increment(ref _checks) > 1)
-            {
-                throw new Problem(503, "The event id is ahead of this gateway, which is checking another. Try again.");
-            }
-
-            using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, limit.Token);
-            return !known.Raise(await hub.Client.GetHeadAsync(topic, limit.Token)).Covers(position);
+            return !known.Raise(await FindEndAsync(user, topic, limit.Token)).Covers(position);
         }
         catch (Exception error) when (error is BftException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            throw new Problem(503, "The event id is ahead of this gateway, and too few witnesses answer to check it.");
+            throw new Problem(503, "The event id is ahead of this gateway, and the witnesses have not confirmed it in time.");
+        }
+    }
+
+    /// <summary>Each user has one search at a time, so that wrong ids delay neither other users nor the feeds for long.</summary>
+    private async Task<Cursor> FindEndAsync(User user, Topic topic, CancellationToken cancellationToken)
+    {
+        SemaphoreSlim own = _checks.GetOrAdd(user.Name, _ => new SemaphoreSlim(1));
+        await own.WaitAsync(cancellationToken);
+        try
+        {
+            using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, cancellationToken);
+            return await hub.Client.GetHeadAsync(topic, cancellationToken);
         }
         finally
         {
-            Interlocked.Decrement(ref _checks);
+            own.Release();
         }
     }
 
     private async Task<EventSender.Start> BeginAsync(HttpRequest request, User user, Topic topic)
     {
-        bool isBeyondEnd = await IsBeyondEndAsync(topic, IdIn(request), request.HttpContext.RequestAborted);
+        bool isBeyondEnd = await IsBeyondEndAsync(user, topic, IdIn(request), request.HttpContext.RequestAborted);
         if (isBeyondEnd && !IsEventSource(request))
         {
             throw new Problem(410, $"{BeyondEnd} Start again without it.");

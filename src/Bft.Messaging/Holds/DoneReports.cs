@@ -17,7 +17,7 @@ internal sealed class DoneReports(BftClient client, Topic topic, string consumer
     private long _repeatedAt = long.MinValue;
     private long _repeatMs = RepeatMsMin;
 
-    public bool IsNamed => client.Cluster.PolicyFor(topic)?.UntilDone.Contains(consumer, StringComparer.Ordinal) == true;
+    public bool IsNamed => client.IsKeptFor(topic, consumer);
 
     public async Task SendAsync(ulong generation, IEnumerable<Slot> ends, CancellationToken cancellationToken)
     {

@@ -53,7 +53,7 @@ public sealed class Consumer : IAsyncDisposable
         _records = new RecordExchange(bus, streams, store, _shared);
         _purges = new PurgedJobs(streams, options, _shared);
         _restore = new RestoreCheck(bus.Client);
-        if (_hold is null && bus.Client.Cluster.NameOf(bus.Client.Identity) is { } name && new DoneReports(bus.Client, topic, name).IsNamed)
+        if (_hold is null && bus.Client.Cluster.NameOf(bus.Client.Identity) is { } name && bus.Client.IsKeptFor(topic, name))
         {
             bus.Report(BusNoticeKind.NotReleased, topic, null,
                 "The topic keeps its messages until this client is done, but a consumer without a group releases none. Name a group instead.");

@@ -32,7 +32,7 @@ internal sealed class ProgressFile : IProgressStore
         _lock = DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder);
         try
         {
-            _saved = Read(folder);
+            _saved = Read(folder, jobs);
             if (_saved.Count == 0)
             {
                 // Deleting the snapshot is the way to start over, so the changes must not outlive it.
@@ -53,8 +53,8 @@ internal sealed class ProgressFile : IProgressStore
     public int PayloadBytesMax => int.MaxValue;
 
     /// <summary>Returns the saved records, or none if there is no progress. A consumer may be writing meanwhile.</summary>
-    /// <exception cref="MessagingStateException">A file is damaged.</exception>
-    public static IReadOnlyList<byte[]> Read(string folder)
+    /// <exception cref="MessagingStateException">A file is damaged, or belongs to another topic.</exception>
+    public static IReadOnlyList<byte[]> Read(string folder, Topic jobs)
     {
         // The changes are read first, because a snapshot that is written meanwhile includes them.
         string path = Path.Combine(folder, SnapshotName);
@@ -65,6 +65,12 @@ internal sealed class ProgressFile : IProgressStore
         }
 
         List<byte[]> records = [Checked(snapshot) ?? throw Damaged()];
+        if (IsOfAnother(records[0], GroupTopic.SubjectOf(jobs)))
+        {
+            throw new MessagingStateException(
+                $"The consumer's progress in {path} belongs to another topic. Delete the file to get all jobs again.");
+        }
+
         while (rest.Length > FrameHeadBytes && BitConverter.ToInt32(rest) is > 0 and int length && length <= rest.Length - FrameHeadBytes)
         {
             byte[]? record = Checked(rest.Slice(sizeof(int), Digest.Length + length));
@@ -126,6 +132,13 @@ internal sealed class ProgressFile : IProgressStore
         _changes?.Dispose();
         _lock.Dispose();
         return ValueTask.CompletedTask;
+    }
+
+    private static bool IsOfAnother(byte[] snapshot, string subject)
+    {
+        GroupLog log = new();
+        log.OnMessage(new GroupMessage(default, 0, subject, snapshot, snapshot.Length));
+        return log.Subjects.Any() && !log.Knows(subject);
     }
 
     private static byte[]? ReadIfPresent(string path)

@@ -1,4 +1,4 @@
-import { base64url, concat, fromBase64, fromHex, tag, topicBytes, u32, u64 } from './bytes.js';
+import { base64url, concat, equal, fromBase64, fromHex, tag, topicBytes, u32, u64 } from './bytes.js';
 import type { Chain } from './chain.js';
 import type { Cluster } from './cluster.js';
 import { BftError, check, reasonOf } from './errors.js';
@@ -7,6 +7,13 @@ import { Reader } from './reader.js';
 
 const cursorTag = tag('bft.jscursor');
 const noDigest = '0'.repeat(64);
+const checksumLength = 4;
+
+/** Appends the 32-bit FNV-1a hash, which changes with any one byte. The platform's hashes are all asynchronous. */
+function withChecksum(content: Uint8Array): Uint8Array {
+  const hash = content.reduce((sum, byte) => Math.imul(sum ^ byte, 0x01000193), 0x811c9dc5);
+  return concat([content, u32(hash >>> 0)]);
+}
 
 export interface Position {
   /** The incarnation counter, by which a purge removes the stream. */
@@ -33,8 +40,11 @@ export class Cursor {
 
   static async load(cluster: Cluster, topic: string, saved: string): Promise<Cursor> {
     const cursor = new Cursor(cluster, topic);
-    const reader = new Reader(fromBase64(saved, 'settings', 'The cursor'), 'It');
+    const bytes = fromBase64(saved, 'settings', 'The cursor');
+    const content = bytes.subarray(0, -checksumLength);
+    const reader = new Reader(content, 'It');
     try {
+      check(equal(bytes, withChecksum(content)), 'settings', 'It is damaged.');
       reader.tag(cursorTag);
       check(reader.id() === cluster.id && reader.topic() === topic, 'settings', 'It is of another cluster or topic.');
       cursor.chain = await cluster.chain.extend(reader.bytes(reader.u32()));
@@ -47,12 +57,9 @@ export class Cursor {
         if (position.digest === noDigest) position.digest = undefined;
         cursor.streams.set(stream, position);
       }
-      // A cursor in the format from before restores ends here.
-      if (reader.left > 0) {
-        cursor.restoresReported = reader.u32();
-        reader.require(cursor.restoresReported <= cursor.chain.restores.length, 'its chain lacks a restore');
-        for (let left = reader.u32(); left > 0; left--) cursor.losses.set(reader.id(), Losses.read(reader));
-      }
+      cursor.restoresReported = reader.u32();
+      reader.require(cursor.restoresReported <= cursor.chain.restores.length, 'its chain lacks a restore');
+      for (let left = reader.u32(); left > 0; left--) cursor.losses.set(reader.id(), Losses.read(reader));
       reader.end();
     } catch (cause) {
       throw new BftError('settings', `The cursor cannot be used. ${reasonOf(cause)}`, { cause });
@@ -64,11 +71,11 @@ export class Cursor {
     const streams = [...this.streams].flatMap(([stream, { counter, next, digest, epoch }]) =>
       [fromHex(stream), u64(counter), u64(next), fromHex(digest ?? noDigest), u32(epoch)]);
     const losses = [...this.losses].flatMap(([stream, known]) => [fromHex(stream), known.encode()]);
-    return base64url(concat([
+    return base64url(withChecksum(concat([
       cursorTag, this.cluster.idBytes, topicBytes(this.topic), u32(this.chain.bytes.length), this.chain.bytes,
       u64(this.purgeCounter), u32(this.streams.size), ...streams,
       u32(this.restoresReported), u32(this.losses.size), ...losses,
-    ]));
+    ])));
   }
 
   next(stream: string): bigint {

@@ -173,11 +173,3 @@ test('a loss in an open stream takes two rounds 10 s apart, and then nothing is 
     [w => w.record(5, chainOf(once)).round(upTo(1, once)), 'restored 1, complete'],
   ]);
 });
-
-test('a cursor in the format from before restores still loads', async t => {
-  // That code saved it after the batches a, b and c.
-  const cursor = 'YmZ0LmpzY3Vyc29yAAAAAZGsjk5DKhqURS3krLHEHMfBTJU8gdLzHJ7dBsX0u22xBABuZXdzAAAAAAAAAAAAAAAAAQAAABSuBJ4b'
-    + 'UVWu01Y0xCK0DZBLVFXz6cjpY9hgb3jEkK3MCgAAAAAAAAADAAAAAAAAAGY5WbTnX-0g0-Dv-TAu-rhM3_HqXt-Q-L63aTGEBYkkAAAAAA';
-  const script = w => w.record(5, chainOf(once)).round(upTo(2, once));
-  await expectSteps(t, [[script, 'restored 1, lost 2-2, complete'], [script, 'complete']], cursor);
-});

@@ -117,6 +117,10 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
     await assert.rejects(resume(w => w.record(5, chain(2, { family: 'thief' }))), { code: 'fork' });
     await assert.rejects(resume(w => w.batches(long.batches.slice(3, 4))), { code: 'fork' });
     await assert.rejects(resume(honest, { cursor: cursor.slice(0, -8) }), { code: 'settings' });
+    for (let at = 0; at < cursor.length - 1; at++) {
+      const changed = cursor.slice(0, at) + (cursor[at] === 'A' ? 'B' : 'A') + cursor.slice(at + 1);
+      await assert.rejects(resume(honest, { cursor: changed }), { code: 'settings' });
+    }
     assert.deepEqual(words(await resume(w => w.round({ entries }), { timeoutMs })), ['stale']);
   });
 

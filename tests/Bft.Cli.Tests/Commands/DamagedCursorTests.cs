@@ -5,14 +5,22 @@ namespace Bft.Cli.Tests.Commands;
 [Collection(RunningClusterCollection.Name)]
 public sealed class DamagedCursorTests(RunningCluster running)
 {
-    [Fact]
-    public async Task R10_an_emptied_cursor_is_not_taken_for_a_new_one()
+    [Theory]
+    [InlineData("subscribe emptied --cursor c --from latest --until-end")]
+    [InlineData("cursors reset emptied c --from latest")]
+    public async Task R10_an_emptied_cursor_is_not_taken_for_a_new_one(string creation)
     {
-        string data = running.Cluster["emptied"];
-        string[] read = ["subscribe", "emptied", "--cursor", "c", "--from", "latest", "--until-end", "--data", data];
-        await running.Cluster.OkAsync(read);
-        Array.ForEach(Directory.GetFiles(data, "*.journal", SearchOption.AllDirectories), file => File.WriteAllBytes(file, []));
+        string[] data = ["--data", running.Cluster[$"emptied-{creation.Length}"]];
+        await running.Cluster.OkAsync([.. creation.Split(' '), .. data]);
+        foreach (string file in Directory.GetFiles(data[1], "*.journal", SearchOption.AllDirectories))
+        {
+            await File.WriteAllBytesAsync(file, []);
+        }
 
-        Assert.Contains("is damaged", (await running.Cluster.RunAsync(read)).Error, StringComparison.Ordinal);
+        BftResult lag = await running.Cluster.RunAsync(["lag", "emptied", "--cursor", "c", .. data]);
+        BftResult reading = await running.Cluster.RunAsync(["subscribe", "emptied", "--cursor", "c", "--until-end", .. data]);
+
+        Assert.Contains("is damaged", lag.Error, StringComparison.Ordinal);
+        Assert.Contains("is damaged", reading.Error, StringComparison.Ordinal);
     }
 }

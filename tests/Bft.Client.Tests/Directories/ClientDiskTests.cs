@@ -99,16 +99,18 @@ public sealed class ClientDiskTests : DirectoryCluster
     [Fact]
     public async Task A_publisher_gets_its_journal_although_deletions_run_at_the_same_time()
     {
-        string folder = JournalOf(Connect(), "acme/a");
+        BftClient writer = Connect();
+        string folder = JournalOf(writer, "acme/a");
+        StreamHeader own = new(writer.Cluster.Committee.Cluster, writer.Identity, new Topic("acme/a"), default);
         for (int round = 0; round < 100; round++)
         {
             Task deleting = Task.Run(() => PublisherFolder.DeleteIfSpent(folder, default, 1), Token);
             Thread.SpinWait(round * 500);
-            using PublisherFolder? opened = PublisherFolder.TryOpen(folder, Assert.Fail);
+            using PublisherFolder? opened = PublisherFolder.TryOpen(folder, own, Assert.Fail);
             await deleting;
 
             Assert.NotNull(opened);
-            Assert.Null(PublisherFolder.TryOpen(folder, Assert.Fail));
+            Assert.Null(PublisherFolder.TryOpen(folder, own, Assert.Fail));
         }
     }
 
@@ -124,7 +126,8 @@ public sealed class ClientDiskTests : DirectoryCluster
             await PublishAsync(writer, "acme/b", "x");
         }
 
-        using PublisherFolder folder = PublisherFolder.TryOpen(JournalOf(writer, "acme/a"), Assert.Fail)!;
+        StreamHeader own = new(writer.Cluster.Committee.Cluster, writer.Identity, new Topic("acme/a"), default);
+        using PublisherFolder folder = PublisherFolder.TryOpen(JournalOf(writer, "acme/a"), own, Assert.Fail)!;
         Assert.InRange(folder.Journal.Found.BatchCount, 1, 100);
         string cursors = Path.Combine(writer.DataDirectory!, "cursors");
         Assert.InRange(Directory.GetFiles(cursors, "*.journal", SearchOption.AllDirectories).Length, 1, 17);

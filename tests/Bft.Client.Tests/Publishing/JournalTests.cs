@@ -158,6 +158,25 @@ public sealed class JournalTests(SharedCluster shared)
     }
 
     [Fact]
+    public async Task P7_the_journal_of_another_topic_is_put_aside_and_reported()
+    {
+        using TemporaryFolder data = new();
+        (Topic own, Topic other) = (Clients.NewTopic(), Clients.NewTopic());
+        await PublishAsync(data, other, "one");
+        Directory.Move(FolderOf(other), FolderOf(own));
+
+        List<ClientNotice> told = [];
+        await using BftClient client = shared.Cluster.Connect(data: data.Path, onNotice: told.Add);
+        Assert.Empty(client.Journals.Read(own));
+
+        Assert.Contains("another cluster, key or topic", Assert.Single(told.OfType<JournalTrouble>()).What, StringComparison.Ordinal);
+        Assert.Single(Directory.GetDirectories(FolderOf(own), "damaged-*"));
+
+        string FolderOf(Topic topic) =>
+            DataFolders.JournalOf(data.Path, shared.Cluster.Committee.Cluster, shared.Cluster.Publisher.PublicKey, topic);
+    }
+
+    [Fact]
     public async Task P7_a_damaged_journal_is_put_aside_and_a_new_incarnation_begins()
     {
         using TemporaryFolder data = new();

@@ -22,6 +22,7 @@ public sealed class StateStoreTests : IDisposable
             File.WriteAllBytes(FilePath, whole[..length]);
             string expected = states[length == whole.Length ? 2 : length >= first ? 1 : 0];
             Assert.Equal(expected, Read());
+            Assert.Equal(length != first && length != whole.Length, IsReported());
             Commit(("z", 9));
             Assert.Equal($"{expected} z=9".Trim(), Read());
         }
@@ -93,6 +94,13 @@ public sealed class StateStoreTests : IDisposable
         using StateLog log = new(_folder);
         log.Read();
         log.Commit(changes.Select(change => KeyValuePair.Create(change.Key, change.Value)));
+    }
+
+    private bool IsReported()
+    {
+        using StateLog log = new(_folder);
+        log.Read();
+        return log.DamagedLines > 0 || log.UncommittedBytes > 0;
     }
 
     private string Read()

@@ -88,7 +88,9 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         await gateway.PostAsync(path, "first");
         string beyond = (await ReadAsync(gateway, $"{path}?cursor=c", 1))[0].Id.Split('.')[0] + ".99.0";
 
-        Assert.Equal(HttpStatusCode.Gone, (await gateway.Http.GetAsync($"{path}?cursor=c&lastEventId={beyond}")).StatusCode);
+        HttpResponseMessage[] atOnce =
+            await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => gateway.Http.GetAsync($"{path}?cursor=c&lastEventId={beyond}")));
+        Assert.All(atOnce, response => Assert.Equal(HttpStatusCode.Gone, response.StatusCode));
         Assert.Equal(HttpStatusCode.BadRequest, (await gateway.Http.PostAsync($"/cursors/c?id={beyond}", null)).StatusCode);
 
         Assert.Equal("first", (await ReadAsync(gateway, $"{path}?cursor=c", 1))[0].Data.GetProperty("payload").GetString());

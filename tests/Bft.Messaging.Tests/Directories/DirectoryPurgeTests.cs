@@ -91,7 +91,7 @@ public sealed class DirectoryPurgeTests : DirectoryTest
         await PurgeAsync(Jobs);
 
         await using Consumer consumer = await ann.OpenConsumerAsync(Jobs);
-        await UntilAsync(() => ProgressFile.Read(ann.FolderFor("consumers", new Topic(Jobs), "consume"))
+        await UntilAsync(() => ProgressFile.Read(ann.FolderFor("consumers", new Topic(Jobs), "consume"), new Topic(Jobs))
             .All(bytes => !RecordOf(bytes).Sections.SelectMany(one => one.Finished).Any()));
     }
 

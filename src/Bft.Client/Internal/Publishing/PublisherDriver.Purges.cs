@@ -29,11 +29,8 @@ internal sealed partial class PublisherDriver
     /// <summary>The current stream, unless a restore has closed it. Nothing of a closed one is sent, because it may be lost.</summary>
     private PublisherRole? OpenRole => _role is { } role && !_committee.HasClosed(role.Header.Incarnation) ? role : null;
 
-    /// <summary>Whether the topic has the state of a group or gateway, in which each record builds on the earlier ones.</summary>
-    private bool IsStateTopic => BuiltInTopics.ConsumerOf(_topic.Name) is not null;
-
     private bool LosesState(IReadOnlyList<VerifiedBatch> earlier) =>
-        IsStateTopic && earlier is [var first, ..] && _committee.HasClosed(first.Statement.Statement.Header.Incarnation);
+        _recovery.IsStateTopic && earlier is [var first, ..] && _committee.HasClosed(first.Statement.Statement.Header.Incarnation);
 
     /// <summary>B5: goes on in a new stream once the restored witnesses have said what they have.</summary>
     private void LeaveClosedStream()
@@ -44,7 +41,7 @@ internal sealed partial class PublisherDriver
         }
 
         Perform();
-        if (IsStateTopic)
+        if (_recovery.IsStateTopic)
         {
             EndWith(new PublishRefusedException(RefusalReason.Retired, _topic, "the cluster was restored from backups. Start this program again."));
         }

@@ -23,9 +23,10 @@ internal sealed class PublisherFolder : IDisposable
 
     /// <summary>Opens the journal, with what it holds; null when another publisher uses it (this run then has an incarnation of its own).</summary>
     /// <param name="folder">Created when it is missing.</param>
+    /// <param name="own">Names the cluster, key and topic whose journal it must be.</param>
     /// <param name="onDamaged">Told where a journal that cannot be read was put: its incarnation is not continued (P7).</param>
     /// <exception cref="DiskException">The disk refused.</exception>
-    public static PublisherFolder? TryOpen(string folder, Action<string> onDamaged)
+    public static PublisherFolder? TryOpen(string folder, StreamHeader own, Action<string> onDamaged)
     {
         DirectoryLock? taken = TryLock(folder);
         if (taken is null)
@@ -39,7 +40,7 @@ internal sealed class PublisherFolder : IDisposable
             JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
             try
             {
-                return new PublisherFolder(taken, PublisherJournal.Open(FileDisk.At(run), newId));
+                return new PublisherFolder(taken, OpenOwn(run, newId, own));
             }
             catch (Exception damage) when (damage is JournalDamageException or JournalMismatchException)
             {
@@ -57,14 +58,14 @@ internal sealed class PublisherFolder : IDisposable
     }
 
     /// <summary>The same, but a consumer's own topics do without a journal on a full disk. They rely only on certificates.</summary>
-    public static PublisherFolder? TryOpenFor(Topic topic, string folder, Action<string> onTrouble)
+    public static PublisherFolder? TryOpenFor(string folder, StreamHeader own, Action<string> onTrouble)
     {
-        bool isOptional = BuiltInTopics.IsOfConsumer(topic.Name);
+        bool isOptional = BuiltInTopics.IsOfConsumer(own.Topic.Name);
         try
         {
             if (!isOptional || OperatingSystem.IsWindows() || new DriveInfo(FileDisk.At(folder).Directory).AvailableFreeSpace > FreeBytesMin)
             {
-                return TryOpen(folder, onTrouble);
+                return TryOpen(folder, own, onTrouble);
             }
         }
         catch (DiskException full) when (isOptional && DiskException.IsNoRoom(full))
@@ -72,7 +73,7 @@ internal sealed class PublisherFolder : IDisposable
             // The notice below says so.
         }
 
-        onTrouble($"The disk of {folder} is full, so '{topic}' is published without a journal.");
+        onTrouble($"The disk of {folder} is full, so '{own.Topic}' is published without a journal.");
         return null;
     }
 
@@ -111,6 +112,18 @@ internal sealed class PublisherFolder : IDisposable
     {
         Journal.Dispose();
         _lock.Dispose();
+    }
+
+    private static PublisherJournal OpenOwn(string run, JournalId newId, StreamHeader own)
+    {
+        PublisherJournal journal = PublisherJournal.Open(FileDisk.At(run), newId);
+        if (journal.Found.IsOfAnother(own))
+        {
+            journal.Dispose();
+            throw new JournalMismatchException(run, "it belongs to another cluster, key or topic.");
+        }
+
+        return journal;
     }
 
     private static string DeletionsOf(string folder) => Path.GetDirectoryName(folder) + "-deleted";

@@ -89,6 +89,9 @@ internal sealed class PublisherRecovery
     /// <summary>P9: the run's own last certified batch. A new incarnation follows it, even if other runs have higher streams.</summary>
     public (StreamHeader Header, VerifiedCertificate Certificate)? OwnTip { get; set; }
 
+    /// <summary>Whether the topic has the state of a group or gateway, in which each record builds on the earlier ones.</summary>
+    public bool IsStateTopic => BuiltInTopics.ConsumerOf(_topic.Name) is not null;
+
     private bool IsJournalClosed => _journal?.Incarnation is { } last && IsClosed(last);
 
     public bool AwaitsStanding(WitnessIndex witness) => _questions[witness.Value] > 0;
@@ -237,7 +240,7 @@ internal sealed class PublisherRecovery
         OwnTip = Planted.Is("restore-links-to-lost") && covered is not null ? (closed, covered) : null;
 #endif
         Sequence kept = _inquiry.StreamOf(closed).Certificate?.Batch.Sequence.Following ?? Sequence.Zero;
-        if (covered is null || covered.Batch.Sequence < kept || BuiltInTopics.ConsumerOf(_topic.Name) is not null)
+        if (covered is null || covered.Batch.Sequence < kept || IsStateTopic)
         {
             return Restored;
         }

@@ -67,6 +67,19 @@ internal sealed class PublisherReplay : IJournalReplay
         }
     }
 
+    /// <summary>Tells whether the batches were signed for another cluster, key or topic. Call it before the others.</summary>
+    public bool IsOfAnother(StreamHeader own)
+    {
+        if (_unread is not [({ Length: > Signature.Length } head, _), ..])
+        {
+            return false;
+        }
+
+        return BatchStatement.TryParse(own.Cluster, head.AsSpan(Signature.Length), out BatchStatement? statement, out RejectReason reason)
+            ? statement.Header.Publisher != own.Publisher || statement.Header.Topic != own.Topic
+            : reason == RejectReason.OtherCluster;
+    }
+
     /// <summary>The stream to go on with; null when there is none, or what is left of it has a hole (then a new incarnation begins).</summary>
     public RestoredStream? TryRestore(PublisherJournal journal, StreamHeader header, BatchVerifier batches, AckVerifier acks)
     {

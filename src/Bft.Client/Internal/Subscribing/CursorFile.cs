@@ -9,16 +9,18 @@ namespace Bft.Client;
 /// <summary>A cursor in a folder of the data directory, for tasks: one writes at a time, and none waits on a thread.</summary>
 internal sealed class CursorFile : IDisposable
 {
+    private const string BegunName = "begun";
+
 #pragma warning disable CA2213 // Others may wait for their turn when it is closed, and it holds nothing.
     private readonly SemaphoreSlim _turn = new(1);
 #pragma warning restore CA2213
     private readonly DirectoryLock _lock;
-    private readonly string _begun;
+    private readonly string _journal;
     private bool _isClosed; // whose turn it is
 
-    private CursorFile(DirectoryLock taken, CursorStore store, string begun)
+    private CursorFile(DirectoryLock taken, CursorStore store, string journal)
     {
-        _begun = begun;
+        _journal = journal;
         _lock = taken;
         Store = store;
     }
@@ -33,18 +35,14 @@ internal sealed class CursorFile : IDisposable
         DirectoryLock taken = DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder);
         try
         {
-            JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
-            CursorStore store = CursorStore.Open(FileDisk.At(Path.Combine(folder, "run")), newId, topic);
-
-            // Only this empty folder tells an emptied journal from one whose creation a crash has interrupted.
-            string begun = Path.Combine(folder, "run", "begun");
-            if (store.IsNew && Directory.Exists(begun))
+            string journal = Path.Combine(folder, "run");
+            CursorFile file = new(taken, OpenStore(journal, topic, HasBegun(journal)), journal);
+            if (!file.Store.IsNew)
             {
-                store.Dispose();
-                throw new JournalDamageException(SegmentName.Of(1), 0, "the cursor was in use, but its journal has no position.");
+                file.MarkBegun();
             }
 
-            return new CursorFile(taken, store, begun);
+            return file;
         }
         catch
         {
@@ -53,13 +51,37 @@ internal sealed class CursorFile : IDisposable
         }
     }
 
+    /// <summary>Only this mark tells an emptied journal from one whose creation a crash has interrupted.</summary>
+    public static bool HasBegun(string journal) => Directory.Exists(Path.Combine(journal, BegunName));
+
+    /// <exception cref="JournalDamageException">What was committed cannot be read.</exception>
+    public static CursorStore OpenStore(string journal, Topic topic, bool hasBegun)
+    {
+        JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
+        CursorStore store = CursorStore.Open(FileDisk.At(journal), newId, topic);
+        if (store.IsNew && hasBegun)
+        {
+            store.Dispose();
+            throw new JournalDamageException(SegmentName.Of(1), 0, "the cursor was in use, but its journal has no position.");
+        }
+
+        return store;
+    }
+
     /// <inheritdoc cref="CursorStore.Begin"/>
     public async Task BeginAsync(Cursor start)
     {
         if (await TryWriteAsync(() => Store.Begin(start), isLast: false, CancellationToken.None).ConfigureAwait(false))
         {
-            Directory.CreateDirectory(_begun);
+            MarkBegun();
         }
+    }
+
+    /// <summary>Moves a cursor that no subscription uses.</summary>
+    public void Reset(Cursor start)
+    {
+        Store.Reset(start);
+        MarkBegun();
     }
 
     /// <inheritdoc cref="CursorStore.Lease"/>
@@ -88,6 +110,18 @@ internal sealed class CursorFile : IDisposable
     {
         Store.Dispose();
         _lock.Dispose();
+    }
+
+    private void MarkBegun()
+    {
+        try
+        {
+            Directory.CreateDirectory(Path.Combine(_journal, BegunName));
+        }
+        catch (Exception error) when (DiskException.IsRefusal(error))
+        {
+            // The cursor works without the mark, and its next use tries again.
+        }
     }
 
     private async Task<bool> TryWriteAsync(Action write, bool isLast, CancellationToken cancellationToken)

@@ -28,6 +28,9 @@ internal sealed class StateLog(string folder) : IDisposable
     /// <summary>The lines that the last reading could not use.</summary>
     public int DamagedLines { get; private set; }
 
+    /// <summary>The bytes that the last reading found after the last commit.</summary>
+    public long UncommittedBytes { get; private set; }
+
     /// <summary>Returns the JSON of each key's value. Call it before the first commit.</summary>
     public Dictionary<string, ReadOnlyMemory<byte>> Read()
     {
@@ -36,6 +39,7 @@ internal sealed class StateLog(string folder) : IDisposable
         {
             using IDiskFile file = _disk.Open(Name);
             (Dictionary<string, Line> lines, _length) = Scan(file);
+            UncommittedBytes = file.Length - _length;
 
             // The file is created for its first commit, so one without any has lost something.
             DamagedLines = Math.Max(DamagedLines, _length == 0 ? 1 : 0);

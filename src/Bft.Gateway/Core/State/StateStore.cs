@@ -64,6 +64,10 @@ internal sealed class StateStore(string folder, ILogger log) : IDisposable
             log.DamagedLines(_file.DamagedLines, _file.Path);
             _file.Compact();
         }
+        else if (_file.UncommittedBytes > 0)
+        {
+            log.StateCutShort(_file.Path, _file.UncommittedBytes);
+        }
 
         Old.AreOutdated = values.Count > 0;
         _loaded = values.ToLookup(pair => pair.Key.Split('/', 2)[0], StringComparer.Ordinal);
