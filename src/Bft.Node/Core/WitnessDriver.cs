@@ -239,7 +239,7 @@ internal sealed class WitnessDriver
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
         _sync?.OnTick();
-        Space?.OnTick(_journal);
+        Space?.OnTick(_journal, _store);
         _journal.OnTick(nowMs, _replicatedEnd);
         _repairs.OnTick();
         Growth.OnTick();

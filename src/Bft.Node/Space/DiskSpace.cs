@@ -21,16 +21,18 @@ internal readonly record struct DiskSize(long FreeBytes, long TotalBytes)
 /// <summary>S5: decides which batches a witness still takes as its disk fills.</summary>
 /// <remarks>
 /// The last seven units of the disk are the reserve. Publishers stop where it begins. The next unit takes what the peers
-/// have accepted meanwhile, and the rest is for the batches and the compaction that free space again.
+/// have accepted meanwhile, and the rest is for the batches and the compaction that free space again. From five units
+/// on, the organisations have equal parts for such batches.
 /// The core's thread ticks it and reports what is written. Any thread may ask.
 /// </remarks>
 internal sealed class DiskSpace
 {
     private const int ReserveUnits = 7;
-    private const int DeadLetterUnits = 5;
-    private const int SharedUnits = 4;
+    private const int DividedUnits = 5;
     private const int BallastUnits = 2;
     private const int MeasureTicks = 10;
+    private const int CountTicks = 50;
+    private const int StreamsPerTick = 256;
 
     /// <summary>A lone batch and its certificate each take a block of the journal.</summary>
     private const int OverheadBytes = 2 * BlockHeader.Alignment;
@@ -38,11 +40,11 @@ internal sealed class DiskSpace
     private readonly Func<DiskSize> _measure;
     private readonly Func<ClusterFile> _cluster;
     private readonly ILogger _log;
-    private readonly Lock _lock = new();
-    private readonly Dictionary<(string? Organisation, bool IsAdmin), long> _taken = []; // bound: twice the organisations
+    private volatile Parts? _parts;
     private long _free;
     private long _unit;
     private long _ticks;
+    private long _countAt;
     private bool _wasFull;
     private bool _wereSharesTooLarge;
 
@@ -77,34 +79,22 @@ internal sealed class DiskSpace
     private long Unit => Volatile.Read(ref _unit);
 
     /// <summary>Tells whether a publisher's batch is taken.</summary>
-    public bool Admits(StreamHeader stream)
-    {
-        if (!IsFull)
-        {
-            return true;
-        }
+    public bool Admits(StreamHeader stream) => !IsFull || (MayUseReserve(stream.Topic) && IsWithinPart(stream));
 
-        return UnitsLeftBy(stream.Topic) is { } units
-            ? Free > units * Unit
-            : HasRoomFor(stream) && (Free > SharedUnits * Unit || IsWithinPart(stream));
-    }
-
-    /// <summary>Tells whether a batch is stored that is admitted already, or that the peers have accepted. It gets one more unit.</summary>
-    public bool HasRoomFor(StreamHeader stream, bool isForTakeOver = false) => !IsFull || IsDirectory(stream.Topic)
-        || Free > (!isForTakeOver && UnitsLeftBy(stream.Topic) is { } units ? units - 1 : BallastUnits) * Unit;
+    /// <summary>Tells whether a batch is stored that is admitted already, or that the peers have accepted.</summary>
+    public bool HasRoomFor(StreamHeader stream, bool isForTakeOver = false) =>
+        Free > (isForTakeOver ? BallastUnits : ReserveUnits - 1) * Unit || IsDirectory(stream.Topic) || Admits(stream);
 
     public void OnRecorded(StreamHeader stream, int bodyBytes)
     {
-        if (Interlocked.Add(ref _free, -bodyBytes) <= SharedUnits * Unit && UnitsLeftBy(stream.Topic) is null)
+        Interlocked.Add(ref _free, -bodyBytes);
+        if (Divide() is { } parts && MayUseReserve(stream.Topic))
         {
-            lock (_lock)
-            {
-                _taken[PartyOf(stream)] = _taken.GetValueOrDefault(PartyOf(stream)) + bodyBytes + OverheadBytes;
-            }
+            parts.Use.OnWritten(UserOf(stream), bodyBytes + OverheadBytes);
         }
     }
 
-    public void OnTick(WitnessJournal journal)
+    public void OnTick(WitnessJournal journal, BatchStore store)
     {
         if (_ticks++ % MeasureTicks == 0)
         {
@@ -112,29 +102,44 @@ internal sealed class DiskSpace
             journal.ScarceBytes = RoomBytes <= Unit ? Math.Max(0, Free) : null;
             Report();
         }
+
+        if (_parts is { } parts && _ticks >= _countAt)
+        {
+            _countAt = _ticks + CountTicks + (store.Streams.Count() / StreamsPerTick);
+            parts.Use.OnMeasured(store.Streams.Where(log => MayUseReserve(log.Header.Topic))
+                .AggregateBy(log => UserOf(log.Header), 0L, (bytes, log) => bytes + log.CompactedBytes()).ToDictionary());
+        }
     }
 
     private bool IsDirectory(Topic topic) => topic == ClusterDirectory.Topic && _cluster().Directory.IsUsed;
 
-    /// <summary>Returns the free space at which a topic's publishers stop, or null for the small records that free space.</summary>
-    private int? UnitsLeftBy(Topic topic) => BuiltInTopics.Split(topic.Name) switch
-    {
-        (BuiltInTopics.Progress or BuiltInTopics.Gateway, _) => null,
-        (BuiltInTopics.Parked, _) => SharedUnits,
-        (BuiltInTopics.Dead or BuiltInTopics.GatewayStatus, _) => DeadLetterUnits,
-        _ => IsDirectory(topic) ? null : ReserveUnits,
-    };
+    private bool MayUseReserve(Topic topic) => BuiltInTopics.IsOfConsumer(topic.Name) || IsDirectory(topic);
 
-    private (string?, bool) PartyOf(StreamHeader stream) =>
-        (_cluster().Directory.OrganisationOf(stream.Publisher), IsDirectory(stream.Topic));
+    private ReserveUser UserOf(StreamHeader stream) => new(_cluster().SenderOf(stream), IsDirectory(stream.Topic));
 
     /// <summary>One organisation must not use up what another needs for a purge or for its progress.</summary>
     private bool IsWithinPart(StreamHeader stream)
     {
-        lock (_lock)
+        if (_parts is not { } parts)
         {
-            return _taken.GetValueOrDefault(PartyOf(stream)) < Unit / (_cluster().Directory.Organisations.Count + 1);
+            return true;
         }
+
+        int organisations = Math.Max(1, _cluster().Directory.Organisations.Count);
+        long taken = parts.Use.BytesOf(UserOf(stream));
+        if (IsDirectory(stream.Topic))
+        {
+            return taken < Unit / 2 / organisations;
+        }
+
+        // Dead letters must leave room for the copies that free space, and both for the progress.
+        int thirds = BuiltInTopics.Split(stream.Topic.Name) switch
+        {
+            (BuiltInTopics.Progress or BuiltInTopics.Gateway, _) => 3,
+            (BuiltInTopics.Parked, _) => 2,
+            _ => 1,
+        };
+        return Free > BallastUnits * Unit && taken < parts.Bytes * thirds / 3 / organisations;
     }
 
     private void Measure(long unwrittenBytes, long checkpointBytes)
@@ -143,13 +148,23 @@ internal sealed class DiskSpace
         TotalBytes = size.TotalBytes;
         Volatile.Write(ref _unit, size.SegmentBytes + (2 * checkpointBytes));
         Volatile.Write(ref _free, size.FreeBytes - unwrittenBytes);
-        if (Free > SharedUnits * Unit)
+        Divide();
+    }
+
+    /// <summary>Divides what is left when the free space has fallen far enough, and forgets that when it has risen again.</summary>
+    private Parts? Divide()
+    {
+        if (Free > DividedUnits * Unit)
         {
-            lock (_lock)
-            {
-                _taken.Clear();
-            }
+            _parts = null;
         }
+        else if (_parts is null)
+        {
+            _parts = new Parts(new ReserveUse(), Free - (BallastUnits * Unit));
+            _countAt = 0;
+        }
+
+        return _parts;
     }
 
     private void Report()
@@ -176,4 +191,7 @@ internal sealed class DiskSpace
 
         _wereSharesTooLarge = areTooLarge;
     }
+
+    /// <summary>The bytes that the organisations' consumers have together, and what each has taken.</summary>
+    private sealed record Parts(ReserveUse Use, long Bytes);
 }

@@ -212,6 +212,18 @@ public sealed class StreamLog : IOfStream
     internal long StoredBytes =>
         BodyBytes + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
 
+    /// <summary>Returns about what a compaction would leave of <see cref="JournalBytes"/>. It reads the whole index.</summary>
+    internal long CompactedBytes()
+    {
+        long bytes = JournalBytes;
+        for (long i = 0; i < _index.Certificates.Count; i++)
+        {
+            bytes -= BlockHeader.Alignment - _index.Certificates[i].Position.Length;
+        }
+
+        return bytes;
+    }
+
     /// <inheritdoc cref="DonePositions"/>
     internal DonePosition[] Done { get; set; } = [];
 
