@@ -40,7 +40,7 @@ internal sealed class DiskSpace
     private readonly Func<DiskSize> _measure;
     private readonly Func<ClusterFile> _cluster;
     private readonly ILogger _log;
-    private volatile Parts? _parts;
+    private volatile ReserveUse? _use; // null while there is too much room to divide it
     private long _free;
     private long _unit;
     private long _ticks;
@@ -88,9 +88,9 @@ internal sealed class DiskSpace
     public void OnRecorded(StreamHeader stream, int bodyBytes)
     {
         Interlocked.Add(ref _free, -bodyBytes);
-        if (Divide() is { } parts && MayUseReserve(stream.Topic))
+        if (UseIfDivided() is { } use && MayUseReserve(stream.Topic))
         {
-            parts.Use.OnWritten(UserOf(stream), bodyBytes + OverheadBytes);
+            use.OnWritten(UserOf(stream), bodyBytes + OverheadBytes);
         }
     }
 
@@ -103,10 +103,10 @@ internal sealed class DiskSpace
             Report();
         }
 
-        if (_parts is { } parts && _ticks >= _countAt)
+        if (UseIfDivided() is { } use && _ticks >= _countAt)
         {
             _countAt = _ticks + CountTicks + (store.Streams.Count() / StreamsPerTick);
-            parts.Use.OnMeasured(store.Streams.Where(log => MayUseReserve(log.Header.Topic))
+            use.OnMeasured(store.Streams.Where(log => MayUseReserve(log.Header.Topic))
                 .AggregateBy(log => UserOf(log.Header), 0L, (bytes, log) => bytes + log.CompactedBytes()).ToDictionary());
         }
     }
@@ -120,13 +120,13 @@ internal sealed class DiskSpace
     /// <summary>One organisation must not use up what another needs for a purge or for its progress.</summary>
     private bool IsWithinPart(StreamHeader stream)
     {
-        if (_parts is not { } parts)
+        if (_use is not { } use)
         {
             return true;
         }
 
         int organisations = Math.Max(1, _cluster().Directory.Organisations.Count);
-        long taken = parts.Use.BytesOf(UserOf(stream));
+        long taken = use.BytesOf(UserOf(stream));
         if (IsDirectory(stream.Topic))
         {
             return taken < Unit / 2 / organisations;
@@ -139,7 +139,8 @@ internal sealed class DiskSpace
             (BuiltInTopics.Parked, _) => 2,
             _ => 1,
         };
-        return Free > BallastUnits * Unit && taken < parts.Bytes * thirds / 3 / organisations;
+        long left = Free - (BallastUnits * Unit);
+        return left > 0 && taken < (left + use.TotalBytes) / organisations * thirds / 3;
     }
 
     private void Measure(long unwrittenBytes, long checkpointBytes)
@@ -148,23 +149,22 @@ internal sealed class DiskSpace
         TotalBytes = size.TotalBytes;
         Volatile.Write(ref _unit, size.SegmentBytes + (2 * checkpointBytes));
         Volatile.Write(ref _free, size.FreeBytes - unwrittenBytes);
-        Divide();
     }
 
-    /// <summary>Divides what is left when the free space has fallen far enough, and forgets that when it has risen again.</summary>
-    private Parts? Divide()
+    /// <summary>Begins to count when the free space has fallen far enough, and forgets the count when it has risen again.</summary>
+    private ReserveUse? UseIfDivided()
     {
         if (Free > DividedUnits * Unit)
         {
-            _parts = null;
+            _use = null;
         }
-        else if (_parts is null)
+        else if (_use is null)
         {
-            _parts = new Parts(new ReserveUse(), Free - (BallastUnits * Unit));
+            _use = new ReserveUse();
             _countAt = 0;
         }
 
-        return _parts;
+        return _use;
     }
 
     private void Report()
@@ -191,7 +191,4 @@ internal sealed class DiskSpace
 
         _wereSharesTooLarge = areTooLarge;
     }
-
-    /// <summary>The bytes that the organisations' consumers have together, and what each has taken.</summary>
-    private sealed record Parts(ReserveUse Use, long Bytes);
 }

@@ -14,6 +14,17 @@ internal sealed class ReserveUse
     private readonly Dictionary<ReserveUser, long> _taken = []; // bound: twice the organisations
     private Dictionary<ReserveUser, long>? _least; // the same
 
+    public long TotalBytes
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _taken.Values.Sum();
+            }
+        }
+    }
+
     public long BytesOf(ReserveUser user)
     {
         lock (_lock)

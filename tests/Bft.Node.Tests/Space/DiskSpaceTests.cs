@@ -60,9 +60,12 @@ public sealed class DiskSpaceTests
     {
         using TestCluster cluster = new();
         using StoringWitness witness = new(cluster, new SimulatedDisk(), segmentBytes: 1 << 24);
-        long freeBytes = 21 << 20;
+        long freeBytes = 20 << 20;
         DiskSpace space = new(() => new DiskSize(freeBytes, 400 << 20), () => TwoOrganisations.Cluster, NullLogger.Instance);
         TestStream greedy = cluster.Stream(0, "group/g@greedy"), worker = cluster.Stream(TwoOrganisations.AcmeNumber, "group/mill@acme");
+        Pass();
+        Assert.False(space.Admits(worker.Header));
+        freeBytes += 1 << 20;
         Pass();
         while (space.Admits(greedy.Header))
         {
@@ -84,7 +87,7 @@ public sealed class DiskSpaceTests
             witness.OnBatch(batch);
             witness.Certify(cluster, batch);
             space.OnRecorded(batch.Statement.Statement.Header, batch.Body.Length);
-            freeBytes -= batch.Body.Length;
+            freeBytes -= batch.Body.Length + 1000;
             Pass();
         }
 
