@@ -33,6 +33,30 @@ public sealed class GroupLogTests
     }
 
     [Fact]
+    public void U2_a_snapshot_covers_all_that_the_one_before_it_did()
+    {
+        Read(_log, Writer, 0, Snapshot(covered: 5));
+
+        Assert.Equal(5UL, _log.Snapshot(new MemberState()).Snapshot!.Covers[Other]);
+    }
+
+    [Fact]
+    public void U2_a_record_that_a_snapshot_has_seen_in_part_is_not_replaced()
+    {
+        ReplacedRecords replaced = new();
+        byte[] small = RecordCodec.Encode(Changes(First), int.MaxValue)[0];
+        byte[][] batches = [small, small, .. RecordCodec.Encode(Snapshot(covered: 0), payloadBytesMax: 30), small];
+        foreach ((int sequence, byte[] payload) in batches.Index())
+        {
+            replaced.OnMessage(new GroupMessage(Other, (ulong)sequence, First, payload, 30), default);
+        }
+
+        replaced.OnMessage(new GroupMessage(Writer, 0, First, small, 30), new LogEntry(Snapshot(covered: 4)));
+
+        Assert.Equal(2UL, replaced.FirstKept()[Other]);
+    }
+
+    [Fact]
     public void A_snapshot_whose_first_part_was_deleted_counts_for_nothing()
     {
         IReadOnlyList<byte[]> parts = RecordCodec.Encode(Snapshot(covered: 0), payloadBytesMax: 30);

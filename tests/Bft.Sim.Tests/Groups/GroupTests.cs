@@ -53,6 +53,10 @@ public sealed class GroupTests
         Assert.Null(new GroupRun(142317437).Run().Checkers.Violation);
 
     [Fact]
+    public void U2_a_malformed_part_after_a_snapshot_does_not_look_like_lost_progress() =>
+        Assert.Null(new GroupRun(1821).Run().Checkers.Violation);
+
+    [Fact]
     public void A_seed_gives_the_same_run_every_time()
     {
         (GroupRun first, GroupRun second) = (new GroupRun(7).Run(), new GroupRun(7).Run());

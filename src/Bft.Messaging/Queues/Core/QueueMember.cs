@@ -20,6 +20,7 @@ internal sealed class QueueMember : IProgressListener
     private readonly bool _isGroup;
     private readonly MemberClock _clock = new();
     private readonly GroupLog _log = new();
+    private readonly ReplacedRecords _replaced = new();
     private readonly TopicProgress _progress;
     private readonly ProgressChanges _changes;
     private readonly SnapshotSchedule _snapshots;
@@ -78,7 +79,7 @@ internal sealed class QueueMember : IProgressListener
         field ??= new();
 
     /// <summary>U2: the group's own records below these batches are replaced by a snapshot.</summary>
-    public IReadOnlyDictionary<StreamKey, ulong> Replaced { get; private set; } = new Dictionary<StreamKey, ulong>();
+    public IReadOnlyDictionary<StreamKey, ulong> Replaced => _replaced.FirstKept();
 
     public int MemberCount => 1 + _members.Peers.Count();
 
@@ -120,6 +121,7 @@ internal sealed class QueueMember : IProgressListener
     public bool OnMessage(GroupMessage message, bool isLive)
     {
         LogEntry entry = _log.OnMessage(message);
+        _replaced.OnMessage(message, entry);
         _snapshots.OnMessage(message, entry, isLive ? _clock.WallMs : Math.Min(_clock.WallMs, entry.Record?.Member.TimeMs ?? 0));
         if (_isGroup && entry.Record is { } read)
         {
@@ -160,6 +162,7 @@ internal sealed class QueueMember : IProgressListener
     public void OnRecordsPurged(IReadOnlyList<StreamKey> streams)
     {
         _log.OnPurged(streams);
+        _replaced.OnPurged(streams);
         _snapshots.OnPurged(streams);
         _members.OnPurged(streams);
         _owesSnapshot |= streams.Count > 0 || _awaitsOwnSnapshot;
@@ -282,11 +285,6 @@ internal sealed class QueueMember : IProgressListener
         foreach (ProgressSection section in record.Sections.Where(section => section.Subject == _subject))
         {
             Recorded.Merge(section with { Marks = [], Version1 = null });
-        }
-
-        if (record.Snapshot is { HasAllTopics: true } scope)
-        {
-            Replaced = scope.Covers;
         }
     }
 

@@ -109,6 +109,9 @@ internal sealed class GroupLog
     {
         Dictionary<StreamKey, ulong> covers = new(_heard);
         Raise(covers, _floors);
+
+        // This snapshot replaces those that it has read, which may have been further in a stream.
+        Raise(covers, _covered);
         bool hasAllTopics = HasAllTopics;
         return new ProgressRecord(
             member,
