@@ -19,7 +19,16 @@ public static class Run
             scenario.Direct?.Invoke(new Stage(cluster));
         }
 
-        cluster.Run();
+        try
+        {
+            cluster.Run();
+        }
+        catch (IOException error)
+        {
+            // A run has no real files, so this is a mistake of the simulator.
+            throw new InvalidOperationException($"A simulated disk failed outside any party, with the seed {request.Seed}.", error);
+        }
+
         return new RunResult(request)
         {
             Hash = simulation.Hash.Value,

@@ -276,6 +276,7 @@ internal sealed partial class SimulatedCluster : RunFacts
     {
         WitnessParty party = (WitnessParty)_parties[witness];
         SimulatedDisk disk = party.Disk.Clone();
+        disk.CapacityBytes = long.MaxValue; // Opening a journal writes to it, and the party's disk may be full.
         disk.Crash(UnflushedFate.Lost);
         WitnessContents contents = new(party.NewRole(), party.NewStore());
         party.Replay(disk, contents);
