@@ -34,6 +34,9 @@ internal sealed class Restores : Checker
 
     private IEnumerable<int> Core => Enumerable.Range(0, Facts.Parties.Count).Where(Facts.IsInCore);
 
+    /// <summary>A member may find its disk damaged when it starts, and then shows its snapshot to nobody.</summary>
+    private IEnumerable<(int Witness, BatchRef Tip)> Due => _due.Where(one => Facts.IsReliable(one.Witness));
+
     /// <param name="epoch">The epoch that the restore begins.</param>
     /// <param name="isCalm">Whether the members can reach each other until they have taken over.</param>
     /// <param name="members">The reliable members, whose disks are restored already.</param>
@@ -108,7 +111,7 @@ internal sealed class Restores : Checker
 
     public override void OnSkipped(int receiver, Skipped skipped)
     {
-        bool isKept = _due.Select(one => one.Tip).Concat(_covered).Any(tip => tip.Stream == skipped.Stream && tip.Sequence >= skipped.First);
+        bool isKept = Due.Select(one => one.Tip).Concat(_covered).Any(tip => tip.Stream == skipped.Stream && tip.Sequence >= skipped.First);
         bool isCurrent = Facts.EpochOf(receiver) >= _epoch;
         if (skipped.IsLost ? _era == 0 || (isKept && isCurrent) : isKept && isCurrent && !Facts.Plan.HasRetention)
         {
@@ -150,7 +153,7 @@ internal sealed class Restores : Checker
     private void CheckMerged(int witness)
     {
         WitnessContents contents = Facts.ContentsOf(witness)!;
-        foreach ((int source, BatchRef tip) in _due)
+        foreach ((int source, BatchRef tip) in Due)
         {
             StreamWitness? stream = contents.Role.Find(tip.Stream);
             if (!(stream?.RecordedTip?.Sequence >= tip.Sequence) || (!Facts.Plan.HasRetention && !stream.BodiesFrom.IsFirst))
@@ -173,7 +176,7 @@ internal sealed class Restores : Checker
             yield return $"{NameOf(publisher)} still waits for its batches to be certified after the restore (B5).";
         }
 
-        foreach (BatchRef batch in _due.Select(one => one.Tip).Concat(_covered).Where(batch => !witnesses.All(one => Stores(one, batch.Slot))))
+        foreach (BatchRef batch in Due.Select(one => one.Tip).Concat(_covered).Where(batch => !witnesses.All(one => Stores(one, batch.Slot))))
         {
             yield return $"Not all witnesses of the core store {batch}.";
         }

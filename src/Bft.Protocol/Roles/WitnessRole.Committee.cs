@@ -254,8 +254,8 @@ public sealed partial class WitnessRole
     {
         _succession.OnTick(_open, effects);
         FollowDecision(effects);
-        bool isTakingOver = IsMember && !_succession.TakeOver.IsDone;
-        _fetches.HurriedRounds = _succession.TakeOver.Merge is not null ? SnapshotMerge.HurriedRounds : isTakingOver ? 1 : 0;
+        _fetches.IsTakingOver = IsMember && !_succession.TakeOver.IsDone;
+        _fetches.IsMerging = _succession.TakeOver.Merge is not null;
         if (_streams.Waiting.Count > 0)
         {
             ResumeWaiting(WaitingPerTickMax, effects);

@@ -17,4 +17,15 @@ public sealed class RestoreTests
         Assert.Contains(Restores.Merged, reached);
         Assert.Contains(Restores.ReaderAhead, reached);
     }
+
+    [Theory]
+    [InlineData(409UL)]
+    [InlineData(2576UL)]
+    public void B4_a_member_that_starts_before_the_others_still_copies_the_newest_snapshot(ulong seed)
+    {
+        RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Restores, seed)));
+
+        Assert.Null(result.Violation);
+        Assert.Contains(Restores.Merged, result.Probes.Keys);
+    }
 }

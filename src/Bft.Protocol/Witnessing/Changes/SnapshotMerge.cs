@@ -11,9 +11,6 @@ namespace Bft.Protocol.Witnessing;
 /// </remarks>
 internal sealed class SnapshotMerge(Committee committee, NodeLimits limits)
 {
-    /// <summary>One floor counts only from the second round of fetches on, and publishers wait for that.</summary>
-    public const int HurriedRounds = 3;
-
     private const int StalledTimeouts = 20;
 
     private long _stalledTicks;

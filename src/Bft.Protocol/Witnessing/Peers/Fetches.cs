@@ -53,8 +53,11 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     private int _running;
     private int _id;
 
-    /// <summary>E6: publishers wait for the take-over, so each peer is asked so often without the usual delay.</summary>
-    public int HurriedRounds { get; set; }
+    /// <summary>E6: publishers wait for the take-over, so each peer is asked once without the usual delay.</summary>
+    public bool IsTakingOver { get; set; }
+
+    /// <summary>B4: a merge gives up after 20 s without progress, and needs several rounds, so the delay does not grow in it.</summary>
+    public bool IsMerging { get; set; }
 
     /// <summary>S5: tells whether the disk has room for more of a stream.</summary>
     public Predicate<StreamHeader> HasRoomFor { get; set; } = static _ => true;
@@ -211,12 +214,16 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
             _ when !pursuit.IsKnownElsewhere => false,
             _ when pursuit.Stream.Witness.Header is { } header && !HasRoomFor(header) => false,
             _ when pursuit.Batch is not null && _busy.Sum(busy => busy.Batch is null ? 0 : busy.Running.Count) >= AckedAtOnceMax + (2 * pursuit.Running.Count) => false,
-            0 => _tick - pursuit.Since > Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks << DoublingsOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(roster.Committee))
-                || pursuit.Tries < HurriedRounds * roster.Sources.Count,
+            0 => _tick - pursuit.Since > DelayOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(roster.Committee))
+                || (IsTakingOver && pursuit.Tries < roster.Sources.Count),
             1 => pursuit.Running[0].Quiet > limits.FetchTimeoutTicks / 2 && !IsProgressing(pursuit.Running[0]),
             _ => false,
         };
     }
+
+    private int DelayOf(Pursuit pursuit) => IsMerging
+        ? limits.FetchAfterTicks
+        : (Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks) << DoublingsOf(pursuit);
 
     /// <summary>
     /// More is missing than can be fetched at once: then it is this witness that is slow, and what is missing lies at its own door. To fetch that too would make it slower still.
