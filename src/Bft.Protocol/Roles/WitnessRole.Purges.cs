@@ -110,7 +110,7 @@ public sealed partial class WitnessRole
         if (Purged.Count > 0)
         {
             Purged.OnTick();
-            _nameless.OnTick(stream => Drop(stream, effects));
+            _nameless.OnTick(isMerging: _succession.TakeOver.Merge is not null, stream => Drop(stream, effects));
         }
     }
 

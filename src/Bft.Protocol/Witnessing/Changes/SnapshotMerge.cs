@@ -8,26 +8,40 @@ namespace Bft.Protocol.Witnessing;
 /// The snapshots may be of different times, so a single member may have the only copy of a batch, or be the only one that knows of
 /// a deletion. A quorum of inventories is therefore not enough. No ack depends on them, because all earlier streams are closed,
 /// so the witness may give up on a member that does not answer or cannot prove its inventory.
+/// A clock alone cannot decide that, because silent members make each round of fetches slower.
 /// </remarks>
-internal sealed class SnapshotMerge(Committee committee, NodeLimits limits)
+internal sealed class SnapshotMerge(Committee committee, Fetches fetches, NodeLimits limits)
 {
     private const int StalledTimeouts = 20;
 
+    /// <summary>A stream with a single floor needs a round to find it, one to skip the bodies and one to skip the statements.</summary>
+    private const int Rounds = 4;
+
+    private WitnessSet _heard;
     private long _stalledTicks;
 
-    /// <summary>Whether nothing more has come of the snapshots for 20 s, although a quorum has answered.</summary>
-    public bool HasStalled =>
-#if PLANTED
-        (Crypto.Planted.Is("restore-reads-a-quorum") && _stalledTicks > 0) ||
-#endif
-        _stalledTicks > StalledTimeouts * limits.FetchTimeoutTicks;
+    /// <summary>Whether nothing more has come of the snapshots for 20 s, and all peers were asked for what was missing then.</summary>
+    public bool HasStalled { get; private set; }
 
     public void OnTick(WitnessSet heard)
     {
+        if (heard != _heard)
+        {
+            _heard = heard;
+            fetches.StartOver();
+        }
+
         if (committee.CountIn(heard) >= committee.Size.Quorum)
         {
             _stalledTicks++;
         }
+
+        // What is missed only later does not count, or a faulty member could show one old certificate after the other.
+        long overdueTicks = _stalledTicks - (StalledTimeouts * limits.FetchTimeoutTicks);
+        HasStalled = overdueTicks > 0 && fetches.HasAskedAll(Rounds, ageTicksMin: overdueTicks);
+#if PLANTED
+        HasStalled |= Crypto.Planted.Is("restore-reads-a-quorum") && _stalledTicks > 0;
+#endif
     }
 
     public void OnStored(StreamHeader stream)
@@ -35,6 +49,7 @@ internal sealed class SnapshotMerge(Committee committee, NodeLimits limits)
         if (committee.HasClosed(stream.Incarnation))
         {
             _stalledTicks = 0;
+            HasStalled = false;
         }
     }
 

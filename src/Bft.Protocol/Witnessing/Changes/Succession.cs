@@ -15,11 +15,11 @@ internal sealed class Succession
     private Ballot _ballot;
     private Confirmations? _confirmations; // null until an old certificate is shown
 
-    public Succession(Roster roster, KnownStreams streams, Incarnations incarnations, Recall recall, NodeLimits limits)
+    public Succession(Roster roster, KnownStreams streams, Incarnations incarnations, Recall recall, Fetches fetches, NodeLimits limits)
     {
         (_roster, _streams, _recall) = (roster, streams, recall);
         _ballot = new Ballot(roster, streams);
-        TakeOver = new TakeOver(roster, streams, recall, limits);
+        TakeOver = new TakeOver(roster, streams, recall, fetches, limits);
         _pages = new InventoryPages(streams, incarnations, TakeOver.Names, limits.InventoryEntriesMax);
     }
 

@@ -8,7 +8,7 @@ namespace Bft.Protocol.Witnessing;
 /// E6: before a member acks in a stream, it makes sure that it has every batch that an earlier committee may have
 /// certified there. E11: it then goes on to find out which leaving witnesses are no longer needed.
 /// </summary>
-internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recall, NodeLimits limits)
+internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recall, Fetches fetches, NodeLimits limits)
 {
     private const int StreamsPerTickMax = 256;
 
@@ -60,7 +60,7 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
         IEnumerable<WitnessIndex> peers = roster.IsMember && Committee.Previous is { } previous ? previous.Members.Union(Committee.Members) : [];
         _readers = [.. peers.Where(peer => peer != roster.Self && (!IsDone || IsLeaving(peer))).Select(peer => new InventoryReader(peer, limits))];
         _absorption = Committee.Previous is null ? null : new Absorption(streams, _readers, limits);
-        Merge = !IsDone && Committee.Change is { IsRestore: true } ? new SnapshotMerge(Committee, limits) : null;
+        Merge = !IsDone && Committee.Change is { IsRestore: true } ? new SnapshotMerge(Committee, fetches, limits) : null;
     }
 
     /// <summary>Tells whether enough inventories hold nothing about this stream that the witness still lacks.</summary>

@@ -56,7 +56,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     /// <summary>E6: publishers wait for the take-over, so each peer is asked once without the usual delay.</summary>
     public bool IsTakingOver { get; set; }
 
-    /// <summary>B4: a merge gives up after 20 s without progress, and needs several rounds, so the delay does not grow in it.</summary>
+    /// <summary>B4: publishers wait for several rounds of a merge, so the delay does not grow in it.</summary>
     public bool IsMerging { get; set; }
 
     /// <summary>S5: tells whether the disk has room for more of a stream.</summary>
@@ -90,6 +90,20 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
             Add(new Pursuit(stream, batch, _tick));
         }
     }
+
+    /// <summary>B4: a further member answers, so the rounds that were in vain so far count no more.</summary>
+    public void StartOver()
+    {
+        foreach (Pursuit pursuit in _turns)
+        {
+            pursuit.Tries = 0;
+        }
+    }
+
+    /// <summary>B4: tells whether each stream that has been behind for so long was asked of all peers so often, or has no room.</summary>
+    public bool HasAskedAll(int rounds, long ageTicksMin) => !_turns.Any(pursuit =>
+        pursuit is { Batch: null, IsDone: false } && _tick - pursuit.BegunAt >= ageTicksMin && HasRoom(pursuit)
+        && pursuit.Tries < rounds * roster.Sources.Count);
 
     /// <summary>A fetch ended: the peer had no more, or failed. Its place goes to the next that is due.</summary>
     public void OnEnded(FetchOrder order, WitnessEffects effects)
@@ -212,7 +226,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         return pursuit.Running.Count switch
         {
             _ when !pursuit.IsKnownElsewhere => false,
-            _ when pursuit.Stream.Witness.Header is { } header && !HasRoomFor(header) => false,
+            _ when !HasRoom(pursuit) => false,
             _ when pursuit.Batch is not null && _busy.Sum(busy => busy.Batch is null ? 0 : busy.Running.Count) >= AckedAtOnceMax + (2 * pursuit.Running.Count) => false,
             0 => _tick - pursuit.Since > DelayOf(pursuit) || (pursuit.Tries == 0 && pursuit.IsFarBehind(roster.Committee))
                 || (IsTakingOver && pursuit.Tries < roster.Sources.Count),
@@ -220,6 +234,8 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
             _ => false,
         };
     }
+
+    private bool HasRoom(Pursuit pursuit) => pursuit.Stream.Witness.Header is not { } header || HasRoomFor(header);
 
     private int DelayOf(Pursuit pursuit) => IsMerging
         ? limits.FetchAfterTicks
@@ -325,6 +341,8 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
 
         /// <summary>The peer to ask next. Its own: where two pursuits of a stream took turns, each would ask the same half of the peers for ever.</summary>
         public int Turn { get; set; } = stream.FetchTurn;
+
+        public long BegunAt { get; } = tick;
 
         /// <summary>The tick of the last progress seen, or of the last fetch begun.</summary>
         public long Since { get; set; } = tick;

@@ -39,14 +39,16 @@ internal sealed class NamelessStreams
         _lastAt[source] = _tick;
     }
 
-    public void OnTick(Action<StreamId> giveUp)
+    /// <param name="isMerging">B4: a member that has the stream may start late, so nothing is given up.</param>
+    /// <param name="giveUp">Forgets a stream.</param>
+    public void OnTick(bool isMerging, Action<StreamId> giveUp)
     {
         _tick++;
         for (int left = Math.Min(_streams.Count, LooksPerTick); left > 0; left--)
         {
             (KnownStream stream, int source) = _streams.Dequeue();
             bool isGenuine = stream.Witness is not { Header: null, SetAside: null };
-            if (!isGenuine && !stream.IsForgotten && stream.FruitlessRounds < RoundsMax)
+            if (!isGenuine && !stream.IsForgotten && (isMerging || stream.FruitlessRounds < RoundsMax))
             {
                 _streams.Enqueue((stream, source));
                 continue;
