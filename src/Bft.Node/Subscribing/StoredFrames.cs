@@ -35,7 +35,8 @@ internal static class StoredFrames
     /// <summary>W6: a batch that is durable here, stored or above the stored tip; null when it is not. Its body is in pooled memory.</summary>
     public static BatchFrame? Batch(StreamLog log, Sequence sequence, Digest digest)
     {
-        if (log.FindAboveTip(sequence, digest) is { } recorded)
+        // S3: a slot whose body was skipped is recorded too, and a peer would take its empty body for a lie.
+        if (log.FindAboveTip(sequence, digest) is { Body.Length: > 0 } recorded)
         {
             PooledBuffer body = PooledBuffer.Rent(recorded.Body.Length);
             return log.TryRead(recorded.Body, body.Memory.Span) ? Batch(SignedStatement.From(recorded.Statement), body) : null;

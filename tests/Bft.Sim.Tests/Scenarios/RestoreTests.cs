@@ -19,9 +19,10 @@ public sealed class RestoreTests
     }
 
     [Theory]
-    [InlineData(409UL)]
-    [InlineData(2576UL)]
-    public void B4_a_member_that_starts_before_the_others_still_copies_the_newest_snapshot(ulong seed)
+    [InlineData(409UL)] // A member starts before the others.
+    [InlineData(1132UL)] // Two silent members slow down each round of fetches.
+    [InlineData(3306UL)] // A member is asked for a batch whose body it has just skipped.
+    public void B4_S3_seeds_that_once_failed_pass(ulong seed)
     {
         RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Restores, seed)));
 
