@@ -457,8 +457,11 @@ internal sealed partial class SimulatedCluster : RunFacts
 
     /// <summary>Back-offs grow further while faults go on, and the real ones are longer.</summary>
     private long HealMilliseconds => Plan.HealMilliseconds > 0 ? Plan.HealMilliseconds
-        : (60_000 + (Plan.Broadcasts * 500L))
-            * (Plan.LastingLossPpm > 0 || Plan.StallPpm > 0 || Plan.HasRealTimeouts ? 4 : 1);
+        : MergeMilliseconds + ((60_000 + (Plan.Broadcasts * 500L))
+            * (Plan.LastingLossPpm > 0 || Plan.StallPpm > 0 || Plan.HasRealTimeouts ? 4 : 1));
+
+    /// <summary>B4: restores may follow the healing, and each waits 20 fetch timeouts for a member that is left out.</summary>
+    private long MergeMilliseconds => Schedule.Restores.Count * 20L * Plan.FetchTimeoutTicks * Plan.TickMilliseconds;
 
     /// <summary>Until all that is due has happened, or the time for it is over.</summary>
     private void Settle()
