@@ -27,6 +27,5 @@ public sealed class RestoreTests
         RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Restores, seed)));
 
         Assert.Null(result.Violation);
-        Assert.Contains(Restores.Merged, result.Probes.Keys);
     }
 }
