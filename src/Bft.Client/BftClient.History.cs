@@ -54,6 +54,15 @@ public sealed partial class BftClient
     public async Task<Cursor> GetHeadAsync(Topic topic, CancellationToken cancellationToken = default) =>
         (await History.FindEndAsync(topic, SubscriptionOptions.Default, cancellationToken).ConfigureAwait(false)).Positions;
 
+    /// <summary>Returns an end of a topic that includes every batch which n − f witnesses stored before the call.</summary>
+    /// <remarks>
+    /// Those are all that a subscription with <see cref="SubscriptionOptions.RequireQuorum"/> has delivered. The call waits
+    /// for as long as fewer than n − f witnesses answer. The other f can neither delay it nor make the end too short.
+    /// </remarks>
+    /// <exception cref="SubscriptionException">The client may not read the topic.</exception>
+    public async Task<Cursor> GetQuorumHeadAsync(Topic topic, CancellationToken cancellationToken = default) =>
+        (await History.FindQuorumEndAsync(topic, cancellationToken).ConfigureAwait(false)).Positions;
+
     /// <summary>Returns the positions that options name as the start, or null for the beginning.</summary>
     internal async Task<Cursor?> FindStartAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
     {

@@ -101,6 +101,13 @@ public sealed record SubscriptionOptions
     /// <value>The default is null, which spreads subscriptions over the witnesses that have not failed lately.</value>
     public WitnessIndex? FirstServing { get; init; }
 
+    /// <summary>
+    /// Delivers a batch only when n − f witnesses store it, so that every later <see cref="BftClient.GetQuorumHeadAsync"/>
+    /// includes it. A standby needs that to find all that the process before it has read.
+    /// </summary>
+    /// <value>The default is false, which waits for f + 1 witnesses.</value>
+    public bool RequireQuorum { get; init; }
+
     /// <summary>X6: the counter up to which the search for the end has found the topic purged, or 0.</summary>
     internal ulong KnownPurge { get; init; }
 

@@ -202,8 +202,9 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
 
     public bool IsTipBelow(WitnessIndex witness, Sequence slot) => _tips[witness.Value] is not { } tip || tip < slot;
 
-    /// <summary>R5: f + 1 witnesses hold a covering certificate durably, so one correct witness does.</summary>
-    public bool IsHeldByEnough(BufferedBatch buffered) => _tips.Count(tip => tip >= buffered.Statement.Sequence) >= committee.Size.OneCorrect;
+    /// <summary>R5: f + 1 witnesses hold a covering certificate durably, so one correct witness does. R11 asks for n − f.</summary>
+    public bool IsHeldByEnough(BufferedBatch buffered) =>
+        _tips.Count(tip => tip >= buffered.Statement.Sequence) >= options.HoldersMin(committee.Size);
 
     /// <summary>Asks for what is missing, once until something comes.</summary>
     public void Want(WantedReason reason, ReceiverEffects effects)

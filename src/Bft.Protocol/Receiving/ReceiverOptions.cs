@@ -1,3 +1,5 @@
+using Bft.Protocol.Membership;
+
 namespace Bft.Protocol.Receiving;
 
 /// <summary>How much a receiver buffers, and how patient it is.</summary>
@@ -35,6 +37,12 @@ public sealed record ReceiverOptions
 
     /// <summary>The longest wait between two tries. Unit: ticks of the host. <value>Default 1,500 (of 20 ms); at least the other two.</value></summary>
     public int RetryMaxTicks { get; init; } = 1500;
+
+    /// <summary>R11: whether a batch waits until n − f witnesses hold it, and not only f + 1.</summary>
+    internal bool RequireQuorum { get; init; }
+
+    /// <summary>Returns how many witnesses must hold a batch before it is delivered.</summary>
+    internal int HoldersMin(CommitteeSize size) => RequireQuorum ? size.Responsive : size.OneCorrect;
 
     /// <summary>What is wrong with these options, as a sentence that names the option; null when they are legal.</summary>
     public string? WhyIllegal() =>

@@ -134,6 +134,60 @@ public sealed class EndSearchTests : DriverFixture
         Assert.Equal(new WitnessIndex(1), Outputs.Serving);
     }
 
+    [Fact]
+    public void R11_an_end_waits_for_a_further_list_while_one_of_three_goes_beyond_it()
+    {
+        SearchByQuorum();
+        List(new WitnessIndex(0), _batches[0]);
+        List(new WitnessIndex(1), _batches[0]);
+        List(Ahead, _batches[2]);
+        Run(1800, silent: Last);
+        Assert.Null(End);
+
+        List(Last, _batches[0]);
+        Run(20);
+
+        Assert.Equal(1UL, End);
+    }
+
+    [Fact]
+    public void R11_an_end_rises_to_a_single_tip_once_a_second_witness_has_it()
+    {
+        SearchByQuorum();
+        List(new WitnessIndex(0), _batches[0]);
+        List(new WitnessIndex(1), _batches[0]);
+        List(Ahead, _batches[1]);
+
+        Tip(Ahead, _batches[2]);
+        Tip(new WitnessIndex(1), _batches[1]);
+        Run(20);
+
+        Assert.Equal(2UL, End);
+    }
+
+    [Fact]
+    public void R11_a_reader_delivers_only_what_three_of_four_witnesses_hold()
+    {
+        Outputs.Open.Clear();
+        Driver = NewDriver(Options with { RequireQuorum = true });
+        Run(100);
+        Serve(Server, _batches[0]);
+        Tip(Ahead, _batches[0]);
+        Run(100);
+        Assert.Empty(Outputs.Delivered);
+
+        Tip(Last, _batches[0]);
+
+        Assert.Single(Outputs.Delivered);
+    }
+
+    private void SearchByQuorum()
+    {
+        Outputs.Open.Clear();
+        Driver = NewDriver(Options with { From = StartFrom.Latest, IsEndSearch = true, RequireQuorum = true });
+        Run(100);
+    }
+
     /// <summary>One witness lists this tip, and the others the first batch.</summary>
     private void ListAll(VerifiedBatch ahead) => Array.ForEach(Outputs.Watched, witness => List(witness, witness == Ahead ? ahead : _batches[0]));
 

@@ -49,6 +49,10 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return end;
     }
 
+    /// <summary>R11: finds an end that the whole lists of n − f witnesses do not go beyond.</summary>
+    public Task<TopicEnd> FindQuorumEndAsync(Topic topic, CancellationToken cancellationToken) =>
+        host.SearchAsync(topic, new() { From = StartFrom.Latest, IsEndSearch = true, RequireQuorum = true }, cancellationToken);
+
     /// <summary>Replaces the options that need the witnesses' answers with the positions that they stand for.</summary>
     public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, CursorStore? saved, CancellationToken cancellationToken)
     {

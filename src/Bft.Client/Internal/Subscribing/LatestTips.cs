@@ -11,6 +11,7 @@ internal sealed class LatestTips(Committee committee, AckVerifier verifier)
 {
     private readonly OrderedDictionary<StreamId, QuorumCertificate>[] _tips = [.. Enumerable.Range(0, committee.IndexEnd).Select(_ => new OrderedDictionary<StreamId, QuorumCertificate>())]; // by witness
     private readonly HashSet<(WitnessIndex, StreamId)> _ofEndedCalls = []; // bound: the tips
+    private readonly Slot[]?[] _firstLists = new Slot[]?[committee.IndexEnd]; // each witness's tips when its list was complete
     private WitnessSet _complete;
 
     public bool IsComplete => _complete.Count >= committee.Size.Responsive;
@@ -56,7 +57,32 @@ internal sealed class LatestTips(Committee committee, AckVerifier verifier)
         return true;
     }
 
-    public void OnHeartbeat(WitnessIndex from) => _complete = _complete.With(from);
+    public void OnHeartbeat(WitnessIndex from)
+    {
+        _complete = _complete.With(from);
+        _firstLists[from.Value] ??= [.. _tips[from.Value].Values.Select(tip => tip.Batch.Slot)];
+    }
+
+    /// <summary>Drops all that a witness has shown. After a purge, its old list names streams that no other has.</summary>
+    public void Forget(WitnessIndex witness)
+    {
+        _complete = _complete.Without(witness);
+        _firstLists[witness.Value] = null;
+        _tips[witness.Value].Clear();
+    }
+
+    /// <summary>R11: returns what f + 1 witnesses have reached, once that covers the first lists of n − f. Otherwise null.</summary>
+    /// <remarks>The witnesses go on showing their tips, and what a correct one has listed reaches the others (W8).</remarks>
+    public Cursor? FindQuorumEnd(Topic topic)
+    {
+        if (!IsComplete)
+        {
+            return null;
+        }
+
+        Cursor end = ToCursor(topic);
+        return QuorumEnd.IsCovered(committee.Size, _firstLists, end) ? end : null;
+    }
 
     public Cursor ToCursor(Topic topic)
     {

@@ -22,6 +22,18 @@ internal sealed partial class ReceiverDriver
     /// <summary>The result of a search for the end. It is set before <see cref="IReceiverOutputs.Started"/> is called.</summary>
     public TopicEnd? FoundEnd => _search?.Result;
 
+    private bool IsQuorumSearch => _search is not null && _options.RequireQuorum;
+
+    /// <summary>R11: such a search reads nothing, and only watches the tips until enough lists are covered.</summary>
+    private void TryEndByQuorum()
+    {
+        if (_latest!.FindQuorumEnd(_topic) is { } end)
+        {
+            _search!.Begin(end, []);
+            TryReportEnd();
+        }
+    }
+
     /// <summary>Whether a witness that has not listed its tips yet is still worth waiting for.</summary>
     private bool IsAwaitingLastLists()
     {

@@ -38,7 +38,7 @@ internal sealed partial class ReceiverDriver
 
     private void TryBegin()
     {
-        if (_latest is { IsComplete: true } latest && (_search is null || !IsAwaitingLastLists()))
+        if (!IsQuorumSearch && _latest is { IsComplete: true } latest && (_search is null || !IsAwaitingLastLists()))
         {
             _latest = null;
             Cursor start = latest.ToCursor(_topic);
@@ -71,6 +71,7 @@ internal sealed partial class ReceiverDriver
         {
             BufferedBytesMax = (2 * _options.QueueBytesMax) + _committee.Limits.BatchBytesMax,
             BatchOverheadBytes = BatchOverhead,
+            RequireQuorum = _options.RequireQuorum,
         });
         foreach ((StreamId stream, CursorPosition end) in (_options.KnownEnd ?? new Cursor(_topic)).Positions)
         {

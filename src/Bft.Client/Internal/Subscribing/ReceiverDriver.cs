@@ -103,7 +103,7 @@ internal sealed partial class ReceiverDriver
             Ends = [.. options.Until?.Positions.Keys ?? []],
             Awaited = [.. options.Until?.Positions.Keys ?? [], .. cursor?.FoundStreams ?? []],
         };
-        int places = _search is null ? committee.Size.Responsive : committee.Size.Count;
+        int places = _search is null && !options.RequireQuorum ? committee.Size.Responsive : committee.Size.Count;
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);
         if (_search is not null || (previous is null ? options.From == StartFrom.Latest && (cursor?.IsNew ?? true) : previous._role is null))
         {
@@ -273,6 +273,11 @@ internal sealed partial class ReceiverDriver
             {
                 _tipMs = Math.Min(2 * _tipMs, TipMsMax);
                 Close(_watched.LinkOf(slow)!, "Timed out waiting for the witness to list its streams.");
+            }
+
+            if (IsQuorumSearch)
+            {
+                TryEndByQuorum();
             }
 
             TryBegin();
@@ -476,6 +481,11 @@ internal sealed partial class ReceiverDriver
         if (channel == SubscriptionChannel.Tips)
         {
             _failedToList = _failedToList.With(witness);
+            if (IsQuorumSearch)
+            {
+                _latest!.Forget(witness);
+            }
+
             _latest?.OnClosed(witness);
             _role?.OnUnwatched(witness);
             return;
