@@ -230,7 +230,7 @@ internal static class GatewayHost
         TimeSpan interval = hub.Options.IdleTime < TidyInterval ? hub.Options.IdleTime : TidyInterval;
         while (!hub.Stopping.IsCancellationRequested)
         {
-            await Task.Delay(interval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await hub.Time.PauseAsync(interval, hub.Stopping);
             hub.Publishers.CloseIdle(hub.Options.IdleTime);
             hub.Monitoring.ReportOmitted();
             api.Queues.CloseIdle();

@@ -62,6 +62,8 @@ internal sealed record GatewayOptions
     /// <summary>Publishers, subscriptions and queues that are unused for this long give up their calls at the witnesses.</summary>
     public TimeSpan IdleTime { get; init; } = TimeSpan.FromMinutes(1);
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
 
     /// <summary>Whether MQTT 5 clients get the verified publisher as a user property.</summary>

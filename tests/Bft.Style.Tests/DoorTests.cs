@@ -84,6 +84,10 @@ public sealed class DoorTests
     }
 
     [Fact]
+    public void The_gateway_reads_the_time_only_from_its_own_clock() => Assert.DoesNotContain(
+        Repository.Sources("src/Bft.Gateway"), path => Regex.IsMatch(Repository.Text(path), @"TickCount|\.UtcNow\b|Stopwatch"));
+
+    [Fact]
     public void No_source_file_declares_a_namespace_of_gRPC()
     {
         string[] sources = [.. Repository.Sources(".").Where(path => !path.StartsWith("artifacts/", StringComparison.Ordinal))];

@@ -215,7 +215,7 @@ internal sealed class AmqpBroker
 
     private async Task TickAsync(CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(Tick);
+        using PeriodicTimer timer = new(Tick, Hub.Time);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             UpdateBudget();

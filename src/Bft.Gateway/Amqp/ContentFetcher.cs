@@ -55,7 +55,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
                     hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await hub.Time.PauseAsync(RetryDelay, cancellationToken);
             }
         }
     }
@@ -117,7 +117,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     /// <summary>A listing only says where to look. A message counts as deleted when a fetch has proved that.</summary>
     private async Task CheckRetentionAsync(CancellationToken cancellationToken)
     {
-        await Task.Delay(RetentionInterval, cancellationToken);
+        await Task.Delay(RetentionInterval, hub.Time, cancellationToken);
         if (!Hold.MayHaveCopies && hub.State.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
         {
             IReadOnlyList<StreamInfo> listed = await hub.Client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);

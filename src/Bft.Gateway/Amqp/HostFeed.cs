@@ -61,7 +61,7 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>Whether the gateway's key may read the topic. Without that right, its clients can only publish.</summary>
     public bool MayRead => _hub.Topics.MayRead(Topic);
 
-    public long Now => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    public long Now => _hub.Time.WallMs;
 
     /// <summary>Tells whether a certified message is in its queues, or will not get there for now.</summary>
     public bool HasRouted(CertifiedBatch batch, int index) =>
@@ -76,7 +76,7 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>The caller must not hold the lock.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await using Timer timer = new(_ => _work.Set());
+        await using ITimer timer = _hub.Time.SetEvery(Timeout.InfiniteTimeSpan, _work);
         for (long wakeAt = 0; !cancellationToken.IsCancellationRequested;)
         {
             bool isBusy;
@@ -87,7 +87,8 @@ internal sealed class HostFeed : IHostEvents
                 long due = Math.Min(Host.NextDue, _reader is null && _feed is { IsBarred: false } ? Now + StartPollMs : _tickAt);
                 if (due != wakeAt || due <= Now)
                 {
-                    timer.Change(Math.Clamp((wakeAt = due) - Now, 1, TickMs), TickMs);
+                    wakeAt = due;
+                    timer.Change(TimeSpan.FromMilliseconds(Math.Clamp(due - Now, 1, TickMs)), TimeSpan.FromMilliseconds(TickMs));
                 }
             }
 
@@ -160,7 +161,7 @@ internal sealed class HostFeed : IHostEvents
                     _hub.Monitoring.OnReadFailed(Topic, error.Message);
                 }
 
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _hub.Time.PauseAsync(RetryDelay, cancellationToken);
             }
         }
     }
@@ -248,7 +249,7 @@ internal sealed class HostFeed : IHostEvents
     {
         KnownStream stream = Host.Streams.OnMoved(entry.Position.Stream);
         stream.Counter = entry.Counter;
-        if (entry.IsHidden && entry.Envelope.Expires is null)
+        if (entry.IsInternal)
         {
             return;
         }
@@ -257,7 +258,7 @@ internal sealed class HostFeed : IHostEvents
         {
             _hub.Monitoring.OnDropped(Topic, $"AMQP cannot carry {entry.Position}, whose exchange or routing key is too long.");
         }
-        else if (entry.Error is not null || entry.IsHidden)
+        else if (entry.Error is not null || entry.IsHidden(_hub.Time))
         {
             if (Host.Reaches(content))
             {

@@ -41,15 +41,15 @@ internal sealed class MessageMapping(Hub hub)
     private const int PropertyBytesMax = Frame.BytesMax - (16 * 1024);
 
     /// <summary>It keeps the place and the length of the time that <see cref="Stamp"/> sets.</summary>
-    private readonly MessageHeader _anyTime = new(TimeHeader, Now());
+    private readonly MessageHeader _anyTime = new(TimeHeader, DigitsOf(hub.Time.WallMs));
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
     private volatile Tuple<PublicKey, string?, FieldValue>? _lastPublisher;
 
     public int BodyBytesMax => Math.Min(hub.Limits.PacketBytes, hub.Client.Cluster.Limits.MessageBytesMax);
 
     /// <summary>Sets the time from which a result of <see cref="ToPublication"/> ages.</summary>
-    public static void Stamp(Publication publication) =>
-        ((List<MessageHeader>)publication.Message.Headers!)[0] = new(TimeHeader, Now());
+    public static void Stamp(Publication publication, long nowMs) =>
+        ((List<MessageHeader>)publication.Message.Headers!)[0] = new(TimeHeader, DigitsOf(nowMs));
 
     /// <exception cref="AmqpException">The message is too large.</exception>
     public Publication ToPublication(Topic topic, Content sent, PublishMarks marks)
@@ -114,11 +114,10 @@ internal sealed class MessageMapping(Hub hub)
             entry.Publisher);
     }
 
-    private static ReadOnlyMemory<byte> Now()
+    private static ReadOnlyMemory<byte> DigitsOf(long number)
     {
         byte[] digits = new byte[20];
-        long now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-        _ = now.TryFormat(digits, out int length, provider: CultureInfo.InvariantCulture);
+        _ = number.TryFormat(digits, out int length, provider: CultureInfo.InvariantCulture);
         return digits.AsMemory(0, length);
     }
 

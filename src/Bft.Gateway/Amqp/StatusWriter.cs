@@ -33,8 +33,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
         while (!stopping.IsCancellationRequested)
         {
             int bytes = await ReportAsync(isRunning: true, cancellationToken);
-            await Task.Delay(Math.Max(IntervalMs, bytes / BytesPerMs), stopping)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _hub.Time.PauseAsync(TimeSpan.FromMilliseconds(Math.Max(IntervalMs, bytes / BytesPerMs)), stopping);
         }
 
         // After a takeover, the newer process reports.
@@ -56,7 +55,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
     {
         QueueFigures[] queues = _hub.State.Locked(Collect);
         bool isDue = !isRunning || _reported?.SequenceEqual(queues) != true
-            || (queues.Length > 0 && Environment.TickCount64 - _reportedAt > QueueReport.Interval.TotalMilliseconds);
+            || (queues.Length > 0 && _hub.Time.MonotonicMs - _reportedAt > QueueReport.Interval.TotalMilliseconds);
         if (!isDue || !MayPublish)
         {
             return 0;
@@ -68,7 +67,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
             PublishTicket ticket = await _hub.Publishers.EnqueueAsync(
                 _topic, new Message(json) { ContentType = "application/json" }, cancellationToken);
             await ticket.Certified.WaitAsync(cancellationToken);
-            (_reported, _reportedAt) = (queues, Environment.TickCount64);
+            (_reported, _reportedAt) = (queues, _hub.Time.MonotonicMs);
         }
         catch (Exception error) when (error is BftException or IOException)
         {
@@ -85,7 +84,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
         {
             IEnumerable<QueueFigures> longest = queues.OrderByDescending(queue => queue.Ready + queue.Unacked).Take(shown)
                 .OrderBy(queue => queue.Vhost, StringComparer.Ordinal).ThenBy(queue => queue.Name, StringComparer.Ordinal);
-            byte[] json = new QueueReport(DateTimeOffset.UtcNow, isRunning, [.. longest], queues.Length - shown).Encode();
+            byte[] json = new QueueReport(_hub.Time.GetUtcNow(), isRunning, [.. longest], queues.Length - shown).Encode();
             if (json.Length <= bytesMax || shown == 0)
             {
                 return json;

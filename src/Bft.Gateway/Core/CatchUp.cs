@@ -41,7 +41,7 @@ internal sealed class CatchUp
     {
         if (_entries.TryDequeue(out Entry? entry))
         {
-            _movedAt = Environment.TickCount64;
+            _movedAt = _hub.Time.MonotonicMs;
             (_entries.Count == 0 ? _taken : null)?.Set();
         }
 
@@ -55,7 +55,7 @@ internal sealed class CatchUp
     {
         using (_hub.State.Enter())
         {
-            long now = Environment.TickCount64;
+            long now = _hub.Time.MonotonicMs;
             return _beganAt < now - TurnMs || (_entries.Count > 0 && _movedAt < now - StallMs);
         }
     }
@@ -74,7 +74,7 @@ internal sealed class CatchUp
         catch (BftException error)
         {
             _hub.Monitoring.OnReadFailed(from.Topic, error.Message);
-            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _hub.Time.PauseAsync(RetryDelay, cancellationToken);
         }
 
         using (_hub.State.Enter())
@@ -111,7 +111,7 @@ internal sealed class CatchUp
                 using (_hub.State.Enter())
                 {
                     part.ForEach(_entries.Enqueue);
-                    _beganAt = Math.Min(_beganAt, _movedAt = Environment.TickCount64);
+                    _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
                     _wake();
                 }
             }

@@ -67,7 +67,7 @@ internal sealed class DirectoryWatch(Hub hub)
     {
         while (!hub.Stopping.IsCancellationRequested)
         {
-            await Task.Delay(Interval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await hub.Time.PauseAsync(Interval, hub.Stopping);
             if (IsUsed && await TryRefreshAsync(hub.Client, hub.Stopping) is { } isAdmitted && isAdmitted == IsRefused)
             {
                 hub.State.Locked(() => (IsRefused, _applied) = (!isAdmitted, null));

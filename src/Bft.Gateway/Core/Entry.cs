@@ -57,8 +57,8 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>Why the content cannot be read, if so.</summary>
     public string? Error { get; init; }
 
-    /// <summary>Parts of large messages, bookkeeping of tables and expired messages are for no client.</summary>
-    public bool IsHidden { get => field || (Envelope.Expires is { } end && end <= DateTimeOffset.UtcNow); private init; }
+    /// <summary>Whether it is a part of a large message, or the bookkeeping of a table.</summary>
+    public bool IsInternal { get; private init; }
 
     public bool IsRetained => !Header(RetainHeader).IsEmpty;
 
@@ -96,7 +96,7 @@ internal sealed class Entry : IRetainedMessage
             Position = delivery.MessagePosition,
             After = delivery.CommitPoint.Position,
             IsPossibleRepeat = delivery.IsPossibleRepeat,
-            IsHidden = envelope is null,
+            IsInternal = envelope is null,
             Error = error,
         };
     }
@@ -114,6 +114,9 @@ internal sealed class Entry : IRetainedMessage
             Name = names.NameOf(topic, message.Subject),
         };
     }
+
+    /// <summary>Tells whether no client gets the message, because it is internal or has expired.</summary>
+    public bool IsHidden(TimeProvider time) => IsInternal || (Envelope.Expires is { } end && end <= time.GetUtcNow());
 
     /// <summary>Returns the first header's value with this name, which is empty if there is none.</summary>
     public ReadOnlyMemory<byte> Header(string name) => FindHeader(name).GetValueOrDefault();

@@ -79,7 +79,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
                     hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await Task.Delay(RetryDelay, attempt.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await hub.Time.PauseAsync(RetryDelay, attempt.Token);
                 NeedCheck();
             }
             finally
@@ -132,7 +132,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         await hub.Topics.Slots.RunAsync(
             async turn =>
             {
-                (_openedAt, _readAt, _isFollowing) = (Environment.TickCount64, 0, false);
+                (_openedAt, _readAt, _isFollowing) = (hub.Time.MonotonicMs, 0, false);
                 if (end is not null)
                 {
                     await ReadAsync(new SubscriptionOptions { Until = end, KnownEnd = end }, idle: null, turn);
@@ -151,7 +151,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     }
 
     /// <summary>A turn counts only with a batch, so that each one makes progress even on a slow line.</summary>
-    private bool MayLeave() => Environment.TickCount64 is var now
+    private bool MayLeave() => hub.Time.MonotonicMs is var now
         && ((_readAt > 0 && _openedAt < now - TurnMs) || (_isFollowing && !feed.IsLagging && _readAt < now - QuietMs));
 
     private async Task FollowAsync(CancellationToken turn)
@@ -162,7 +162,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         try
         {
             // A deleted end of a stream brings no batch, so only a check moves the feed past it.
-            SubscriptionOptions options = new() { OnSkipped = _ => (_readAt, _needsCheck) = (Environment.TickCount64, true) };
+            SubscriptionOptions options = new() { OnSkipped = _ => (_readAt, _needsCheck) = (hub.Time.MonotonicMs, true) };
             await ReadAsync(options, StaysOpen ? null : idle, idle.Token);
         }
         catch (OperationCanceledException) when (idle.IsCancellationRequested && !turn.IsCancellationRequested)
@@ -193,7 +193,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
                 }
             }
 
-            _readAt = Environment.TickCount64;
+            _readAt = hub.Time.MonotonicMs;
             idle?.CancelAfter(hub.Options.IdleTime);
         }
     }

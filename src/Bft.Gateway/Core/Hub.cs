@@ -43,6 +43,8 @@ internal sealed class Hub : IDisposable
 
     public Limits Limits => Options.Limits;
 
+    public TimeProvider Time => Options.Time;
+
     public Monitoring Monitoring { get; }
 
     public Readiness Readiness { get; }

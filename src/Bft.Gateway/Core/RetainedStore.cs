@@ -61,9 +61,9 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     public void Add(in Delivery delivery, Entry entry)
     {
-        if (_budget.Bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes && Environment.TickCount64 >= _sweepAt)
+        if (_budget.Bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes && hub.Time.MonotonicMs >= _sweepAt)
         {
-            _sweepAt = Environment.TickCount64 + SweepIntervalMs;
+            _sweepAt = hub.Time.MonotonicMs + SweepIntervalMs;
             FreeExpired();
         }
 
@@ -89,7 +89,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
             : null;
 
     public DateTimeOffset TimeFor(Topic topic, string name) =>
-        _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? DateTimeOffset.UtcNow;
+        _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? hub.Time.GetUtcNow();
 
     public void Purge(Topic topic, ulong counter)
     {

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Messaging;
@@ -65,7 +64,7 @@ internal sealed class TopicHolds(Hub hub)
         {
             try
             {
-                await Task.Delay(Interval + (_lockTime * PauseFactor), hub.Stopping);
+                await Task.Delay(Interval + (_lockTime * PauseFactor), hub.Time, hub.Stopping);
                 await (hub.Client.Cluster.Directory.HasHolds ? ReportAsync(state, hub.Stopping) : Task.CompletedTask);
             }
             catch (Exception error) when (error is BftException or IOException)
@@ -112,7 +111,7 @@ internal sealed class TopicHolds(Hub hub)
 
     private Dictionary<Topic, TopicNeeds> Collect(StateTopic? state)
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = hub.Time.GetTimestamp();
         Dictionary<Topic, TopicNeeds> all = [];
         foreach (TopicFeed feed in hub.Topics.Feeds.Where(feed => feed is { HasPosition: true, IsBarred: false } && IsHeld(feed.Topic)))
         {
@@ -130,7 +129,7 @@ internal sealed class TopicHolds(Hub hub)
             all[state.Topic] = new TopicNeeds(replaced);
         }
 
-        _lockTime = Stopwatch.GetElapsedTime(begun);
+        _lockTime = hub.Time.GetElapsedTime(begun);
         return all;
     }
 

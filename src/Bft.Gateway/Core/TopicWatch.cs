@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Client;
 using Bft.Protocol.Model;
 
@@ -32,7 +31,7 @@ internal sealed class TopicWatch(Hub hub)
         prefix = prefix is [.., var last] && char.IsHighSurrogate(last) ? prefix[..^1] : prefix;
         for (string? failure = null; !hub.Stopping.IsCancellationRequested;)
         {
-            long began = Stopwatch.GetTimestamp();
+            long began = hub.Time.GetTimestamp();
             try
             {
                 await ListAsync(prefix);
@@ -48,8 +47,8 @@ internal sealed class TopicWatch(Hub hub)
             }
 
             // A long list is asked for less often, so that the witnesses spend little of their time on it.
-            double pauseMs = Math.Clamp(3 * Stopwatch.GetElapsedTime(began).TotalMilliseconds, Interval.TotalMilliseconds, 5000);
-            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            double pauseMs = Math.Clamp(3 * hub.Time.GetElapsedTime(began).TotalMilliseconds, Interval.TotalMilliseconds, 5000);
+            await hub.Time.PauseAsync(TimeSpan.FromMilliseconds(pauseMs), hub.Stopping);
         }
     }
 
@@ -97,9 +96,9 @@ internal sealed class TopicWatch(Hub hub)
         }
         catch (TooManyTopicsException)
         {
-            if (Environment.TickCount64 >= _remindAt)
+            if (hub.Time.MonotonicMs >= _remindAt)
             {
-                _remindAt = Environment.TickCount64 + ReminderMs;
+                _remindAt = hub.Time.MonotonicMs + ReminderMs;
                 hub.Monitoring.Log.TooManyTopics(topic.Topic.Name);
             }
         }
@@ -122,8 +121,8 @@ internal sealed class TopicWatch(Hub hub)
             {
                 _unusedSince.Remove(feed.Topic);
             }
-            else if (!_unusedSince.TryAdd(feed.Topic, Environment.TickCount64)
-                && Environment.TickCount64 - _unusedSince[feed.Topic] > hub.Options.IdleTime.TotalMilliseconds)
+            else if (!_unusedSince.TryAdd(feed.Topic, hub.Time.MonotonicMs)
+                && hub.Time.MonotonicMs - _unusedSince[feed.Topic] > hub.Options.IdleTime.TotalMilliseconds)
             {
                 _unusedSince.Remove(feed.Topic);
                 hub.Topics.Forget(feed);

@@ -21,7 +21,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     /// Whether a publisher's journal has failed lately. That wears off, because a gateway that is not ready gets no new
     /// try.
     /// </summary>
-    public bool IsDiskFailing => Environment.TickCount64 < Volatile.Read(ref _failingUntil);
+    public bool IsDiskFailing => hub.Time.MonotonicMs < Volatile.Read(ref _failingUntil);
 
     /// <summary>Notes why a message was not published, and returns whether the disk is the cause.</summary>
     public bool OnFailed(Exception error)
@@ -29,7 +29,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
         bool isDisk = error is DiskException || (error.InnerException is { } cause && OnFailed(cause));
         if (isDisk)
         {
-            Volatile.Write(ref _failingUntil, Environment.TickCount64 + FailureMs);
+            Volatile.Write(ref _failingUntil, hub.Time.MonotonicMs + FailureMs);
         }
 
         return isDisk;
@@ -44,7 +44,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     {
         if (!isRetained || hub.Names.NameOf(topic, subject) is not { } name)
         {
-            return DateTimeOffset.UtcNow;
+            return hub.Time.GetUtcNow();
         }
 
         using (hub.State.Enter())

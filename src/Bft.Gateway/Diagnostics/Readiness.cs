@@ -39,15 +39,15 @@ internal sealed class Readiness(Hub hub)
         {
             using (hub.State.Enter())
             {
-                (progressAt, left) = (hub.Topics.Starting.Count == left ? progressAt : Environment.TickCount64, hub.Topics.Starting.Count);
-                if (Environment.TickCount64 - progressAt > StartWaitMs)
+                (progressAt, left) = (hub.Topics.Starting.Count == left ? progressAt : hub.Time.MonotonicMs, hub.Topics.Starting.Count);
+                if (hub.Time.MonotonicMs - progressAt > StartWaitMs)
                 {
                     hub.Topics.Starting.Take(10).ToList().ForEach(late => hub.Monitoring.Log.TopicNotReady(late.Topic.Name));
                     return;
                 }
             }
 
-            await Task.Delay(StartInterval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await hub.Time.PauseAsync(StartInterval, hub.Stopping);
         }
     }
 
@@ -71,8 +71,7 @@ internal sealed class Readiness(Hub hub)
                 Announce();
             }
 
-            await Task.Delay(_announced == 0 && !_hasQuorum ? RetryInterval : HealthInterval, hub.Stopping)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await hub.Time.PauseAsync(_announced == 0 && !_hasQuorum ? RetryInterval : HealthInterval, hub.Stopping);
         }
     }
 

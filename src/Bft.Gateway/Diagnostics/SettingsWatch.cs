@@ -17,7 +17,7 @@ internal static class SettingsWatch
         ReportUnused(hub);
         while (!hub.Stopping.IsCancellationRequested)
         {
-            await Task.Delay(Interval, hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await hub.Time.PauseAsync(Interval, hub.Stopping);
             if (options.Secrets?.HasChanged() == true | options.Reload.TryTake())
             {
                 hub.Access.Reload();

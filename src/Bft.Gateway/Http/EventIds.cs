@@ -20,13 +20,15 @@ internal sealed class EventIds
     private const string NoSnapshot = "0";
 
     private readonly StateStore _state;
+    private readonly TimeProvider _time;
     private readonly Dictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: SnapshotPositionsMax
     private readonly Queue<string> _oldestFirst = new();
     private long _positions;
 
-    public EventIds(StateStore state)
+    public EventIds(StateStore state, TimeProvider time)
     {
         _state = state;
+        _time = time;
         List<(string Name, Cursor Position, DateTimeOffset Time)> saved = [];
         state.Load<Saved>(Kind, (name, snapshot) => saved.Add((name, Cursors.Parse(snapshot.Cursor), snapshot.Time)));
         saved.OrderBy(snapshot => snapshot.Time).ToList().ForEach(snapshot => Keep(snapshot.Name, snapshot.Position));
@@ -81,7 +83,7 @@ internal sealed class EventIds
             else if (snapshot.Positions.Count > 0)
             {
                 _oldestFirst.Enqueue(name);
-                _state.Put(Kind, name, new Saved(snapshot.Encode(), DateTimeOffset.UtcNow));
+                _state.Put(Kind, name, new Saved(snapshot.Encode(), _time.GetUtcNow()));
             }
             else
             {
@@ -147,13 +149,13 @@ internal sealed class EventIds
         {
             if (_moved.Count > ListedMax || (_snapshot != NoSnapshot && !ids._snapshots.ContainsKey(_snapshot)))
             {
-                if (!isLast && Environment.TickCount64 - _snapshotAt < SnapshotIntervalMs)
+                if (!isLast && ids._time.MonotonicMs - _snapshotAt < SnapshotIntervalMs)
                 {
                     return null;
                 }
 
-                (_snapshot, _snapshotAt) = (NameOf(_name, _snapshots++), Environment.TickCount64);
-                ids._state.Put(Kind, _snapshot, new Saved(position.Encode(), DateTimeOffset.UtcNow));
+                (_snapshot, _snapshotAt) = (NameOf(_name, _snapshots++), ids._time.MonotonicMs);
+                ids._state.Put(Kind, _snapshot, new Saved(position.Encode(), ids._time.GetUtcNow()));
                 FirstSaved = _snapshots == 1 ? ids._state.SaveAsync() : FirstSaved;
                 ids.Keep(_snapshot, position.Copy());
                 _moved.Clear();

@@ -34,7 +34,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             source.OnMoved(gap.Stream);
             _events.Add((null, null, gap));
         });
-        await using Timer timer = new(_ => _signal.Set(), null, Tick, Tick);
+        await using ITimer timer = hub.Time.SetEvery(Tick, _signal);
         hub.Monitoring.CountConnection(1);
         try
         {
@@ -52,7 +52,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
                 WriteEvents();
 
                 // A reader whose filter hides all messages must move on too, or it would miss a deleted part of them.
-                long now = Environment.TickCount64;
+                long now = hub.Time.MonotonicMs;
                 if (_hasMovedSinceId && now - idAt >= Tick.TotalMilliseconds / 2)
                 {
                     WriteId(source, isLast: false);
@@ -108,7 +108,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
                 source.OnMoved(entry.Position.Stream);
                 _hasMovedSinceId = true;
-                if (!entry.IsHidden && filter?.Matches(entry.Message.Subject) != false)
+                if (!entry.IsHidden(hub.Time) && filter?.Matches(entry.Message.Subject) != false)
                 {
                     _events.Add((entry, source.Current(), null));
                     (bytes, _hasMovedSinceId) = (bytes + entry.Bytes, _events[^1].Id is null);

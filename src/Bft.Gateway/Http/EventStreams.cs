@@ -72,7 +72,7 @@ internal sealed class EventStreams(Hub hub)
 
     private static EventIds IdsOf(Hub hub)
     {
-        EventIds ids = new(hub.State);
+        EventIds ids = new(hub.State, hub.Time);
         hub.OnPurged += (kept, _) => ids.OnPurged(kept);
         return ids;
     }

@@ -105,7 +105,7 @@ internal sealed class Mailboxes(Hub hub)
 
     private static Topic InboxOf(string client) => new($"inbox/{client}");
 
-    private static bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= DateTimeOffset.UtcNow;
+    private bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= hub.Time.GetUtcNow();
 
     private static void Demand(bool isAllowed, string client)
     {

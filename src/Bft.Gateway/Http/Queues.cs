@@ -117,7 +117,7 @@ internal sealed class Queues(Hub hub)
     {
         lock (_lock)
         {
-            long usedBefore = Environment.TickCount64 - (long)hub.Options.IdleTime.TotalMilliseconds;
+            long usedBefore = hub.Time.MonotonicMs - (long)hub.Options.IdleTime.TotalMilliseconds;
             _members.Values.Where(member => member.Users == 0 && member.UsedAt < usedBefore).ToList().ForEach(Close);
         }
     }
@@ -217,7 +217,7 @@ internal sealed class Queues(Hub hub)
     {
         lock (_lock)
         {
-            (member.Users, member.UsedAt) = (member.Users - 1, Environment.TickCount64);
+            (member.Users, member.UsedAt) = (member.Users - 1, hub.Time.MonotonicMs);
         }
     }
 

@@ -81,7 +81,7 @@ internal sealed class MessageMap(Hub hub)
         bool expires = packet.MessageExpiryInterval > 0;
         if (id is not null || expires || packet.Retain)
         {
-            DateTimeOffset? end = expires ? DateTimeOffset.UtcNow.AddSeconds(packet.MessageExpiryInterval) : null;
+            DateTimeOffset? end = expires ? hub.Time.GetUtcNow().AddSeconds(packet.MessageExpiryInterval) : null;
             message = id is not null && Encoding.UTF8.GetByteCount(id) is 0 or > Envelope.IdBytesMax
                 ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes.")
                 : new Envelope { Id = id, Time = hub.Writer.TimeFor(topic, subject, packet.Retain), Expires = end }.Wrap(message);
@@ -104,7 +104,7 @@ internal sealed class MessageMap(Hub hub)
     public void ReportLosses(TopicFeed feed, Entry entry, bool hasSubscribers)
     {
         // A routing key may have any character. An AMQP message is lost to nobody unless MQTT would deliver or retain it.
-        if (entry.IsHidden || !IsInUse
+        if (entry.IsHidden(hub.Time) || !IsInUse
             || (!hasSubscribers && entry.FindHeader(Entry.RoutingKeyHeader) is not null && !entry.IsRetained))
         {
             return;
@@ -149,7 +149,7 @@ internal sealed class MessageMap(Hub hub)
         packet.CorrelationData = entry.Message.Headers?.FirstOrDefault(header => header.Name == CorrelationHeader)
             is { Name: not null, Value: { Length: <= ushort.MaxValue } data } ? data.ToArray() : null;
         packet.PayloadFormatIndicator = entry.Header(Utf8Header).IsEmpty ? MqttPayloadFormatIndicator.Unspecified : MqttPayloadFormatIndicator.CharacterData;
-        packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - DateTimeOffset.UtcNow).TotalSeconds), 1, uint.MaxValue) : 0;
+        packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - hub.Time.GetUtcNow()).TotalSeconds), 1, uint.MaxValue) : 0;
         bool isCloudEvent = !entry.Header($"{CloudEventPrefix}specversion").IsEmpty;
         packet.UserProperties = [.. (entry.Message.Headers ?? [])
             .Where(header => (header.Name == IdHeader || !Entry.IsReserved(header.Name)) && IsCarried(header))

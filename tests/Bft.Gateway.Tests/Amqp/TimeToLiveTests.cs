@@ -83,8 +83,9 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
     [Fact]
     public async Task A_message_of_a_transaction_ages_from_the_commit()
     {
-        const int TimeToLiveMs = 500;
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        const int TimeToLiveMs = 60_000;
+        SkippingClock clock = new();
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Time = clock });
         using RawAmqp worker = await gateway.OpenAmqpAsync(), producer = await RawAmqp.OpenAsync(gateway.AmqpPort);
         await worker.DeclareAsync("due");
         await worker.DeclareAsync(
@@ -93,13 +94,15 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
         await producer.CallAsync(1, new Command("channel.open"));
         await producer.CallAsync(1, new Command("tx.select"));
         await producer.SendAsync(1, Publish("", "q", "delayed"));
-        await Task.Delay(TimeToLiveMs);
+        await producer.CallAsync(1, new Command("basic.qos"));
+        clock.Skip(TimeSpan.FromMilliseconds(TimeToLiveMs));
 
-        long committedAt = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         await producer.CallAsync(1, new Command("tx.commit"));
-        await worker.NextAsync();
 
-        Assert.InRange(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - committedAt, TimeToLiveMs, long.MaxValue);
+        Command count = await producer.CallAsync(1, new Command("queue.declare", ("queue", "q"), ("passive", true)));
+        Assert.Equal(1, count.Arguments.Number("message-count"));
+        clock.Skip(TimeSpan.FromMilliseconds(TimeToLiveMs));
+        Assert.Equal("delayed", (await worker.NextAsync()).Text());
     }
 
     [Fact]

@@ -40,7 +40,7 @@ public sealed class EventIdsTests
         using StateStore store = new(folder, NullLogger.Instance);
         store.Open();
         Directory.Delete(folder);
-        return new EventIds(store);
+        return new EventIds(store, TimeProvider.System);
     }
 
     private static Cursor PositionIn(string topic, int streams)

@@ -29,10 +29,10 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
 
     /// <summary>Hands the message over, so that it is not kept until the confirm.</summary>
     /// <remarks>Its TTL begins only now, because RabbitMQ does not count the time in a transaction or while blocked.</remarks>
-    public Publication TakePublication()
+    public Publication TakePublication(long nowMs)
     {
         Publication taken = Interlocked.Exchange(ref _publication, null)!;
-        MessageMapping.Stamp(taken);
+        MessageMapping.Stamp(taken, nowMs);
         return taken;
     }
 

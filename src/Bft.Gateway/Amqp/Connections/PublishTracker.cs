@@ -58,13 +58,13 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         _pipeline ??= new(Hub, Hub.Writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
         using (Hub.State.Enter())
         {
-            _progressAt = _unsettled == 0 ? Environment.TickCount64 : _progressAt;
+            _progressAt = _unsettled == 0 ? Hub.Time.MonotonicMs : _progressAt;
             _pending.Enqueue(client.Host.Pending.Begin(client.Host.Now));
             Count(1);
             client.State.Settlements.OnPublished();
         }
 
-        _pipeline.Add(message.Item = new(message, isPublished ? message.TakePublication() : null));
+        _pipeline.Add(message.Item = new(message, isPublished ? message.TakePublication(client.Host.Now) : null));
     }
 
     /// <summary>Sends the confirms that are due, and returns whether certified messages still wait. Hold the lock.</summary>
@@ -91,7 +91,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         }
 
         // The count falls only now, so that the confirms are in the outbox before the answer to a later method.
-        _progressAt = settled > 0 ? Environment.TickCount64 : _progressAt;
+        _progressAt = settled > 0 ? Hub.Time.MonotonicMs : _progressAt;
         Count(-settled);
         _room.Set();
         return _certified.Count + _routed.Count > 0;
@@ -102,7 +102,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     {
         string? reason = _waitsForQueues || (_unsettled > 0 && client.Host.Room.IsFull)
             ? $"the queues are full ({client.Host.Room.Limit})"
-            : _unsettled == 0 || Environment.TickCount64 - _progressAt <= BlockedAfterMs ? null
+            : _unsettled == 0 || Hub.Time.MonotonicMs - _progressAt <= BlockedAfterMs ? null
             : _certified.Count == _unsettled ? "its messages are certified, but the gateway has not routed them yet"
             : "no quorum of witnesses answers";
         if (_isBlocked != reason is not null)
@@ -174,7 +174,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         {
             _certified.Enqueue(message);
             CountCertified(message.Bytes);
-            _progressAt = Environment.TickCount64;
+            _progressAt = Hub.Time.MonotonicMs;
             client.Feed.Trackers.Add(this);
             client.State.Settlements.OnCertified();
         }

@@ -3,8 +3,6 @@ namespace Bft.Gateway;
 /// <summary>A reading of both clocks. The monotonic one alone would stand still while the machine is suspended.</summary>
 internal readonly record struct Moment(long MonotonicMs, long WallMs)
 {
-    public static Moment Now => new(Environment.TickCount64, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
-
     /// <summary>Tells whether it lies before the end of a period, if there is one.</summary>
     public bool IsBeforeEndOf(Moment? start, long lengthMs) => start is (long monotonic, long wall)
         && (MonotonicMs < monotonic || (MonotonicMs - monotonic <= lengthMs && Math.Abs(WallMs - wall) <= lengthMs));

@@ -48,7 +48,7 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
             _position.Raise(end);
 
             // The clock keeps the order when a purge has deleted the earlier runs' records.
-            Run = new(Math.Max(_newest.Counter + 1, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()), Random.Shared.NextInt64());
+            Run = new(Math.Max(_newest.Counter + 1, hub.Time.WallMs), Random.Shared.NextInt64());
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
     {
         lock (_lock)
         {
-            Moment now = Moment.Now;
+            Moment now = hub.Time.Moment;
             if (!now.IsBeforeEndOf(_searchedAt, LeaseMs / 2))
             {
                 _searchWanted.Set();
@@ -123,7 +123,7 @@ internal sealed class RunLease(Hub hub, Topic topic, StateReader reader)
     {
         lock (_lock)
         {
-            _searchedAt = Moment.Now;
+            _searchedAt = hub.Time.Moment;
         }
 
         Cursor end = await hub.Client.GetHeadAsync(topic, cancellationToken);

@@ -122,7 +122,7 @@ internal sealed class StateTopic
     {
         (long number, List<KeyValuePair<string, byte[]?>> changes) = _hub.State.Locked(Changes.Take);
         _needsSnapshot |= Lease.TakePurge() || _changeBytes > ChangeBytesMax
-            || Environment.TickCount64 - _snapshotAt > Policy?.RetainAge?.TotalMilliseconds / 4;
+            || _hub.Time.MonotonicMs - _snapshotAt > Policy?.RetainAge?.TotalMilliseconds / 4;
         if (_needsSnapshot || changes.Count > 0 || isLast)
         {
             // If this record fails, it may be missing, and only a snapshot can follow it.
@@ -130,7 +130,7 @@ internal sealed class StateTopic
             StateRecord record = new(isSnapshot ? RecordKind.Snapshot : RecordKind.Change, isLast, Lease.Run, ++_records);
             Cursor? before = isSnapshot ? Lease.Position() : BeforeSnapshot;
             long bytes = await WriteAsync(record, isSnapshot ? Changes.Values! : changes, cancellationToken);
-            (_changeBytes, _snapshotAt) = isSnapshot ? (0, Environment.TickCount64) : (_changeBytes + bytes, _snapshotAt);
+            (_changeBytes, _snapshotAt) = isSnapshot ? (0, _hub.Time.MonotonicMs) : (_changeBytes + bytes, _snapshotAt);
             _needsSnapshot = false;
             _hub.State.Locked(() => BeforeSnapshot = before);
         }

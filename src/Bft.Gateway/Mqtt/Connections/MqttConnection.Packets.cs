@@ -49,7 +49,7 @@ internal sealed partial class MqttConnection
         await (connect.WillFlag ? LearnPublishRightAsync(connect.WillTopic) : Task.CompletedTask);
 
         // Making the will once checks it.
-        Will? will = connect.WillFlag ? Will.Of(connect, _hub.NextNumber(), _clientId, _client.User) : null;
+        Will? will = connect.WillFlag ? Will.Of(connect, _hub.NextNumber(), _clientId, _client.User, _hub.Time.GetUtcNow()) : null;
         will?.ToPublication(_broker.Messages, _client.User);
 
         MqttConnAckPacket answer = ConnAck();
@@ -106,10 +106,10 @@ internal sealed partial class MqttConnection
     /// <summary>The key may have got a right a moment ago. A burst of refused packets asks the witnesses only once.</summary>
     private async Task LearnUnlessAsync(Func<bool> isAllowed)
     {
-        if (_hub.Directory.IsUsed && Environment.TickCount64 >= _learnAgainAt)
+        if (_hub.Directory.IsUsed && _hub.Time.MonotonicMs >= _learnAgainAt)
         {
             await _hub.Directory.TryLearnAsync(isAllowed, _reading.Token);
-            _learnAgainAt = isAllowed() ? 0 : Environment.TickCount64 + (long)SettleTimeout.TotalMilliseconds;
+            _learnAgainAt = isAllowed() ? 0 : _hub.Time.MonotonicMs + (long)SettleTimeout.TotalMilliseconds;
         }
     }
 
@@ -159,7 +159,7 @@ internal sealed partial class MqttConnection
         limit.CancelAfter(ReadyTimeout);
         await _hub.Topics.WaitUntilAsync(() => !needsReady || _hub.Topics.AreReady(topics), limit.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (Volatile.Read(ref _settleAgainAt) > Environment.TickCount64)
+        if (Volatile.Read(ref _settleAgainAt) > _hub.Time.MonotonicMs)
         {
             return;
         }
@@ -170,7 +170,7 @@ internal sealed partial class MqttConnection
         if (limit.IsCancellationRequested)
         {
             // Without a quorum, each packet of a burst would wait in vain, and so would the pings behind them.
-            Volatile.Write(ref _settleAgainAt, Environment.TickCount64 + (long)SettleTimeout.TotalMilliseconds);
+            Volatile.Write(ref _settleAgainAt, _hub.Time.MonotonicMs + (long)SettleTimeout.TotalMilliseconds);
         }
     }
 

@@ -49,16 +49,16 @@ internal sealed class Broker
 
     public async Task RunAsync()
     {
-        await using Timer timer = new(_ => _due.Set(), null, Tick, Tick);
+        await using ITimer timer = Hub.Time.SetEvery(Tick, _due);
         for (long tickAt = 0; !Hub.Stopping.IsCancellationRequested;)
         {
             await _due.WaitAsync(Hub.Stopping).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             using (Hub.State.Enter())
             {
                 _subscriptions.Distribute();
-                if (Environment.TickCount64 >= tickAt)
+                if (Hub.Time.MonotonicMs >= tickAt)
                 {
-                    tickAt = Environment.TickCount64 + ((long)Tick.TotalMilliseconds / 2);
+                    tickAt = Hub.Time.MonotonicMs + ((long)Tick.TotalMilliseconds / 2);
                     _wills.SendDue();
                     Array.ForEach([.. _expiring.Where(session => session.IsExpired)], Remove);
                 }

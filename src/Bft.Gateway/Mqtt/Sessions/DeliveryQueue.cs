@@ -164,7 +164,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     /// <summary>Gives up the messages that have expired, so that they do not take the room of others.</summary>
     public void FreeExpired()
     {
-        if (_sweepAt is null || _sweepAt > DateTimeOffset.UtcNow)
+        if (_sweepAt is null || _sweepAt > router.Hub.Time.GetUtcNow())
         {
             return;
         }
@@ -176,7 +176,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         Array.ForEach(Array.FindAll(returned, IsKept), Return);
 
         // A sweep looks at every message, so it runs at most once a second.
-        DateTimeOffset soonest = DateTimeOffset.UtcNow.AddSeconds(1);
+        DateTimeOffset soonest = router.Hub.Time.GetUtcNow().AddSeconds(1);
         _sweepAt = _sweepAt < soonest ? soonest : _sweepAt;
     }
 
@@ -325,7 +325,8 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     /// </summary>
     private bool IsKept(Outgoing outgoing)
     {
-        if (outgoing.Entry is { Name: not null, IsPurged: false } && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden))
+        if (outgoing.Entry is { Name: not null, IsPurged: false }
+            && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden(router.Hub.Time)))
         {
             return true;
         }

@@ -55,7 +55,9 @@ internal sealed class MqttSession : ISaved
 
     public bool IsRemoved { get; private set; }
 
-    public bool IsExpired => ExpirySeconds != uint.MaxValue && OfflineSince?.AddSeconds(ExpirySeconds) <= DateTimeOffset.UtcNow;
+    public bool IsExpired => ExpirySeconds != uint.MaxValue && OfflineSince?.AddSeconds(ExpirySeconds) <= Now;
+
+    private DateTimeOffset Now => Queue.Router.Hub.Time.GetUtcNow();
 
     /// <summary>Whether messages are lost, and the client has all that came before them.</summary>
     public bool IsLost => Queue is { HasGap: true, IsEmpty: true } && _inFlight.Count == 0 && _assigned.Count == 0;
@@ -95,7 +97,7 @@ internal sealed class MqttSession : ISaved
 
     public void Detach()
     {
-        (Client, OfflineSince) = (null, DateTimeOffset.UtcNow);
+        (Client, OfflineSince) = (null, Now);
         foreach (Outgoing unacknowledged in Unacknowledged)
         {
             unacknowledged.IsRepeat |= unacknowledged.PacketId != 0;

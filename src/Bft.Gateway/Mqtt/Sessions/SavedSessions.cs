@@ -36,7 +36,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         MqttSession session = _sessions[clientId] = new(router, clientId, user, isDurable: true, origin)
         {
             ExpirySeconds = expiry,
-            OfflineSince = offlineSince ?? DateTimeOffset.UtcNow,
+            OfflineSince = offlineSince ?? _hub.Time.GetUtcNow(),
         };
         if (offlineSince is null)
         {

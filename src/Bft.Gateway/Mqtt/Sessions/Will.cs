@@ -25,8 +25,8 @@ internal sealed record Will(
     public byte[]? Origin { get; init; }
 
     /// <exception cref="MqttRefusal">The name is invalid.</exception>
-    public static Will Of(MqttConnectPacket connect, long number, string clientId, User user) => new(
-        number, clientId, user.Name, DateTimeOffset.UtcNow, connect.WillDelayInterval,
+    public static Will Of(MqttConnectPacket connect, long number, string clientId, User user, DateTimeOffset now) => new(
+        number, clientId, user.Name, now, connect.WillDelayInterval,
         NameMap.IsName(connect.WillTopic) ? connect.WillTopic
             : throw new MqttRefusal(Reason.InvalidName, "The will's name is empty, or has a wildcard or a control character."),
         connect.WillMessage ?? [], (int)connect.WillQoS, connect.WillRetain, connect.WillContentType, connect.WillResponseTopic,

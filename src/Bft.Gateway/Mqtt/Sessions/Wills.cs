@@ -81,7 +81,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     }
 
     public void SendDue() =>
-        _delayed.Values.Where(will => will.DueAt <= DateTimeOffset.UtcNow).ToList().ForEach(will => Send(will.ClientId));
+        _delayed.Values.Where(will => will.DueAt <= hub.Time.GetUtcNow()).ToList().ForEach(will => Send(will.ClientId));
 
     public void Send(string clientId)
     {
@@ -110,7 +110,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     private void Delay(Will will)
     {
         Will due = _delayed[will.ClientId] =
-            will with { DueAt = will.DueAt ?? DateTimeOffset.UtcNow.AddSeconds(will.DelaySeconds) };
+            will with { DueAt = will.DueAt ?? hub.Time.GetUtcNow().AddSeconds(will.DelaySeconds) };
         if (will.DelaySeconds > 0)
         {
             Register(due);
@@ -179,7 +179,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         {
             hub.Monitoring.OnRefused(
                 $"'{will.ClientId}'", $"Its will is not published yet, and will be tried again. {error.Message}");
-            await Task.Delay(RetryDelay, hub.Stopped);
+            await Task.Delay(RetryDelay, hub.Time, hub.Stopped);
             return false;
         }
     }
