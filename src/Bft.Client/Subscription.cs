@@ -25,6 +25,8 @@ public sealed class Subscription : ISubscription
     private bool _isClosed; // guarded: what is taken after the cursor's end would not be in it
     private int _loops; // guarded: a running loop may still take the rest of its batch
     private DeliveredBatch? _current;
+    private TopicEvent? _news; // a purge or gaps that a follower has yet to get
+    private bool _yieldsNews;
     private int _taken;
 
     internal Subscription(
@@ -53,6 +55,9 @@ public sealed class Subscription : ISubscription
     public bool IsNewCursor => _cursor is { Store.IsNew: true };
 
     internal bool HasBatchWaiting => _loop.Deliveries.TryPeek(out DeliveryInOrder next) && next.Purge is null;
+
+    /// <summary>Whether a loop has ended because the subscription was disposed.</summary>
+    internal bool IsCutShort => _ending.IsCancellationRequested || !_loop.HasReachedEnd;
 
     /// <summary>Knows the names of publishers and admins. The directory's own subscription has none.</summary>
     internal DirectoryFollower? Directory { get; init; }
@@ -154,6 +159,39 @@ public sealed class Subscription : ISubscription
     /// </remarks>
     public ValueTask DisposeAsync() => new(_end.Value);
 
+    /// <summary>Reads batch by batch, with the purges and gaps between them.</summary>
+    internal async IAsyncEnumerable<TopicEvent> ReadEventsAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        if (!TryBeginLoop())
+        {
+            yield break;
+        }
+
+        try
+        {
+            _yieldsNews = true;
+            while (await MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            {
+                if (_news is { } news)
+                {
+                    _news = null;
+                    yield return news;
+                }
+                else if (_taken < _current!.Count)
+                {
+                    _taken = _current.Count;
+                    yield return new TopicEvent { Batch = _current };
+                }
+
+                GiveBack();
+            }
+        }
+        finally
+        {
+            EndLoop();
+        }
+    }
+
     private async Task CommitAsync(StreamId stream, CursorPosition position, CancellationToken cancellationToken)
     {
         await _cursor!.CommitAsync(stream, position, cancellationToken).ConfigureAwait(false);
@@ -209,7 +247,7 @@ public sealed class Subscription : ISubscription
         }
     }
 
-    /// <summary>Makes the next batch the current one; false when the subscription was disposed.</summary>
+    /// <summary>Makes the next batch the current one, or finds news for a follower. Returns false at the end.</summary>
     private async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -229,8 +267,20 @@ public sealed class Subscription : ISubscription
             {
                 if (next.Purge is { } purge)
                 {
-                    await ForgetAsync(purge, cancellationToken).ConfigureAwait(false);
-                    continue;
+                    TopicPurged told = await ForgetAsync(purge, cancellationToken).ConfigureAwait(false);
+                    if (!_yieldsNews)
+                    {
+                        continue;
+                    }
+
+                    _news = new TopicEvent { Purge = told };
+                    return true;
+                }
+
+                if (next.Gap is not null)
+                {
+                    _news = new TopicEvent { Gaps = TakeGaps() };
+                    return true;
                 }
 
                 if (Directory?.WhenNamed(next.Covered.Batch.Statement.Statement.Header.Publisher) is { IsCompleted: false } named)
@@ -272,7 +322,19 @@ public sealed class Subscription : ISubscription
         return false;
     }
 
-    private async Task ForgetAsync(Purge purge, CancellationToken cancellationToken)
+    /// <summary>Retention often cuts many streams at once, and a reader may have to ask the witnesses about each event.</summary>
+    private List<SlotsSkipped> TakeGaps()
+    {
+        List<SlotsSkipped> gaps = [];
+        while (_loop.Deliveries.TryPeek(out DeliveryInOrder next) && next.Gap is { } gap && _loop.Deliveries.TryRead(out _))
+        {
+            gaps.Add(gap);
+        }
+
+        return gaps;
+    }
+
+    private async Task<TopicPurged> ForgetAsync(Purge purge, CancellationToken cancellationToken)
     {
         string? admin = purge.IsNews && Directory is { } directory
             ? await directory.FindPurgerAsync(Topic, purge.Counter).WaitAsync(cancellationToken).ConfigureAwait(false)
@@ -284,7 +346,9 @@ public sealed class Subscription : ISubscription
         }
 
         await (_cursor?.ForgetAsync(purge) ?? Task.CompletedTask).ConfigureAwait(false);
-        OnPurged?.Invoke(new TopicPurged(Topic, purge.Counter, purge.Streams) { Admin = admin }, purge.IsNews);
+        TopicPurged told = new(Topic, purge.Counter, purge.Streams) { Admin = admin };
+        OnPurged?.Invoke(told, purge.IsNews);
+        return told;
     }
 
     private Task<bool> TryLeaseAsync(StreamId stream, Sequence sequence, CancellationToken cancellationToken)

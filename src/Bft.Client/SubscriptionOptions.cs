@@ -114,6 +114,9 @@ public sealed record SubscriptionOptions
     /// <summary>The subscription delivers nothing, and its start is the topic's end (R9).</summary>
     internal bool IsEndSearch { get; init; }
 
+    /// <summary>Gaps take their place among the batches, for <see cref="TopicFollower"/>.</summary>
+    internal bool IsFollowed { get; init; }
+
     /// <summary>The subscription only counts messages, so what retention has deleted is no loss to report.</summary>
     internal bool IsTailSearch { get; init; }
 

@@ -14,8 +14,8 @@ namespace Bft.Client;
 /// <summary>One thing that happened to a subscription, for its driver to decide about.</summary>
 internal delegate void ReceiverInput(ReceiverDriver driver);
 
-/// <summary>A batch on its way to the application, or a purge in its place among the batches.</summary>
-internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null);
+/// <summary>A batch on its way to the application, or a purge or a gap in its place among the batches.</summary>
+internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, SlotsSkipped? Gap = null);
 
 /// <summary>Owns a subscription's driver: one task feeds it and does what it decides. Everything else talks to it through a bounded channel.</summary>
 internal sealed class SubscriberLoop : IReceiverOutputs
@@ -29,6 +29,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly Action<ClientNotice> _notify;
     private readonly Action<SlotsSkipped>? _onSkipped;
     private readonly bool _reportsSkips;
+    private readonly bool _queuesGaps;
     private readonly ReadingEnd? _until;
     private readonly Channel<ReceiverInput> _inputs = Channel.CreateBounded<ReceiverInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateUnbounded<DeliveryInOrder>(new UnboundedChannelOptions { SingleReader = true, SingleWriter = true });
@@ -50,6 +51,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _notify = notify;
         _reportsSkips = options is { IsEndSearch: false, IsTailSearch: false, ExpectsGaps: false };
         _onSkipped = options.OnSkipped;
+        _queuesGaps = options.IsFollowed;
         _until = options.Until is { } end ? new ReadingEnd(cursor?.Cursor ?? options.StartAt ?? new Cursor(topic), end) : null;
         Use(connections, session);
         options = options with { FirstServing = options.FirstServing ?? ChooseFirst(connections) };
@@ -57,6 +59,9 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     }
 
     public ReceiverDriver Driver { get; private set; }
+
+    /// <summary>Whether the loop has delivered all before the end that its options name.</summary>
+    public bool HasReachedEnd => _until is { IsReached: true };
 
     /// <summary>Knows the newest committee. Without it, the loop stays with the first. Set before the loop runs.</summary>
     public CommitteeTracker? Committees { get; init; }
@@ -211,6 +216,11 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         if (notice is SlotsSkipped skipped)
         {
             _onSkipped?.Invoke(skipped);
+            if (_queuesGaps)
+            {
+                _deliveries.Writer.TryWrite(new DeliveryInOrder(default!, false, Gap: skipped));
+            }
+
             _until?.OnSkipped(skipped);
         }
     }
