@@ -5,6 +5,9 @@ namespace Bft.Gateway;
 /// <summary>The gateway cannot start, because this machine refuses something. The message says what to do.</summary>
 internal sealed class GatewayException(string message, Exception? cause = null) : BftException(message, cause);
 
+/// <summary>The run has ended, because it is superseded or cut off. A standby then waits again.</summary>
+internal sealed class RunEndedException(string reason) : Exception(reason);
+
 /// <summary>The gateway has stopped, because a newer process with the same key has taken over its queues.</summary>
 internal sealed class GatewayReplacedException() : BftException(
     "a newer gateway with the same key has taken over, so this one has stopped. Do not start it again while that one runs.");

@@ -1,20 +1,20 @@
 using System.Net;
 using System.Net.Sockets;
 using Bft.Client;
-using Bft.Gateway.Amqp;
+using Bft.Configuration;
 using Bft.Messaging;
+using Bft.Protocol.Model;
 using Bft.ServiceDefaults;
 using Bft.Storage;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
 
-/// <summary>Starts a gateway's parts, and stops them in order.</summary>
+/// <summary>Runs a gateway's process. That has one run, or with a standby one for each time that it takes over.</summary>
 internal static class GatewayHost
 {
-    private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan TidyInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs until the token is cancelled.</summary>
     /// <exception cref="GatewayReplacedException">A newer process has taken over.</exception>
@@ -35,55 +35,69 @@ internal static class GatewayHost
         FileDisk.At(folder);
         using DirectoryLock directory = DirectoryLock.TryTake(folder)
             ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key.");
-        if (options.Amqp is not null)
+        StateMove move = new(folder, monitoring.Log);
+        bool isAllInTopic = options.IsStandby || move.IsBegun;
+        if (options.Amqp is not null || isAllInTopic)
         {
             RequireFreeAddresses(options);
+            RequireOwnTopic(client, options.Amqp is null ? "A gateway with a standby" : "AMQP", monitoring.Log);
         }
 
-        CancellationToken restored = client.NextRestore;
+        if (isAllInTopic)
+        {
+            Topic own = StateTopic.TopicOf(client, BuiltInTopics.Gateway);
+            move.Begin(own, StateTopic.BytesMaxOf(client.Cluster.PolicyFor(own)));
+        }
+
         await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
-        using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        using CancellationTokenSource stopped = new(), saved = new();
-        using Hub hub = new(bus, options, monitoring, folder) { Stopping = stopping.Token, Stopped = stopped.Token };
-        (Broker broker, HttpApi api) = Load(hub);
-        using Proofs proofs = api.Proofs;
-        AmqpBroker? amqp = options.Amqp is null ? null : new AmqpBroker(hub);
-        Task saving = hub.Run(() => hub.State.RunAsync(saved.Token));
-        Task[] loops =
-        [
-            hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
-            hub.Run(() => TidyAsync(hub, broker, api)), hub.Run(hub.Directory.RunAsync),
-            hub.Run(() => FailOnRestoreAsync(restored, hub.Stopping)),
-            amqp is null ? hub.Run(() => hub.Holds.RunAsync(null)) : hub.Run(amqp.RunAsync),
-        ];
-        try
-        {
-            await ServeAsync(hub, broker, api, amqp, stopping);
-        }
-        finally
-        {
-            await stopping.CancelAsync();
-            await Task.WhenAll(loops);
-            await stopped.CancelAsync();
-            await Task.WhenAll(hub.Publishers.DisposeAsync().AsTask(), hub.Topics.WhenStoppedAsync(), api.Queues.CloseAsync());
-            await broker.SaveUnfinishedAsync(StopWait);
-            await saved.CancelAsync();
-            await saving;
-        }
-
-        await (hub.Failed.IsCompleted ? hub.Failed : Task.CompletedTask);
+        await RunAllAsync(new GatewayProcess(bus, options, monitoring, folder), isAllInTopic ? move : null, cancellationToken);
         monitoring.ReportOmitted();
         monitoring.Log.Stopped();
     }
 
-    /// <summary>B5: the queues in memory are ahead of the restored cluster, and only a new start reads its state.</summary>
-    private static async Task FailOnRestoreAsync(CancellationToken restored, CancellationToken stopping)
+    public static GatewayException CannotListen(Exception error, string option) =>
+        new($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
+
+    private static async Task RunAllAsync(GatewayProcess process, StateMove? move, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(restored, stopping);
-        await Task.Delay(Timeout.Infinite, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (restored.IsCancellationRequested)
+        GatewayOptions options = process.Options;
+        Monitoring monitoring = process.Monitoring;
+        GatewayRun run = new(process, move);
+        monitoring.Meter.CreateObservableGauge(
+            "bft_gateway_active", () => run.IsActive ? 1 : 0, description: "1 while this process serves, and 0 while it is a standby.");
+        using TelemetryExport? telemetry = TelemetryExport.Start(
+            "bft-gateway", null, monitoring.Meter, options.Metrics is not null, options.Collector, monitoring.Log.TelemetryFailed);
+        await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, () => run.Probe());
+        while (true)
         {
-            throw new GatewayException(StateTopic.Restored);
+            try
+            {
+                await run.RunAsync(cancellationToken);
+                return;
+            }
+            catch (RunEndedException) when (!options.IsStandby)
+            {
+                throw new GatewayReplacedException();
+            }
+            catch (RunEndedException)
+            {
+                monitoring.OnRunEnded();
+                run = new GatewayRun(process, move);
+            }
+        }
+    }
+
+    private static void RequireOwnTopic(BftClient client, string feature, ILogger log)
+    {
+        if (StateTopicRules.WhyUnusable(client, feature) is { } problem)
+        {
+            throw new PolicyException(problem);
+        }
+
+        Topic topic = StateTopic.TopicOf(client, BuiltInTopics.Gateway);
+        if (StateTopicRules.WhyAtRisk(client.Cluster.PolicyFor(topic)!) is { } risk)
+        {
+            log.StateTopicAtRisk(topic.Name, risk);
         }
     }
 
@@ -131,113 +145,6 @@ internal static class GatewayHost
                 throw option == "--metrics"
                     ? new MetricsAddressException(address, error.GetBaseException())
                     : CannotListen(error, option);
-            }
-        }
-    }
-
-    private static GatewayException CannotListen(Exception error, string option) =>
-        new($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
-
-    private static (Broker Broker, HttpApi Api) Load(Hub hub)
-    {
-        using (hub.State.Enter())
-        {
-            hub.State.Open();
-            hub.Retained.Load();
-            hub.Topics.Load();
-            hub.Unfinished.Load();
-            Broker broker = new(hub);
-            HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, new(input, output, address)));
-            hub.OnTopicsChanged += api.Queues.CloseBarred;
-            hub.Directory.Apply();
-            hub.Topics.Start();
-            return (broker, api);
-        }
-    }
-
-    private static async Task ServeAsync(Hub hub, Broker broker, HttpApi api, AmqpBroker? amqp, CancellationTokenSource stopping)
-    {
-        GatewayOptions options = hub.Options;
-        Readiness readiness = hub.Readiness;
-        using TelemetryExport? telemetry = TelemetryExport.Start(
-            "bft-gateway", null, hub.Monitoring.Meter, options.Metrics is not null, options.Collector,
-            hub.Monitoring.Log.TelemetryFailed);
-        await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, readiness.Probe);
-        Task watching = hub.Run(readiness.RunAsync);
-        await Task.WhenAll(options.NamedTopics.Where(hub.Writer.MayPublish).Take(hub.CallsForTopics)
-            .Select(topic => hub.Publishers.OpenAsync(topic, CancellationToken.None))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Task.WhenAny(readiness.WhenStartedAsync(), hub.Failed);
-        if (hub.Stopping.IsCancellationRequested || hub.Failed.IsCompleted)
-        {
-            return;
-        }
-
-        (int mqttMax, int httpMax, int amqpMax) = ConnectionBudget.Of(hub, SystemLimits.Read());
-        await using WebApplication? http = options.Http is null ? null : HttpServer.Build(hub, api, options.Http, httpMax);
-        using ClientListener? mqtt = await ListenAsync(http, () => options.Mqtt is null
-            ? null
-            : new(hub, "MQTT", options.Mqtt, mqttMax, transport => MqttConnection.ServeAsync(broker, transport)));
-        using ClientListener? forAmqp = await ListenAsync(null, () => amqp is null
-            ? null
-            : new(hub, "AMQP", options.Amqp!, amqpMax, transport => AmqpConnection.ServeAsync(amqp, transport)));
-        Task accepting = Task.WhenAll(new[] { mqtt, forAmqp }.OfType<ClientListener>().Select(one => hub.Run(one.RunAsync)));
-        string?[] addresses = [http?.Urls.Single(), mqtt?.Address, forAmqp?.Address];
-        readiness.OnListening(string.Join(" and ", addresses.OfType<string>()));
-
-        await Task.WhenAny(watching, hub.Failed);
-        await stopping.CancelAsync();
-        await FinishAsync(hub, broker, accepting, http);
-    }
-
-    private static async Task<ClientListener?> ListenAsync(WebApplication? http, Func<ClientListener?> listen)
-    {
-        try
-        {
-            await (http?.StartAsync(CancellationToken.None) ?? Task.CompletedTask);
-            return listen();
-        }
-        catch (Exception error) when (error is IOException or SocketException)
-        {
-            throw CannotListen(error, "--mqtt, --http or --amqp");
-        }
-    }
-
-    /// <summary>
-    /// Gives the clients' last messages and their wills time to be certified and read, so that the saved state has
-    /// them.
-    /// </summary>
-    private static async Task FinishAsync(Hub hub, Broker broker, Task accepting, WebApplication? http)
-    {
-        using CancellationTokenSource limit = new(StopWait);
-        await Task.WhenAll(accepting.WaitAsync(limit.Token), http?.StopAsync(limit.Token) ?? Task.CompletedTask)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await WaitWhileFallingAsync(broker.WhenWillsSentAsync(), () => broker.WillsSending);
-        await WaitWhileFallingAsync(
-            hub.Topics.WhenCurrentAsync(["*"], hub.Stopped), () => hub.State.Locked(() => hub.Topics.Lagging.Count));
-    }
-
-    /// <summary>Waits for work for as long as what is left of it gets less. A fleet's wills in many topics take long.</summary>
-    internal static async Task WaitWhileFallingAsync(Task work, Func<int> left)
-    {
-        for (int before = int.MaxValue, now; !work.IsCompleted && (now = left()) < before; before = now)
-        {
-            await work.WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    private static async Task TidyAsync(Hub hub, Broker broker, HttpApi api)
-    {
-        TimeSpan interval = hub.Options.IdleTime < TidyInterval ? hub.Options.IdleTime : TidyInterval;
-        while (!hub.Stopping.IsCancellationRequested)
-        {
-            await hub.Time.PauseAsync(interval, hub.Stopping);
-            hub.Publishers.CloseIdle(hub.Options.IdleTime);
-            hub.Monitoring.ReportOmitted();
-            api.Queues.CloseIdle();
-            using (hub.State.Enter())
-            {
-                hub.Retained.FreeExpired();
-                broker.FreeExpired();
             }
         }
     }

@@ -25,6 +25,9 @@ internal sealed record GatewayOptions
     /// <summary>Their topics must be among <see cref="NamedTopics"/>.</summary>
     public IReadOnlyList<VirtualHostOptions> VirtualHosts { get; init; } = [];
 
+    /// <summary>Whether the process waits while another with its key is active, and keeps all state in its own topic.</summary>
+    public bool IsStandby { get; init; }
+
     /// <summary>The topics whose names are the first levels of MQTT names. One that ends in * is a pattern.</summary>
     public required IReadOnlyList<Topic> Topics { get; init; }
 
@@ -88,6 +91,9 @@ internal sealed record GatewayOptions
 
     public IEnumerable<Topic> NamedTopics => AllTopics.Except(Patterns);
 
+    /// <summary>G2: the queues get only such messages as the next run is sure to find.</summary>
+    public bool RequiresQuorum(Topic topic) => VirtualHosts.Any(host => host.Topic == topic);
+
     /// <summary>Returns a sentence that says why a gateway must not start with these settings, or null.</summary>
     public string? WhyIllegal() =>
         Amqp is not null && VirtualHosts.Count == 0 ? "AMQP needs a topic for its virtual host. Add one, as in --vhost /=jobs."
@@ -96,6 +102,7 @@ internal sealed record GatewayOptions
         : VirtualHosts.DistinctBy(host => host.Topic).Count() != VirtualHosts.Count ? "each --vhost needs a topic of its own."
         : PublicTopics.Count > 0 && Http is null ? "--public needs --http."
         : PublicTopics.Any(NameMap.IsPattern) ? "--public takes the name of one topic, and no pattern."
+        : IsOnlyPublic && IsStandby ? "a gateway with only --public topics has no state. Run several without --standby."
         : IsOnlyPublic ? null
         : !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."

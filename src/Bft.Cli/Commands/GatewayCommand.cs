@@ -62,12 +62,17 @@ internal static class GatewayCommand
         Description = "Do not add the user property bft-publisher, which names the verified publisher, to MQTT 5 messages.",
     };
 
+    private static readonly Option<bool> Standby = new("--standby")
+    {
+        Description = "Wait while another process with this key is active, and take over when it fails. Start both with this option.",
+    };
+
     public static Command Create() => new Subcommand("gateway", "Let AMQP, MQTT and HTTP clients publish and read with this identity.", RunAsync)
     {
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
-            Certificate, Key, Origins, Limit, NoPublisher,
+            Certificate, Key, Origins, Limit, NoPublisher, Standby,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
             {
@@ -84,6 +89,7 @@ internal static class GatewayCommand
               bft gateway --topic rates --root misc
               bft gateway --topic 'site-*' --limit connections=100000
               bft gateway --amqp 127.0.0.1:5672 --vhost /=jobs --vhost trade=orders,shared
+              bft gateway --amqp 127.0.0.1:5672 --vhost /=jobs --standby
               bft gateway --public releases --http 0.0.0.0:8080
               mosquitto_pub -q 1 -t rates/fx/eur -m 1.08
               curl -N localhost:8080/topics/rates
@@ -128,6 +134,7 @@ internal static class GatewayCommand
             Metrics = AddressOf(session, NodeCommand.Metrics),
             Amqp = AddressOf(session, Amqp) ?? (hosts.Length > 0 ? new IPEndPoint(IPAddress.Loopback, 5672) : null),
             VirtualHosts = hosts,
+            IsStandby = session.Get(Standby),
             Topics = [.. topics, .. hosts.Select(host => host.Topic).Except(topics).Where(topic => topic != root)],
             Root = root,
             KeyWatch = connection.KeyWatch,

@@ -170,7 +170,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
             ? named
             : [new("/", new Topic(AmqpTopic)), .. named];
         bool servesAmqp = named.Length > 0 || session.Has(Amqp)
-            || (AmqpBroker.WhyNoState(client) is null && client.Cluster.MayPublish(hosts[0].Topic, client.Identity));
+            || (StateTopicRules.WhyUnusable(client, "AMQP") is null && client.Cluster.MayPublish(hosts[0].Topic, client.Identity));
         GatewayOptions options = new()
         {
             Mqtt = AddressOf(Mqtt, 1883),

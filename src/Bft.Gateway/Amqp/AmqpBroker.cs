@@ -5,7 +5,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Gateway.Amqp;
 
-/// <summary>Owns the virtual hosts: it takes them over from the last process, runs them, and saves them at the end.</summary>
+/// <summary>Owns the virtual hosts: it restores them from the gateway's own topic, and runs them.</summary>
 internal sealed class AmqpBroker
 {
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
@@ -15,14 +15,12 @@ internal sealed class AmqpBroker
     private readonly TaskCompletionSource _restored = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile HostFeed[] _feeds = [];
 
-    /// <exception cref="PolicyException">The key may not use the gateway's own topic.</exception>
-    public AmqpBroker(Hub hub)
+    public AmqpBroker(Hub hub, StateTopic state)
     {
-        State = WhyNoState(hub.Client) is { } problem
-            ? throw new PolicyException(problem)
-            : new(hub, TopicOf(hub.Client, BuiltInTopics.Gateway));
-        (Hub, Mapping, Budget) =
-            (hub, new MessageMapping(hub), new QueueBudget(hub.Limits, State.Changes) { SavedBytesMax = State.BytesMax });
+        Hub = hub;
+        State = state;
+        Mapping = new MessageMapping(hub);
+        Budget = new QueueBudget(hub.Limits, state.Store);
         hub.Readiness.WhyStarting = () => _restored.Task.IsCompleted ? null : "restoring its queues";
         hub.Holds.OnAsked += AddNeeds;
         hub.Access.Changed += () => ForAllClients(client => client.CheckRights());
@@ -31,12 +29,11 @@ internal sealed class AmqpBroker
         Gauge("bft_gateway_amqp_consumers", queue => queue.Consumers.All.Count, "The consumers of all AMQP queues.");
         Gauge("bft_gateway_amqp_ready_messages", queue => queue.Store.Ready, "Messages that wait in AMQP queues.");
         Gauge("bft_gateway_amqp_unacked_messages", queue => queue.Store.Taken, "Messages that AMQP consumers have not settled.");
-        hub.Monitoring.Meter.CreateObservableGauge(
-            "bft_gateway_amqp_index_used_ratio", () => Budget.Fill,
-            description: "How full the queues are. Publishers wait from 0.8 on.");
+        hub.Monitoring.Gauge(
+            "bft_gateway_amqp_index_used_ratio", () => Budget.Fill, "How full the queues are. Publishers wait from 0.8 on.");
 
-        void Gauge(string name, Func<MessageQueue, long> read, string text) => hub.Monitoring.Meter.CreateObservableGauge(
-            name, () => hub.State.Locked(() => _feeds.Sum(feed => feed.Host.Topology.AllQueues.Sum(read))), description: text);
+        void Gauge(string name, Func<MessageQueue, long> read, string text) => hub.Monitoring.Gauge(
+            name, () => hub.StateLock.Locked(() => _feeds.Sum(feed => feed.Host.Topology.AllQueues.Sum(read))), text);
     }
 
     public Hub Hub { get; }
@@ -57,45 +54,28 @@ internal sealed class AmqpBroker
     /// <summary>Completes when all virtual hosts take clients.</summary>
     public Task Restored => _restored.Task;
 
-    public static Topic TopicOf(BftClient client, string prefix) => new($"{prefix}{client.Cluster.NameOf(client.Identity)}");
-
-    /// <summary>Returns sentences that say why a key cannot keep a gateway's state, or null if it can.</summary>
-    public static string? WhyNoState(BftClient client)
+    /// <summary>Makes the virtual hosts of the loaded state. The caller must hold the state's lock.</summary>
+    /// <exception cref="GatewayException">The state is damaged.</exception>
+    public void Restore()
     {
-        (ClusterFile cluster, string? name) = (client.Cluster, client.Cluster.NameOf(client.Identity));
-        if (name is null || Topic.WhyIllegal(BuiltInTopics.GatewayStatus + name) is not null)
+        try
         {
-            return "AMQP needs a key with a name that can be part of a topic's. List the key under clients in cluster.yaml.";
+            UpdateBudget();
+            _feeds = [.. Hub.Options.VirtualHosts.Select(options => new HostFeed(this, options))];
         }
-
-        Topic topic = TopicOf(client, BuiltInTopics.Gateway);
-        return cluster.MayPublish(topic, client.Identity) && cluster.MayRead(topic, client.Identity) ? null
-            : $"AMQP keeps its exchanges and queues in the topic '{topic}', which this key may not publish in and read. "
-            + (cluster.Directory.IsUsed
-                ? $"An entry overrules its usual rights; `bft topic show {topic}` prints that."
-                : $"Add these lines under topics in every cluster.yaml:\n"
-                + $"  \"{topic}\": {{publish: [\"{name}\"], read: [\"{name}\"], retainBytes: 256MB}}\n"
-                + $"  \"{BuiltInTopics.GatewayStatus}{name}\": {{publish: [\"{name}\"], read: [\"*\"], retainBytes: 4MB}}");
+        catch (FormatException error)
+        {
+            throw State.Unusable(error);
+        }
     }
 
-    /// <summary>Runs until the gateway stops.</summary>
-    /// <exception cref="GatewayReplacedException">A newer process has taken over.</exception>
+    /// <summary>Runs until the gateway stops, and the clients have gone. The state's last commit must follow.</summary>
     public async Task RunAsync()
     {
         using CancellationTokenSource over = new();
         List<Task> loops = [];
         try
         {
-            WarnOfRisks();
-            await State.BeginAsync(Hub.Stopping);
-            Start(State.FollowAsync);
-            Start(State.KeepLeaseAsync);
-            Start(async token =>
-            {
-                await State.Superseded.WaitAsync(token);
-                throw new GatewayReplacedException();
-            });
-            Restore(await State.TakeOverAsync(Hub.Stopping));
             foreach (HostFeed feed in _feeds)
             {
                 Start(feed.RunAsync);
@@ -105,12 +85,7 @@ internal sealed class AmqpBroker
 
             Start(TickAsync);
             Start(PassOnCommitsAsync);
-            Start(_ => Hub.Holds.RunAsync(State));
             await ServeAsync(over);
-        }
-        catch (OperationCanceledException) when (Hub.Stopping.IsCancellationRequested)
-        {
-            // The gateway was stopped before it had taken over.
         }
         finally
         {
@@ -140,67 +115,36 @@ internal sealed class AmqpBroker
         }
     });
 
-    private void Restore(Dictionary<string, byte[]> values)
-    {
-        using (Hub.State.Enter())
-        {
-            try
-            {
-                UpdateBudget();
-                State.Changes.Restore(values);
-                _feeds = [.. Hub.Options.VirtualHosts.Select(options => new HostFeed(this, options))];
-            }
-            catch (FormatException error)
-            {
-                throw State.Unusable(error);
-            }
-
-            // The first commit says that a process is running, and no client may get anything before that is certain.
-            State.Changes.Request();
-        }
-    }
-
     private async Task ServeAsync(CancellationTokenSource over)
     {
         using CancellationTokenSource clientsGone = new();
-        bool isSaved = false;
-        Task committing = Run(
-            async token =>
-            {
-                await State.RunAsync(clientsGone.Token, token);
-                isSaved = true;
-            },
-            over.Token);
         Task reporting = Run(token => new StatusWriter(this).RunAsync(clientsGone.Token, token), over.Token);
         await WhenRestoredAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Task.Delay(Timeout.Infinite, Hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Hub.State.WaitUntilAsync(_left, () => Clients.Count == 0, over.Token).WaitAsync(StopWait, over.Token)
+        await Hub.StateLock.WaitUntilAsync(_left, () => Clients.Count == 0, over.Token).WaitAsync(StopWait, over.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // A rejected message whose content is still being fetched would be saved in its old queue.
         Task forwarded = Task.WhenAll(
-            _feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)));
-        await GatewayHost.WaitWhileFallingAsync(
-            forwarded, () => Hub.State.Locked(() => _feeds.Sum(feed => feed.Host.WaitingLetters)));
-        using (Hub.State.Enter())
+            _feeds.Select(feed => Hub.StateLock.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)));
+        await GatewayRun.WaitWhileFallingAsync(
+            forwarded, () => Hub.StateLock.Locked(() => _feeds.Sum(feed => feed.Host.WaitingLetters)));
+        using (Hub.StateLock.Enter())
         {
             Array.ForEach(Clients.Count == 0 ? _feeds : [], feed => feed.Host.OnStopped());
         }
 
         await clientsGone.CancelAsync();
         over.CancelAfter(StopWait);
-        await Task.WhenAll(committing, reporting);
-        if (!isSaved)
-        {
-            Hub.Monitoring.Log.LastCommitFailed(State.Topic.Name);
-        }
+        await reporting;
     }
 
     private async Task WhenRestoredAsync()
     {
-        await Hub.State.WaitUntilAsync(State.Committed, () => State.Changes.Committed > 0, Hub.Stopping);
+        // The first commit says that a process is running, and no client may get anything before that is certain.
+        await Hub.StateLock.WaitUntilAsync(State.Advanced, () => State.Store.Committed > 0, Hub.Stopping);
         await Task.WhenAll(
-            _feeds.Select(feed => Hub.State.WaitUntilAsync(feed.Progress, () => !feed.Host.IsRecovering, Hub.Stopping)));
+            _feeds.Select(feed => Hub.StateLock.WaitUntilAsync(feed.Progress, () => !feed.Host.IsRecovering, Hub.Stopping)));
         _restored.SetResult();
     }
 
@@ -208,7 +152,7 @@ internal sealed class AmqpBroker
     {
         while (true)
         {
-            await State.Committed.WaitAsync(cancellationToken);
+            await State.Advanced.WaitAsync(cancellationToken);
             Array.ForEach(_feeds, feed => feed.OnWork());
         }
     }
@@ -220,31 +164,22 @@ internal sealed class AmqpBroker
         {
             UpdateBudget();
             ForAllClients(client => client.OnTick());
-            if (Hub.State.Locked(() => Clients.Count > 0))
+            using (Hub.StateLock.Enter())
             {
-                // The first confirm after a pause must not wait for a search, which a silent witness slows down.
-                State.Lease.Renew();
+                if (Clients.Count > 0)
+                {
+                    // This renews the lease, so that the first confirm after a pause does not wait for a search.
+                    State.Role.Mark(Hub.Time.Moment);
+                }
             }
         }
     }
 
-    /// <summary>The saved queues of a virtual host that this run does not serve may need anything.</summary>
-    private void AddNeeds(TopicNeeds needs)
-    {
-        Topic topic = needs.From.Topic;
-        if (Array.Find(_feeds, feed => feed.Topic == topic) is { } served)
-        {
-            served.Host.AddNeeds(needs);
-        }
-        else if (State.Changes.BytesUnder(topic.Name).Value > 0)
-        {
-            needs.AddFrom(new(topic));
-        }
-    }
+    private void AddNeeds(TopicNeeds needs) => Array.Find(_feeds, feed => feed.Topic == needs.From.Topic)?.Host.AddNeeds(needs);
 
     private void UpdateBudget()
     {
-        Budget.SavedBytesMax = State.BytesMax;
+        Budget.SavedBytesMax = State.Store.BytesMax;
 
         // The guarantees come on top of a full index, and together must stay well below QueueBudget.IsNearRetention.
         Budget.GuaranteedPart = Hub.Directory.HasSeveralOrganisations ? 0.25 / Hub.Options.VirtualHosts.Count : 0;
@@ -252,13 +187,13 @@ internal sealed class AmqpBroker
 
     private void ForAllClients(Action<AmqpClient> action)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             Clients.ToList().ForEach(action);
         }
     }
 
-    private void WarnOfRisks()
+    public void WarnOfRisks()
     {
         ClusterFile cluster = Hub.Client.Cluster;
         foreach (VirtualHostOptions host in Hub.Options.VirtualHosts)
@@ -267,16 +202,6 @@ internal sealed class AmqpBroker
             {
                 Hub.Monitoring.Log.QueuesAtRisk(warning);
             }
-        }
-
-        TopicPolicy policy = Hub.Client.Cluster.PolicyFor(State.Topic)!;
-        string? risk = policy.RetainAge is not null ? "retainAge deletes it if the gateway is stopped for that long"
-            : policy.RetainBytes is null ? "it grows for ever without retainBytes"
-            : policy.Publishers.Count > 1 ? "other keys may fill it, so that retention deletes the state"
-            : null;
-        if (risk is not null)
-        {
-            Hub.Monitoring.Log.StateTopicAtRisk(State.Topic.Name, risk!);
         }
     }
 }

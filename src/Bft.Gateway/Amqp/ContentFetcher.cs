@@ -63,16 +63,16 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     private async Task FetchNextAsync(CancellationToken cancellationToken)
     {
         List<MessageQueue> queues = [];
-        await hub.State.WaitUntilAsync(Wanted, () => TakeStarving(queues), cancellationToken);
+        await hub.StateLock.WaitUntilAsync(Wanted, () => TakeStarving(queues), cancellationToken);
         try
         {
-            ILookup<MessagePosition, (MessageQueue Queue, QueuedMessage Message)> wanted = hub.State.Locked(() => queues
+            ILookup<MessagePosition, (MessageQueue Queue, QueuedMessage Message)> wanted = hub.StateLock.Locked(() => queues
                 .SelectMany(queue => WithinFewBatches(queue.FindMissing(Host.Budget.ReadAheadBytes / queues.Count))
                     .Select(message => (queue, message)))
                 .ToLookup(one => one.message.Position));
             IReadOnlyList<MessagePosition> deleted = await FetchAsync(
                 wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]), cancellationToken);
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 foreach ((_, QueuedMessage message) in deleted.SelectMany(position => wanted[position]))
                 {
@@ -82,7 +82,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         }
         finally
         {
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 _fetching.ExceptWith(queues);
                 queues.ForEach(Host.Schedule);
@@ -103,7 +103,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     {
         Entry entry = Entry.Of(delivery, hub.Bus, hub.Names);
         Content? content = entry.Error is null ? mapping.ToContent(entry) : null;
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             foreach ((MessageQueue queue, QueuedMessage message) in wanted)
             {
@@ -118,10 +118,10 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     private async Task CheckRetentionAsync(CancellationToken cancellationToken)
     {
         await Task.Delay(RetentionInterval, hub.Time, cancellationToken);
-        if (!Hold.MayHaveCopies && hub.State.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
+        if (!Hold.MayHaveCopies && hub.StateLock.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
         {
             IReadOnlyList<StreamInfo> listed = await hub.Client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);
-            List<MessagePosition> doubted = hub.State.Locked(() => listed
+            List<MessagePosition> doubted = hub.StateLock.Locked(() => listed
                 .Select(stream => (stream.Stream,
                     Floor: Math.Min(stream.Start.Value, Host.Streams.Position.PositionOf(stream.Stream).Next.Value)))
                 .Where(stream => stream.Floor > Host.Streams.Find(stream.Stream)?.Floor)
@@ -137,14 +137,14 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         IReadOnlyList<MessagePosition> deleted = [];
         if (positions.Any())
         {
-            Cursor read = hub.State.Locked(Host.Streams.Position.Copy);
+            Cursor read = hub.StateLock.Locked(Host.Streams.Position.Copy);
             await hub.CatchUps.RunAsync(
                 async token => deleted = await Hold.FetchAsync(read, positions, onFound, token),
                 () => false,
                 cancellationToken);
         }
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             foreach (MessagePosition position in Hold.MayHaveCopies ? [] : deleted)
             {

@@ -30,7 +30,7 @@ internal sealed class HostFeed : IHostEvents
     public HostFeed(AmqpBroker broker, VirtualHostOptions options)
     {
         (_hub, _mapping, Options) = (broker.Hub, broker.Mapping, options);
-        Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, broker.State.Changes, broker.Budget, this);
+        Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, broker.State.Store, broker.Budget, this);
         Fetcher = new ContentFetcher(_hub, this, _mapping);
         _hub.OnPurged += (kept, _) =>
         {
@@ -80,7 +80,7 @@ internal sealed class HostFeed : IHostEvents
         for (long wakeAt = 0; !cancellationToken.IsCancellationRequested;)
         {
             bool isBusy;
-            using (_hub.State.Enter())
+            using (_hub.StateLock.Enter())
             {
                 Work();
                 isBusy = Host.Scheduler.HasBackgroundWork;
@@ -136,14 +136,14 @@ internal sealed class HostFeed : IHostEvents
     /// <remarks>The topic's feed has found its end before the last process stopped, so that end may be too early.</remarks>
     public async Task FindEndAsync(CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested && _hub.State.Locked(() => Host.IsRecovering && _end is null))
+        while (!cancellationToken.IsCancellationRequested && _hub.StateLock.Locked(() => Host.IsRecovering && _end is null))
         {
             try
             {
-                Cursor end = _hub.State.Locked(() => MayRead)
-                    ? await _hub.Client.GetHeadAsync(Topic, cancellationToken)
+                Cursor end = _hub.StateLock.Locked(() => MayRead)
+                    ? await _hub.Client.GetQuorumHeadAsync(Topic, cancellationToken)
                     : new(Topic);
-                using (_hub.State.Enter())
+                using (_hub.StateLock.Enter())
                 {
                     _end = end;
                     if (_hub.Topics.Find(Topic) is { } feed && !feed.Head.Covers(end))

@@ -14,7 +14,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
     private const int BytesPerMs = 50;
 
     private readonly Hub _hub = broker.Hub;
-    private readonly Topic _topic = AmqpBroker.TopicOf(broker.Hub.Client, BuiltInTopics.GatewayStatus);
+    private readonly Topic _topic = StateTopic.TopicOf(broker.Hub.Client, BuiltInTopics.GatewayStatus);
     private QueueFigures[]? _reported;
     private long _reportedAt;
 
@@ -37,7 +37,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
         }
 
         // After a takeover, the newer process reports.
-        await (broker.State.Superseded.IsCompleted || _reported is null
+        await (broker.State.Displaced.IsCompleted || _reported is null
             ? Task.CompletedTask
             : ReportAsync(isRunning: false, cancellationToken));
     }
@@ -53,7 +53,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
 
     private async Task<int> ReportAsync(bool isRunning, CancellationToken cancellationToken)
     {
-        QueueFigures[] queues = _hub.State.Locked(Collect);
+        QueueFigures[] queues = _hub.StateLock.Locked(Collect);
         bool isDue = !isRunning || _reported?.SequenceEqual(queues) != true
             || (queues.Length > 0 && _hub.Time.MonotonicMs - _reportedAt > QueueReport.Interval.TotalMilliseconds);
         if (!isDue || !MayPublish)

@@ -57,9 +57,15 @@ internal sealed class Access
     /// <summary>Returns the present rights of one who has logged in, or null if that login is no longer valid.</summary>
     public User? Renew(User user) => Find(user.Name) is { } now && now.Password == user.Password ? now : null;
 
-    /// <summary>Reads the files again. What cannot be used stays as it was. Only one task may call it.</summary>
-    public void Reload()
+    /// <summary>Reads the files again if one has changed, or after a SIGHUP. What cannot be used stays as it was.</summary>
+    /// <remarks>Only one task at a time may call it.</remarks>
+    public bool ReloadIfChanged()
     {
+        if (!(_options.Secrets?.HasChanged() == true | _options.Reload.TryTake()))
+        {
+            return false;
+        }
+
         if (_options.UsersPath is { } path && Try([path], () => _users = UserFile.Load(path).After(_users!)))
         {
             Changed();
@@ -69,6 +75,8 @@ internal sealed class Access
         {
             Try([certificate, key], () => _certificate = ContextOf(LoadCertificates(certificate, key)));
         }
+
+        return true;
     }
 
     /// <summary>Warns once of each certificate that is out of date. Only the task that reloads may call it.</summary>

@@ -53,7 +53,7 @@ internal sealed class CatchUp
 
     private bool MayLeave()
     {
-        using (_hub.State.Enter())
+        using (_hub.StateLock.Enter())
         {
             long now = _hub.Time.MonotonicMs;
             return _beganAt < now - TurnMs || (_entries.Count > 0 && _movedAt < now - StallMs);
@@ -77,7 +77,7 @@ internal sealed class CatchUp
             await _hub.Time.PauseAsync(RetryDelay, cancellationToken);
         }
 
-        using (_hub.State.Enter())
+        using (_hub.StateLock.Enter())
         {
             _entries.Clear();
             _entries.TrimExcess();
@@ -95,6 +95,7 @@ internal sealed class CatchUp
             KnownEnd = Until,
             QueueBytesMax = 2 << 20,
             OnPurged = _hub.Topics.OnPurged,
+            RequireQuorum = _hub.Options.RequiresQuorum(from.Topic),
         };
         await using Subscription subscription = await _hub.Client.SubscribeAsync(from.Topic, options, cancellationToken);
         List<Entry> part = [];
@@ -108,7 +109,7 @@ internal sealed class CatchUp
                 }
 
                 await TakenAsync(cancellationToken);
-                using (_hub.State.Enter())
+                using (_hub.StateLock.Enter())
                 {
                     part.ForEach(_entries.Enqueue);
                     _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
@@ -121,5 +122,5 @@ internal sealed class CatchUp
     }
 
     private Task TakenAsync(CancellationToken cancellationToken) =>
-        _hub.State.WaitUntilAsync(_taken, () => _entries.Count == 0, cancellationToken);
+        _hub.StateLock.WaitUntilAsync(_taken, () => _entries.Count == 0, cancellationToken);
 }

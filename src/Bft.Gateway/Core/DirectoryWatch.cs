@@ -70,7 +70,7 @@ internal sealed class DirectoryWatch(Hub hub)
             await hub.Time.PauseAsync(Interval, hub.Stopping);
             if (IsUsed && await TryRefreshAsync(hub.Client, hub.Stopping) is { } isAdmitted && isAdmitted == IsRefused)
             {
-                hub.State.Locked(() => (IsRefused, _applied) = (!isAdmitted, null));
+                hub.StateLock.Locked(() => (IsRefused, _applied) = (!isAdmitted, null));
             }
 
             Apply();
@@ -107,7 +107,7 @@ internal sealed class DirectoryWatch(Hub hub)
             return;
         }
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             (ClusterFile? before, _applied) = (_applied, hub.Client.Cluster);
             if (before == _applied)

@@ -57,7 +57,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         {
             bool needsCheck;
             using CancellationTokenSource attempt = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopped);
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 (needsCheck, _needsCheck) = (_needsCheck, false);
                 if (!(IsRunning = (needsCheck || feed.IsLagging) && !feed.IsBarred && !hub.Stopped.IsCancellationRequested))
@@ -84,14 +84,14 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
             }
             finally
             {
-                hub.State.Locked(() => _attempt = null);
+                hub.StateLock.Locked(() => _attempt = null);
             }
         }
     }
 
     private void NeedCheck()
     {
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             _needsCheck = true;
         }
@@ -108,12 +108,12 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
             await hub.Directory.CheckAsync(_ => false, cancellationToken);
         }
 
-        return hub.State.Locked(() => !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end);
+        return hub.StateLock.Locked(() => !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end);
     }
 
     private Cursor? Reach(Cursor end)
     {
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             _attempt!.Token.ThrowIfCancellationRequested();
             feed.MoveTo(end);
@@ -173,8 +173,14 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
 
     private async Task ReadAsync(SubscriptionOptions options, CancellationTokenSource? idle, CancellationToken cancellationToken)
     {
-        Cursor start = hub.State.Locked(feed.Head.Copy);
-        options = options with { StartAt = start, QueueBytesMax = 4 << 20, OnPurged = hub.Topics.OnPurged };
+        Cursor start = hub.StateLock.Locked(feed.Head.Copy);
+        options = options with
+        {
+            StartAt = start,
+            QueueBytesMax = 4 << 20,
+            OnPurged = hub.Topics.OnPurged,
+            RequireQuorum = hub.Options.RequiresQuorum(feed.Topic),
+        };
         await using Subscription subscription = await hub.Client.SubscribeAsync(feed.Topic, options, cancellationToken);
         Entry[] entries = new Entry[EntriesPerLock];
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
@@ -186,7 +192,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
                     entries[count] = Entry.Of(batch[next++], hub.Bus, hub.Names, hub.NextNumber());
                 }
 
-                using (hub.State.Enter())
+                using (hub.StateLock.Enter())
                 {
                     _attempt!.Token.ThrowIfCancellationRequested();
                     feed.Add(batch, entries.AsSpan(0, count));

@@ -8,28 +8,33 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>What all protocols of a gateway share: its topics, the retained messages, the saved state and the users.</summary>
-/// <remarks>
-/// The gateway's threading rule: all that is saved, and all that decides who gets a message, changes under the one lock of
-/// <see cref="State"/>. Each type says whether it takes that lock or expects it. Code under the lock never waits for the
-/// disk or the network, does a bounded amount of work, and only signals outwards.
-/// </remarks>
+/// <remarks>Each run has its own. A standby makes a new one whenever it takes over.</remarks>
 internal sealed class Hub : IDisposable
 {
+    public const string NoRoomForState = "The gateway's own topic has no room for more state. Raise its retention.";
+
     private const int CallsByDefault = 128;
 
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _publishBytes;
     private long _lastNumber;
 
-    public Hub(MessageBus bus, GatewayOptions options, Monitoring monitoring, string folder)
+    public Hub(GatewayProcess process, StateLock stateLock, StateStore state, StateTopic? ownTopic)
     {
-        (Bus, Options, Monitoring, Access) = (bus, options, monitoring, new Access(options, monitoring.Log));
-        State = new StateStore(folder, monitoring.Log);
+        Bus = process.Bus;
+        Options = process.Options;
+        Monitoring = process.Monitoring;
+        Access = process.Access;
+        StateLock = stateLock;
+        State = state;
+        OwnTopic = ownTopic;
+        Limits = state is TopicStore inTopic ? Options.Limits.Within(inTopic.BytesMax) : Options.Limits;
+        OldFiles = new Version1Files(process.Folder, Monitoring.Log) { AreOutdated = state.HasLoaded };
         Directory = new DirectoryWatch(this);
-        Names = new NameMap(options.Topics, options.Root);
+        Names = new NameMap(Options.Topics, Options.Root);
         CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
         CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
-        Publishers = new PublisherPool(Client, new PublisherOptions { DisposeTimeout = TimeSpan.FromSeconds(2) }, CallsForTopics);
+        Publishers = new PublisherPool(Client, process.PublisherOptions, CallsForTopics);
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
         (Unfinished, Readiness) = (new UnfinishedTopics(this), new Readiness(this));
         Holds = new TopicHolds(this);
@@ -41,7 +46,7 @@ internal sealed class Hub : IDisposable
 
     public GatewayOptions Options { get; }
 
-    public Limits Limits => Options.Limits;
+    public Limits Limits { get; }
 
     public TimeProvider Time => Options.Time;
 
@@ -51,7 +56,18 @@ internal sealed class Hub : IDisposable
 
     public Access Access { get; }
 
+    public StateLock StateLock { get; }
+
+    /// <summary>Where MQTT and HTTP clients have their state.</summary>
     public StateStore State { get; }
+
+    /// <summary>Null for a gateway that has neither AMQP nor a standby.</summary>
+    public StateTopic? OwnTopic { get; }
+
+    /// <summary>The files of the first version, until their content is committed.</summary>
+    public Version1Files OldFiles { get; }
+
+    public bool KeepsJournals => !Options.IsStandby;
 
     public DirectoryWatch Directory { get; }
 
@@ -122,13 +138,16 @@ internal sealed class Hub : IDisposable
         CancellationToken.None);
 
     /// <summary>Tells whether a key is the gateway's, or was before a rotation.</summary>
-    public bool IsOwn(PublicKey key) => key == Client.Identity
-        || (Directory.IsUsed && Client.Cluster.NameOf(key) is { } name && name == Client.Cluster.NameOf(Client.Identity));
+    public bool IsOwn(PublicKey key) => Client.IsOwn(key);
+
+    /// <summary>G4: tells whether no newer run has begun to serve, and may wait to find out. Only a standby asks.</summary>
+    public ValueTask<bool> IsStillActiveAsync(CancellationToken cancellationToken) =>
+        Options.IsStandby ? OwnTopic!.IsStillActiveAsync(cancellationToken) : ValueTask.FromResult(true);
 
     /// <summary>Tells whether a topic holds this gateway's state or status. No client may use those with its key.</summary>
     public bool IsOwn(Topic topic) => BuiltInTopics.Split(topic.Name) switch
     {
-        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) => Options.Amqp is not null && name == Client.Cluster.NameOf(Client.Identity),
+        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) => OwnTopic is not null && name == Client.Cluster.NameOf(Client.Identity),
         (BuiltInTopics.Parked, _) => true,
         _ => false,
     };
@@ -149,7 +168,6 @@ internal sealed class Hub : IDisposable
 
     public void Dispose()
     {
-        State.Dispose();
         Topics.Dispose();
         CatchUps.Dispose();
         Uploads.Dispose();

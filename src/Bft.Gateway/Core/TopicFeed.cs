@@ -107,7 +107,7 @@ internal sealed class TopicFeed : ISaved
 
     /// <summary>Completes when the feed has read what the gateway has published so far.</summary>
     public Task WhenCurrentAsync(CancellationToken cancellationToken) =>
-        _published is { } last ? _hub.State.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
+        _published is { } last ? _hub.StateLock.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
 
     /// <summary>Takes the next messages of a batch.</summary>
     public void Add(DeliveredBatch batch, ReadOnlySpan<Entry> entries)

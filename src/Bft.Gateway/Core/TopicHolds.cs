@@ -57,7 +57,7 @@ internal sealed class TopicHolds(Hub hub)
     public TopicHold Of(Topic topic) => _holds.GetOrAdd(topic, static (name, client) => new TopicHold(client, name), hub.Client);
 
     /// <summary>Runs until the gateway stops. The caller must not hold the lock.</summary>
-    /// <param name="state">The gateway's own topic, once it is restored, or null without AMQP.</param>
+    /// <param name="state">The gateway's own topic, once it is restored, or null if the gateway does not use it.</param>
     public async Task RunAsync(StateTopic? state)
     {
         while (!hub.Stopping.IsCancellationRequested)
@@ -82,11 +82,12 @@ internal sealed class TopicHolds(Hub hub)
 
     private async Task ReportAsync(StateTopic? state, CancellationToken cancellationToken)
     {
-        Dictionary<Topic, TopicNeeds> needs = hub.State.Locked(() => Collect(state));
+        Dictionary<Topic, TopicNeeds> needs = hub.StateLock.Locked(() => Collect(state));
         if (needs.Any(one => !one.Value.IsSame(_saved.GetValueOrDefault(one.Key))))
         {
-            await hub.State.Locked(hub.State.SaveAsync).WaitAsync(cancellationToken);
-            await (state?.SaveAsync(cancellationToken) ?? RequireNoQueuesAsync(cancellationToken));
+            await hub.StateLock.Locked(() => Task.WhenAll(hub.State.SaveAsync(), state?.Store.SaveAsync() ?? Task.CompletedTask))
+                .WaitAsync(cancellationToken);
+            await (state is null ? RequireNoQueuesAsync(cancellationToken) : Task.CompletedTask);
             _saved = needs;
         }
 
@@ -122,9 +123,14 @@ internal sealed class TopicHolds(Hub hub)
             }
 
             OnAsked(needs);
+            if (!hub.Options.VirtualHosts.Any(host => host.Topic == feed.Topic) && state?.Store.BytesUnder(feed.Topic.Name).Value > 0)
+            {
+                // The saved queues of a virtual host that this run does not serve may need anything.
+                needs.AddFrom(new Cursor(feed.Topic));
+            }
         }
 
-        if (state?.BeforeSnapshot is { } replaced && IsHeld(state.Topic))
+        if (state?.Role.BeforeSnapshot is { } replaced && IsHeld(state.Topic))
         {
             all[state.Topic] = new TopicNeeds(replaced);
         }
@@ -143,7 +149,7 @@ internal sealed class TopicHolds(Hub hub)
         _hasQueuesElsewhere ??= (await hub.Client.GetHeadAsync(own, cancellationToken)).Positions.Count > 0;
         if (_hasQueuesElsewhere.Value)
         {
-            throw new IOException($"This key has AMQP queues in '{own}', which may need the messages. Start with --amqp, or purge that topic.");
+            throw new IOException($"This key has a state in '{own}', which may need the messages. Start with --amqp or --standby, or purge that topic.");
         }
     }
 }

@@ -70,7 +70,7 @@ internal sealed class TopicSet : IDisposable
     /// <summary>Takes a subscription's news of a purge. The caller need not hold the lock.</summary>
     public void OnPurged(TopicPurged purge)
     {
-        using (_hub.State.Enter())
+        using (_hub.StateLock.Enter())
         {
             Find(purge.Topic)?.Purge(purge.Counter, purge.Streams);
         }
@@ -80,7 +80,7 @@ internal sealed class TopicSet : IDisposable
     {
         _hub.State.Load<string[]>(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
         _hub.State.Load<byte[]>(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
-        _hub.State.Old.Load<JsonObject>(
+        _hub.OldFiles.Load<JsonObject>(
             TopicFeed.Kind,
             file =>
             {
@@ -183,7 +183,7 @@ internal sealed class TopicSet : IDisposable
     }
 
     public Task WaitUntilAsync(Func<bool> isMet, CancellationToken cancellationToken) =>
-        _hub.State.WaitUntilAsync(_changed, isMet, cancellationToken);
+        _hub.StateLock.WaitUntilAsync(_changed, isMet, cancellationToken);
 
     /// <summary>Tells whether new subscribers of these topics and patterns would get only new messages.</summary>
     public bool AreReady(IReadOnlyList<string> topics) =>
@@ -191,11 +191,11 @@ internal sealed class TopicSet : IDisposable
 
     /// <summary>Completes when the feeds of these topics and patterns have read what the gateway has published so far.</summary>
     public Task WhenCurrentAsync(IReadOnlyList<string> topics, CancellationToken cancellationToken) =>
-        _hub.State.Locked(() => Task.WhenAll(
+        _hub.StateLock.Locked(() => Task.WhenAll(
         [.. Lagging.Where(feed => User.Covers(topics, feed.Topic.Name)).Select(feed => feed.WhenCurrentAsync(cancellationToken))]));
 
     public Task WhenStoppedAsync() =>
-        _hub.State.Locked(() => Task.WhenAll([.. _feeds.Values.Select(feed => feed.Loop.Running)]));
+        _hub.StateLock.Locked(() => Task.WhenAll([.. _feeds.Values.Select(feed => feed.Loop.Running)]));
 
     public void Dispose()
     {

@@ -63,7 +63,7 @@ internal sealed class TopicWatch(Hub hub)
         do
         {
             TopicPage page = await hub.Client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, hub.Stopping);
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 page.Topics.ToList().ForEach(OnListed);
             }
@@ -72,7 +72,7 @@ internal sealed class TopicWatch(Hub hub)
         }
         while (after is not null);
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             if (!hub.Topics.IsListed)
             {

@@ -47,7 +47,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
             return hub.Time.GetUtcNow();
         }
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             return hub.Retained.TimeFor(topic, name);
         }
@@ -55,7 +55,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
 
     /// <summary>Returns a task that completes when the topic's feed will see what is published.</summary>
     /// <exception cref="TooManyTopicsException">The topic is new, and the gateway is at its limit.</exception>
-    public Task Prepare(Topic topic) => hub.State.Locked(() => hub.Topics.Open(topic)?.Positioned ?? Task.CompletedTask);
+    public Task Prepare(Topic topic) => hub.StateLock.Locked(() => hub.Topics.Open(topic)?.Positioned ?? Task.CompletedTask);
 
     /// <summary>Hands a message to the publisher. Call <see cref="Prepare"/> before, and <see cref="OnCertified"/> after.</summary>
     public ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken) =>
@@ -76,7 +76,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
         hub.Monitoring.OnPublished();
         if (_last != batch)
         {
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 hub.Topics.Find(batch.Header.Topic)?.OnPublished(batch);
                 _last = batch;

@@ -30,9 +30,9 @@ internal sealed class UnfinishedTopics(Hub hub)
     /// <summary>Notes a message that is no longer waited for.</summary>
     public void OnAbandoned(Topic topic)
     {
-        if (hub.Stopping.IsCancellationRequested)
+        if (hub.Stopping.IsCancellationRequested && hub.KeepsJournals)
         {
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 hub.State.Put(Kind, topic.Name, true);
             }
@@ -44,14 +44,14 @@ internal sealed class UnfinishedTopics(Hub hub)
         string? problem;
         try
         {
-            problem = await hub.Publishers.ResumeAsync(topic, hub.Stopped) ? null : "Its journal could not be continued.";
+            problem = hub.KeepsJournals && await hub.Publishers.ResumeAsync(topic, hub.Stopped) ? null : "Its journal could not be continued.";
         }
         catch (Exception error) when (error is BftException or IOException or ObjectDisposedException)
         {
             problem = error.Message;
         }
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             if (!hub.Stopping.IsCancellationRequested)
             {

@@ -184,4 +184,27 @@ internal static partial class GatewayLog
 
     [LoggerMessage(753, LogLevel.Warning, "The witnesses keep finished messages for now: {Reason}")]
     public static partial void NotReleased(this ILogger log, string reason);
+
+    [LoggerMessage(754, LogLevel.Information, "Waiting as a standby, because another process with this key is active.")]
+    public static partial void WaitingAsStandby(this ILogger log);
+
+    [LoggerMessage(755, LogLevel.Information, "Taking over, because no other process with this key is active.")]
+    public static partial void TakingOver(this ILogger log);
+
+    [LoggerMessage(756, LogLevel.Warning, "This process is no longer the active gateway, because {Reason}.")]
+    public static partial void SteppedDown(this ILogger log, string reason);
+
+    [LoggerMessage(757, LogLevel.Information,
+        "All state must fit the topic {Topic}, so retained-bytes is {Retained} and queued-bytes is {Queued}. "
+        + "Raise that topic's retention for more.")]
+    public static partial void LimitsLowered(this ILogger log, string topic, long retained, long queued);
+
+    [LoggerMessage(758, LogLevel.Warning,
+        "The sessions, cursors and retained messages in {File} are not used, because the topic {Topic} has others. "
+        + "The file is kept as .old.")]
+    public static partial void StateFileIgnored(this ILogger log, string file, string topic);
+
+    [LoggerMessage(759, LogLevel.Warning,
+        "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
+    public static partial void TopicStateIgnored(this ILogger log, string topic);
 }

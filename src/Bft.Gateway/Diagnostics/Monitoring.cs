@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Threading.RateLimiting;
 using Bft.Client;
@@ -17,6 +18,7 @@ internal sealed class Monitoring : IDisposable
     private readonly Lines _gaps = new("deleted messages");
     private readonly Lines _failures = new("reading from the witnesses");
     private readonly Lines _heldLetters = new("waiting dead letters");
+    private readonly ConcurrentDictionary<string, Func<double>> _gauges = new(StringComparer.Ordinal); // bound: the metrics
     private long _skipped;
     private long _published;
     private long _delivered;
@@ -46,6 +48,25 @@ internal sealed class Monitoring : IDisposable
     public ILogger Log { get; }
 
     public Meter Meter { get; } = new("Bft.Gateway");
+
+    /// <summary>Shows a figure of the present run. It is 0 after <see cref="OnRunEnded"/>, until the next run shows its own.</summary>
+    public void Gauge(string name, Func<double> read, string description)
+    {
+        if (_gauges.TryAdd(name, read))
+        {
+            Meter.CreateObservableGauge(name, () => _gauges[name](), description: description);
+        }
+
+        _gauges[name] = read;
+    }
+
+    public void OnRunEnded()
+    {
+        foreach (string name in _gauges.Keys)
+        {
+            _gauges[name] = static () => 0;
+        }
+    }
 
     public void OnPublished() => Interlocked.Increment(ref _published);
 

@@ -37,7 +37,7 @@ internal sealed class Readiness(Hub hub)
         (int left, long progressAt) = (-1, 0);
         while (!hub.Stopping.IsCancellationRequested && !(_hasQuorum && AreTopicsReady() && WhyStarting() is null))
         {
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 (progressAt, left) = (hub.Topics.Starting.Count == left ? progressAt : hub.Time.MonotonicMs, hub.Topics.Starting.Count);
                 if (hub.Time.MonotonicMs - progressAt > StartWaitMs)
@@ -84,7 +84,7 @@ internal sealed class Readiness(Hub hub)
                 witness => witness.Status?.State == WitnessState.Serving) >= hub.Client.Cluster.Committee.Size.Quorum;
     }
 
-    private bool AreTopicsReady() => hub.State.Locked(() => hub.Topics.IsReady && hub.Topics.Saved.IsCompleted);
+    private bool AreTopicsReady() => hub.StateLock.Locked(() => hub.Topics.IsReady && hub.Topics.Saved.IsCompleted);
 
     private string? WhyNotReady() =>
         hub.Stopping.IsCancellationRequested ? "stopping"

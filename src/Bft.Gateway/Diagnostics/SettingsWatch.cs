@@ -18,9 +18,8 @@ internal static class SettingsWatch
         while (!hub.Stopping.IsCancellationRequested)
         {
             await hub.Time.PauseAsync(Interval, hub.Stopping);
-            if (options.Secrets?.HasChanged() == true | options.Reload.TryTake())
+            if (hub.Access.ReloadIfChanged())
             {
-                hub.Access.Reload();
                 ReportUnused(hub);
             }
 
@@ -46,7 +45,7 @@ internal static class SettingsWatch
             hub.Monitoring.Log.RestartGateway("perKeyMax in cluster.yaml");
         }
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             hub.Topics.OpenNamed();
             hub.OnTopicsChanged();

@@ -15,18 +15,19 @@ internal sealed class EventIds
 {
     private const string Kind = "event-id";
     private const int ListedMax = 8;
-    private const int SnapshotPositionsMax = 250_000;
     private const int SnapshotIntervalMs = 250;
     private const string NoSnapshot = "0";
 
     private readonly StateStore _state;
     private readonly TimeProvider _time;
-    private readonly Dictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: SnapshotPositionsMax
+    private readonly int _positionsMax;
+    private readonly Dictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: Limits.EventIdPositions
     private readonly Queue<string> _oldestFirst = new();
     private long _positions;
 
-    public EventIds(StateStore state, TimeProvider time)
+    public EventIds(StateStore state, TimeProvider time, Limits limits)
     {
+        _positionsMax = limits.EventIdPositions;
         _state = state;
         _time = time;
         List<(string Name, Cursor Position, DateTimeOffset Time)> saved = [];
@@ -112,7 +113,7 @@ internal sealed class EventIds
     {
         _snapshots[name] = position;
         _oldestFirst.Enqueue(name);
-        for (_positions += position.Positions.Count; _positions > SnapshotPositionsMax && _oldestFirst.Count > 1;)
+        for (_positions += position.Positions.Count; _positions > _positionsMax && _oldestFirst.Count > 1;)
         {
             _state.Put(Kind, _oldestFirst.Peek(), null);
             _snapshots.Remove(_oldestFirst.Dequeue(), out Cursor? oldest);

@@ -80,7 +80,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         finally
         {
             hub.Monitoring.CountConnection(-1);
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 reader.Stop();
             }
@@ -89,7 +89,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
     private void Take(TopicFeed feed, FeedReader reader, EventIds.Source source)
     {
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             if (_purgedUpTo != feed.PurgedUpTo)
             {
@@ -121,7 +121,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
     private void WriteId(EventIds.Source source, bool isLast)
     {
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             if (source.Current(isLast) is { } id)
             {

@@ -51,7 +51,7 @@ internal sealed class EventStreams(Hub hub)
         http.Request.Allow("id");
         string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"]
             ?? Encoding.UTF8.GetString(body).Trim();
-        bool isBeyondEnd = hub.State.Locked(() => _cursors.Find(user, name)) is { } saved
+        bool isBeyondEnd = hub.StateLock.Locked(() => _cursors.Find(user, name)) is { } saved
             && await IsBeyondEndAsync(user, saved.Topic, id, http.RequestAborted);
         if (isBeyondEnd)
         {
@@ -59,7 +59,7 @@ internal sealed class EventStreams(Hub hub)
         }
 
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        await hub.State.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
+        await hub.StateLock.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
             ? Resolve(id, feed) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
             : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.")));
     }
@@ -67,12 +67,12 @@ internal sealed class EventStreams(Hub hub)
     public Task DeleteAsync(HttpContext http, User user, string name)
     {
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        return hub.State.Locked(() => _cursors.DeleteAsync(user, name));
+        return hub.StateLock.Locked(() => _cursors.DeleteAsync(user, name));
     }
 
     private static EventIds IdsOf(Hub hub)
     {
-        EventIds ids = new(hub.State, hub.Time);
+        EventIds ids = new(hub.State, hub.Time, hub.Limits);
         hub.OnPurged += (kept, _) => ids.OnPurged(kept);
         return ids;
     }
@@ -92,7 +92,7 @@ internal sealed class EventStreams(Hub hub)
     private async Task<bool> IsBeyondEndAsync(User user, Topic topic, string? id, CancellationToken cancellationToken)
     {
         Cursor? position, known;
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             if (hub.Topics.Find(topic) is not { IsBarred: false } feed || (position = Resolve(id, feed)) is null)
             {
@@ -145,7 +145,7 @@ internal sealed class EventStreams(Hub hub)
 
         EventSender.Start? start = null;
         Task saved = Task.CompletedTask;
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             TopicFeed feed = hub.Topics.Open(topic) is { IsReady: true } ready ? ready
                 : throw new Problem(503,

@@ -14,7 +14,7 @@ internal sealed class NamedCursors
     {
         _hub = hub;
         hub.State.Load<Saved>(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
-        hub.State.Old.Load<Saved>(Kind, saved => Set(saved.User, saved.Name, Cursors.Parse(saved.Cursor)));
+        hub.OldFiles.Load<Saved>(Kind, saved => Set(saved.User, saved.Name, Cursors.Parse(saved.Cursor)));
         hub.OnPurged += (kept, _) => OnPurged(kept);
         hub.OnTopicsChanged += DeleteRemoved;
         hub.Holds.OnAsked += AddNeeds;
@@ -29,6 +29,7 @@ internal sealed class NamedCursors
         Cursor position = name.Length is 0 or > Limits.NameLength ? throw new Problem(400, "A cursor's name must have 1 to 255 characters.")
             : old is null && _cursors.Count >= _hub.Limits.Cursors
                 ? throw new Problem(429, $"The gateway has {_cursors.Count} cursors. Delete some, or raise --limit cursors.")
+            : old is null && !_hub.State.HasRoom ? throw new Problem(429, Hub.NoRoomForState)
             : choose(old?.Copy());
         Set(user.Name, name, old?.Raise(position) ?? position.Copy());
         return _hub.State.SaveAsync();

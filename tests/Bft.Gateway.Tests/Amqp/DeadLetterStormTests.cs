@@ -202,7 +202,7 @@ public sealed class DeadLetterStormTests
         }
 
         _simulated.Commit();
-        Host.Budget.SavedBytesMax = 2 * Host.Saved.Changes.Bytes;
+        Host.Budget.SavedBytesMax = 2 * Host.Saved.State.Bytes;
         _simulated.Now += 1000;
         List<QueuedMessage> taken = [];
         for (_simulated.SettleAndCommit(); areTaken && dead.Store.Peek() is { } letter; _simulated.SettleAndCommit())

@@ -2,6 +2,7 @@ using Bft.Crypto;
 using Bft.Gateway.Amqp;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Bft.Gateway.Tests.Amqp;
 
@@ -15,7 +16,7 @@ internal sealed class SimulatedHost : IHostEvents
     private readonly Limits _limits;
     private readonly List<Content>[] _streams = [[], [], []];
     private readonly List<StateRecord> _certified = [];
-    private StateChanges _changes = null!;
+    private TopicStore _changes = null!;
     private RunId _run;
     private long _records;
 
@@ -111,7 +112,7 @@ internal sealed class SimulatedHost : IHostEvents
         StateRecord record = new(isSnapshot ? RecordKind.Snapshot : RecordKind.Change, false, _run, _records);
         _certified.AddRange(record.Encode(isSnapshot ? _changes.Values! : changes, partBytesMax: 300)
             .SkipLast(isTorn ? 1 : 0).Select(part => StateRecord.TryParse(part)!));
-        _changes.Committed = number;
+        _changes.OnCommitted(number);
     }
 
     /// <summary>Starts from the certified records alone, read in any order and some of them twice.</summary>
@@ -120,7 +121,7 @@ internal sealed class SimulatedHost : IHostEvents
         StateHistory history = new();
         _certified.Concat(_certified.Where(_ => _random.Next(9) == 0)).OrderBy(_ => _random.Next()).ToList().ForEach(history.Add);
         Assert.Equal(_certified.Count > 0, history.IsComplete);
-        (_changes, _run, _records) = (new StateChanges(), new RunId(_run.Counter + 1, 0), 0);
+        (_changes, _run, _records) = (new TopicStore(null, NullLogger.Instance), new RunId(_run.Counter + 1, 0), 0);
         _changes.Restore(history.Restore());
         Host = new VirtualHost("/", Topic, _changes, new QueueBudget(_limits, _changes), this);
         Commit();

@@ -22,7 +22,8 @@ public sealed class FeedReaderTests(GatewayCluster cluster)
         using Monitoring monitoring = new(NullLogger.Instance);
         using CancellationTokenSource stop = new(TimeSpan.FromMinutes(2));
         GatewayOptions options = new() { Topics = [topic], Log = TextWriter.Null };
-        using Hub hub = new(bus, options, monitoring, bus.Client.DataDirectory!) { Stopping = stop.Token, Stopped = stop.Token };
+        GatewayProcess process = new(bus, options, monitoring, bus.Client.DataDirectory!);
+        using Hub hub = new(process, new StateLock(), new TopicStore(null, NullLogger.Instance), null) { Stopping = stop.Token, Stopped = stop.Token };
         TopicFeed feed = new(hub, topic, new Cursor(topic));
         int wakes = 0, read = 0;
         FeedReader reader = new(feed, new Cursor(topic), () => wakes++, gap => Assert.Fail($"{gap} is no gap."));
@@ -31,20 +32,20 @@ public sealed class FeedReaderTests(GatewayCluster cluster)
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(stop.Token))
         {
             Entry[] entries = [.. Enumerable.Range(0, batch.Count).Select(i => Entry.Of(batch[i], bus, hub.Names))];
-            int before = hub.State.Locked(() =>
+            int before = hub.StateLock.Locked(() =>
             {
                 feed.Add(batch, entries.AsSpan(..1));
                 feed.Recent.Reset(feed.Head);
                 return Read() + wakes;
             });
-            await LocalGateway.UntilAsync(() => hub.State.Locked(() => read + wakes > before));
-            using (hub.State.Enter())
+            await LocalGateway.UntilAsync(() => hub.StateLock.Locked(() => read + wakes > before));
+            using (hub.StateLock.Enter())
             {
                 Array.ForEach(entries[1..], entry => feed.Add(batch, [entry]));
             }
         }
 
-        await LocalGateway.UntilAsync(() => hub.State.Locked(() => Read() >= 0 && reader.IsAtHead));
+        await LocalGateway.UntilAsync(() => hub.StateLock.Locked(() => Read() >= 0 && reader.IsAtHead));
         Assert.Equal(10_000, read);
         await stop.CancelAsync();
 

@@ -6,6 +6,7 @@ using Bft.Gateway.Amqp;
 using Bft.Gateway.Tests.Amqp;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Microsoft.Extensions.Logging.Abstractions;
 using MQTTnet.Packets;
 using static Bft.Gateway.Tests.TestMessages;
 
@@ -117,7 +118,7 @@ public sealed class GuestTests(GuestCluster cluster) : IClassFixture<GuestCluste
     [Fact]
     public void A_virtual_host_has_its_part_of_the_saved_state_until_retention_is_near()
     {
-        StateChanges changes = new();
+        TopicStore changes = new(null, NullLogger.Instance);
         QueueBudget budget = new(new(), changes) { SavedBytesMax = 1000, GuaranteedPart = 0.125 };
         changes.Restore(new() { ["guest\0p"] = new byte[1000], ["own\0p"] = new byte[10] });
         HostRoom guest = new(budget, changes.BytesUnder("guest")), own = new(budget, changes.BytesUnder("own"));

@@ -35,9 +35,8 @@ public sealed class StateStoreTests : IDisposable
         File.WriteAllText(FilePath, File.ReadAllText(FilePath).Replace(",22]", ",23]", StringComparison.Ordinal));
         List<int> values = [];
 
-        using (StateStore store = new(_folder, NullLogger.Instance))
+        using (FileStore store = new(_folder, new StateLock(), NullLogger.Instance))
         {
-            store.Open();
             store.Load<int>("k", (_, value) => values.Add(value));
         }
 
@@ -66,10 +65,10 @@ public sealed class StateStoreTests : IDisposable
     public async Task A_failed_commit_is_reported_and_is_repeated_with_newer_values_on_top()
     {
         using CancellationTokenSource stop = new(TimeSpan.FromMinutes(2));
-        using StateStore store = new(_folder, NullLogger.Instance);
-        store.Open();
+        StateLock stateLock = new();
+        using FileStore store = new(_folder, stateLock, NullLogger.Instance);
         Directory.CreateDirectory(FilePath);
-        Task running = Task.Run(() => store.RunAsync(stop.Token));
+        Task running = Task.Run(() => store.RunAsync(TimeProvider.System, stop.Token));
 
         await Assert.ThrowsAsync<IOException>(() => SaveAsync(("a", 1), ("b", 1)));
         Assert.NotNull(store.Failure);
@@ -80,11 +79,19 @@ public sealed class StateStoreTests : IDisposable
 
         Assert.Equal(("k/a=1 k/b=2", null), (Read(), store.Failure));
 
-        Task SaveAsync(params (string Key, int Value)[] values) => store.Locked(() =>
+        Task SaveAsync(params (string Key, int Value)[] values) => stateLock.Locked(() =>
         {
             Array.ForEach(values, one => store.Put("k", one.Key, one.Value));
             return store.SaveAsync();
         });
+    }
+
+    [Fact]
+    public void A_change_without_the_lock_is_refused()
+    {
+        using FileStore store = new(_folder, new StateLock(), NullLogger.Instance);
+
+        Assert.Throws<InvalidOperationException>(() => store.Put("k", "a", true));
     }
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);

@@ -36,11 +36,9 @@ public sealed class EventIdsTests
     /// <summary>Returns ids whose store is never run, and so writes nothing.</summary>
     internal static EventIds Empty()
     {
-        string folder = Directory.CreateTempSubdirectory("bft-ids-").FullName;
-        using StateStore store = new(folder, NullLogger.Instance);
-        store.Open();
-        Directory.Delete(folder);
-        return new EventIds(store, TimeProvider.System);
+        TopicStore store = new(null, NullLogger.Instance);
+        store.Restore([]);
+        return new EventIds(store, TimeProvider.System, new Limits());
     }
 
     private static Cursor PositionIn(string topic, int streams)

@@ -53,7 +53,7 @@ internal sealed class AmqpClient
 
     public void Open()
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             Hub.Stopping.ThrowIfCancellationRequested();
             Broker.Clients.Add(this);
@@ -89,7 +89,7 @@ internal sealed class AmqpClient
         }
         else if (!await channel.OnFrameAsync(frame, arguments))
         {
-            Hub.State.Locked(() => _channels.Remove(frame.Channel));
+            Hub.StateLock.Locked(() => _channels.Remove(frame.Channel));
         }
 
         return true;
@@ -98,7 +98,7 @@ internal sealed class AmqpClient
     /// <summary>Does something to the virtual host, and then lets its queues deliver.</summary>
     public void Change(Action change)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             try
             {
@@ -114,14 +114,14 @@ internal sealed class AmqpClient
     /// <summary>Keeps x-expires from deleting queues while the gateway makes this client wait.</summary>
     public async Task WhilePendingAsync(Func<Task> wait)
     {
-        PendingRequests.Request request = Hub.State.Locked(() => Host.Pending.Begin(Host.Now));
+        PendingRequests.Request request = Hub.StateLock.Locked(() => Host.Pending.Begin(Host.Now));
         try
         {
             await wait();
         }
         finally
         {
-            using (Hub.State.Enter())
+            using (Hub.StateLock.Enter())
             {
                 Host.Pending.End(request);
             }
@@ -129,19 +129,10 @@ internal sealed class AmqpClient
     }
 
     /// <summary>Waits until the changes that have asked for a commit so far will survive the gateway.</summary>
-    public Task WhenCommittedAsync()
-    {
-        StateChanges changes = Broker.State.Changes;
-        long requested = Hub.State.Locked(() => changes.Requested);
-        return Hub.State.WaitUntilAsync(Broker.State.Committed, () => changes.Committed >= requested, Ended);
-    }
+    public Task WhenCommittedAsync() => Broker.State.WhenCommittedAsync(Ended);
 
-    /// <summary>Waits until it is sure that no standby has begun to serve other declarations than this gateway's.</summary>
-    public Task WhenLeasedAsync()
-    {
-        Moment now = Broker.State.Lease.Renew();
-        return Hub.State.WaitUntilAsync(Broker.State.Committed, () => Broker.State.Lease.Covers(now), Ended);
-    }
+    /// <summary>Also waits until it is sure that no newer run has begun to serve other declarations than this one's.</summary>
+    public Task WhenSafeAsync() => Broker.State.WhenSafeAsync(Ended);
 
     /// <exception cref="AmqpException">The user may not take messages from queues, or delete anything.</exception>
     public void RequireRead(bool needsMessages = false)
@@ -189,7 +180,7 @@ internal sealed class AmqpClient
 
     public void OnSent()
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             State.OnSent();
         }

@@ -192,7 +192,17 @@ internal sealed class AmqpConnection : IDisposable
             {
                 await _outbox.Filled.WaitAsync(_writing.Token);
                 isLast = _outbox.IsClosed;
-                await SendAsync(_outbox.Take());
+                List<ReadOnlyMemory<byte>> parts = _outbox.Take();
+                if (!await _hub.IsStillActiveAsync(_writing.Token))
+                {
+                    // G4: the next run may have delivered these messages already, and would not know of a repeat.
+                    Outbox goodbye = new(new());
+                    goodbye.SendClose(0, new(ReplyCode.ConnectionForced, "the gateway is no longer the active one"), Method.None);
+                    parts = goodbye.Take();
+                    isLast = true;
+                }
+
+                await SendAsync(parts);
                 _outbox.OnSent();
                 _client?.OnSent();
             }

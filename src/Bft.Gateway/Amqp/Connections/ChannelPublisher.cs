@@ -65,7 +65,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     private void Submit(OutgoingMessage message)
     {
         bool isReturned = message.Returnable is { } sent && client.Broker.Mapping.AsDelivered(sent) is var content
-            && !client.Hub.State.Locked(() => client.Host.Reaches(content));
+            && !client.Hub.StateLock.Locked(() => client.Host.Reaches(content));
         if (isReturned)
         {
             message.Return(client.Outbox);
@@ -122,7 +122,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     {
         ((string exchange, string key, bool isMandatory), BasicProperties properties) = (_method!.Value, _properties!.Value);
         Abandon();
-        using (client.Hub.State.Enter())
+        using (client.Hub.StateLock.Enter())
         {
             RequireOpen(exchange);
             properties = WithReplyAddress(properties);

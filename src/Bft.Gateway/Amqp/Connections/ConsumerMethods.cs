@@ -11,7 +11,7 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
         Settlement settlement = method == Method.BasicAck ? Settlement.Ack
             : bits[method == Method.BasicNack ? 1 : 0] ? Settlement.Requeue
             : Settlement.Reject;
-        using (client.Hub.State.Enter())
+        using (client.Hub.StateLock.Enter())
         {
             if (client.State.IsAbandoned)
             {
@@ -33,7 +33,7 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
     public async Task GetAsync(FieldReader arguments)
     {
         (_, string name, bool needsAck) = (arguments.U16(), channel.QueueNamed(arguments.ShortText()), !arguments.Bits()[0]);
-        await client.Hub.State.WaitUntilAsync(client.Feed.Progress, TryGet, client.Ended);
+        await client.Hub.StateLock.WaitUntilAsync(client.Feed.Progress, TryGet, client.Ended);
 
         bool TryGet()
         {

@@ -19,10 +19,8 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
 
     public PublishPipeline<OutgoingMessage>.Item Item { get; set; } = null!;
 
-    /// <summary>The commit that saves the declarations by which it was routed.</summary>
-    public long Commit { get; set; }
-
-    public Moment RoutedAt { get; set; }
+    /// <summary>When this is safe, the next run finds the message and the declarations by which it was routed.</summary>
+    public Fence Fence { get; set; }
 
     /// <summary>Whether a full queue has rejected it.</summary>
     public bool IsRejected { get; set; }

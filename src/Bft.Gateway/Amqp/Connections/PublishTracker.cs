@@ -4,9 +4,8 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>Follows one connection's messages, and confirms each when a crash can no longer lose it.</summary>
 /// <remarks>
-/// That is when it is certified, when it is routed, and when the declarations that routed it are certified too. A start
-/// then finds it in a saved queue, or routes it again in the same way. The gateway must also hold its lease, because a
-/// standby that has taken over routes by declarations of its own.
+/// G3: that is when it is certified and routed, and a fence after the routing is safe. The next run then finds it in a saved
+/// queue, or routes it again in the same way.
 /// </remarks>
 #pragma warning disable CA1001 // DrainAsync disposes the token source.
 internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
@@ -37,7 +36,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     private Hub Hub => client.Hub;
 
-    private StateTopic State => client.Broker.State;
+    private RunRole Role => client.Broker.State.Role;
 
     public ValueTask WhenRoomAsync() => WaitAsync(() => HasRoom, client.Ended);
 
@@ -56,7 +55,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     {
         _publishing ??= CancellationTokenSource.CreateLinkedTokenSource(Hub.Stopped);
         _pipeline ??= new(Hub, Hub.Writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             _progressAt = _unsettled == 0 ? Hub.Time.MonotonicMs : _progressAt;
             _pending.Enqueue(client.Host.Pending.Begin(client.Host.Now));
@@ -70,10 +69,10 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     /// <summary>Sends the confirms that are due, and returns whether certified messages still wait. Hold the lock.</summary>
     public bool Settle()
     {
-        Moment now = State.Lease.Renew();
+        Fence fence = Role.Mark(Hub.Time.Moment);
         while (_certified.TryPeek(out OutgoingMessage? next) && TryRoute(next))
         {
-            (next.Commit, next.RoutedAt) = (State.Changes.Requested, now);
+            next.Fence = fence;
             _routed.Enqueue(_certified.Dequeue());
         }
 
@@ -145,7 +144,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         _pipeline.Complete();
         await _pipeline.Completion;
         _publishing.Dispose();
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             client.Feed.Trackers.Remove(this);
             Hub.CountPublishBytes(-_certifiedBytes);
@@ -170,7 +169,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     private void OnCertified(OutgoingMessage message)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             _certified.Enqueue(message);
             CountCertified(message.Bytes);
@@ -212,8 +211,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         return true;
     }
 
-    private bool IsSafe(OutgoingMessage routed) =>
-        routed.Commit <= State.Changes.Committed && State.Lease.Covers(routed.RoutedAt);
+    private bool IsSafe(OutgoingMessage routed) => Role.IsSafe(routed.Fence);
 
     private static void Confirm(OutgoingMessage last, bool isMultiple)
     {

@@ -50,9 +50,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     private Task WhenDurableAsync(Outcome outcome) => client.WhilePendingAsync(async () =>
     {
         // A declaration that changes nothing makes no commit, which would have noticed a takeover.
-        await (outcome.IsPassive ? Task.CompletedTask : client.WhenLeasedAsync());
-        await client.WhenCommittedAsync();
-        using (client.Hub.State.Enter())
+        await (outcome.IsPassive ? client.WhenCommittedAsync() : client.WhenSafeAsync());
+        using (client.Hub.StateLock.Enter())
         {
             outcome.Declared?.OnUsed();
         }
@@ -60,8 +59,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     private Task WhenLettersArrivedAsync(string queue)
     {
-        Func<bool> haveArrived = client.Hub.State.Locked(() => client.Host.LetterFetches.WatchFor(Topology.FindQueue(queue)));
-        return client.Hub.State.WaitUntilAsync(client.Feed.Progress, haveArrived, client.Ended);
+        Func<bool> haveArrived = client.Hub.StateLock.Locked(() => client.Host.LetterFetches.WatchFor(Topology.FindQueue(queue)));
+        return client.Hub.StateLock.WaitUntilAsync(client.Feed.Progress, haveArrived, client.Ended);
     }
 
     private Exchange RequireExchange(string name) => Topology.FindExchange(name) ?? throw Topology.NotFound("exchange", name);
@@ -204,7 +203,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         queue.Purge();
         if (queue.IsSaved)
         {
-            client.Broker.State.Changes.Request();
+            client.Broker.State.Store.Request();
         }
 
         return new(reply, isSilent, queue.IsSaved);

@@ -115,7 +115,7 @@ internal sealed class Page : ISaved
         Forget();
         if (_store.IsSaved)
         {
-            _store.Host.Saved.Changes.CancelSave(this);
+            _store.Host.Saved.State.CancelSave(this);
             Put(null);
         }
     }
@@ -126,7 +126,7 @@ internal sealed class Page : ISaved
         if (_store.IsSaved && !_isChanged)
         {
             _isChanged = true;
-            _store.Host.Saved.Changes.SaveLater(this);
+            _store.Host.Saved.State.SaveLater(this);
         }
     }
 

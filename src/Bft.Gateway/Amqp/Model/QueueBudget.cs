@@ -1,7 +1,7 @@
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Counts what the virtual hosts of a gateway hold, against its limits. Callers must hold the state's lock.</summary>
-internal sealed class QueueBudget(Limits limits, StateChanges saved)
+internal sealed class QueueBudget(Limits limits, TopicStore saved)
 {
     /// <summary>A channel may have this many unacknowledged messages, however many the others have.</summary>
     public const int GuaranteedUnacked = 1000;

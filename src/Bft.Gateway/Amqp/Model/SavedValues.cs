@@ -16,12 +16,12 @@ internal enum SavedKind
 
 /// <summary>One virtual host's part of the gateway's certified state. docs/wire.md has the formats.</summary>
 /// <remarks>The keys name the topic, so a virtual host that is renamed or not served for a while keeps its state.</remarks>
-internal sealed class SavedValues(StateChanges changes, Topic topic) : ISaved
+internal sealed class SavedValues(TopicStore changes, Topic topic) : ISaved
 {
     private readonly string _prefix = $"{topic.Name}\0";
     private long _lastNumber;
 
-    public StateChanges Changes => changes;
+    public TopicStore State => changes;
 
     /// <summary>Whether the virtual host knows where it begins in its topic.</summary>
     public bool HasPosition { get; private set; }

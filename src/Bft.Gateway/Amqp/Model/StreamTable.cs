@@ -45,7 +45,7 @@ internal sealed class StreamTable(SavedValues saved, Topic topic) : ISaved
         KnownStream stream = Find(id) ?? Add(new KnownStream(saved.NextNumber(), id));
         if (_moved.Add(stream))
         {
-            saved.Changes.SaveLater(this);
+            saved.State.SaveLater(this);
         }
 
         return stream;

@@ -26,7 +26,7 @@ internal sealed class UnsavedSettlements(MessageStore store, QueueSettings setti
         if (_count > 0 && (store.Ready + store.Taken + _count > settings.LengthMax
             || store.ReadyBytes + store.TakenBytes + _bytes > settings.BytesMax))
         {
-            store.Host.Saved.Changes.Request();
+            store.Host.Saved.State.Request();
             (_count, _bytes) = (0, 0);
         }
     }

@@ -54,7 +54,7 @@ internal sealed class VirtualHost
     private readonly List<MessageQueue> _targets = [];
 
     /// <exception cref="FormatException">The saved state is damaged.</exception>
-    public VirtualHost(string name, Topic topic, StateChanges changes, QueueBudget budget, IHostEvents events)
+    public VirtualHost(string name, Topic topic, TopicStore changes, QueueBudget budget, IHostEvents events)
     {
         (Name, Budget, Events, Saved) = (name, budget, events, new SavedValues(changes, topic));
         Room = new HostRoom(budget, changes.BytesUnder(topic.Name));

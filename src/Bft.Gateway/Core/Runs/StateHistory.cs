@@ -23,7 +23,7 @@ internal sealed class StateHistory
 
     public void Add(StateRecord record)
     {
-        if (record.Kind == RecordKind.Claim || IsOutdated((record.Run, record.Number)))
+        if (!record.HasValues || IsOutdated((record.Run, record.Number)))
         {
             return;
         }

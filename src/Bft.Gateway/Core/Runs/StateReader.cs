@@ -4,8 +4,9 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Reads the records that the gateway's key has written to its own topic.</summary>
-internal sealed class StateReader(Hub hub, Topic topic)
+/// <summary>Reads the records that the gateway's key has written to its own topic, by rule R11.</summary>
+/// <remarks>Its methods throw <see cref="FormatException"/> if a newer release has written a record.</remarks>
+internal sealed class StateReader(BftClient client, Topic topic)
 {
     public const string Subject = "state";
 
@@ -23,66 +24,93 @@ internal sealed class StateReader(Hub hub, Topic topic)
         return start;
     }
 
-    /// <param name="options">Where to read.</param>
-    /// <param name="onBatch">Gets each batch with its records.</param>
-    /// <param name="cancellationToken">Ends the reading.</param>
-    /// <exception cref="FormatException">A newer release has written a record.</exception>
-    public async Task ReadAsync(
-        SubscriptionOptions options, Action<DeliveredBatch, List<StateRecord>> onBatch, CancellationToken cancellationToken)
-    {
-        await using Subscription subscription = await hub.Client.SubscribeAsync(
-            topic, options with { KnownEnd = options.Until, QueueBytesMax = 4 << 20 }, cancellationToken);
-        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
-        {
-            // A cluster.yaml may let other keys publish here, and they must not set the state.
-            onBatch(batch, hub.IsOwn(batch.Header.Publisher) ? RecordsOf(batch) : []);
-        }
-    }
+    public Task<Cursor> FindEndAsync(CancellationToken cancellationToken) => client.GetQuorumHeadAsync(topic, cancellationToken);
 
-    /// <summary>Reads back from the topic's end until it has the newest snapshot, so that a start reads little.</summary>
-    /// <exception cref="FormatException">The state is damaged, or retention has deleted it.</exception>
-    public async Task<Dictionary<string, byte[]>> LoadAsync(CancellationToken cancellationToken)
-    {
-        Cursor end = await hub.Client.GetHeadAsync(topic, cancellationToken);
-        Dictionary<StreamId, ulong> depths = end.Positions.Keys.ToDictionary(stream => stream, _ => 1UL);
-        while (true)
-        {
-            (StateHistory history, Cursor start, bool hasGap) = (new(), Before(end, stream => depths[stream]), false);
-            Dictionary<StreamId, StateRecord> firsts = [];
-            HashSet<StreamId> foreign = [];
-            await ReadAsync(
-                new() { StartAt = start, Until = end, OnSkipped = _ => hasGap = true },
-                (batch, records) =>
-                {
-                    if (records is [var first, ..])
-                    {
-                        firsts.TryAdd(batch.Header.Id, first);
-                    }
-                    else if (!hub.IsOwn(batch.Header.Publisher))
-                    {
-                        foreign.Add(batch.Header.Id);
-                    }
+    /// <summary>Reads up to an end, or for ever without one.</summary>
+    public IAsyncEnumerable<TopicEvent> ReadAsync(Cursor start, Cursor? end, CancellationToken cancellationToken) => client.FollowAsync(
+        topic, new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 4 << 20, RequireQuorum = true }, cancellationToken);
 
-                    records.ForEach(history.Add);
-                },
-                cancellationToken);
-            StreamId[] unread = [.. depths.Keys.Where(stream => start.PositionOf(stream).Next.Value > 0
-                && !foreign.Contains(stream)
-                    && !(firsts.TryGetValue(stream, out StateRecord? first) && history.BeginsAfter(first)))];
-            if (unread.Length == 0)
-            {
-                return history.IsComplete || (history.Writer is null && !hasGap)
-                    ? history.Restore()
-                    : throw new FormatException("Retention has deleted its last snapshot.");
-            }
-
-            Array.ForEach(unread, stream => depths[stream] *= DepthFactor);
-        }
-    }
-
-    private static List<StateRecord> RecordsOf(DeliveredBatch batch) =>
+    /// <summary>A cluster.yaml may let other keys publish here, and they must not set the state.</summary>
+    public List<StateRecord> RecordsOf(DeliveredBatch batch) => !client.IsOwn(batch.Header.Publisher) ? [] :
     [
         .. Enumerable.Range(0, batch.Count).Select(index => batch[index].Message).Where(message => message.Subject == Subject)
             .Select(message => StateRecord.TryParse(message.Payload)).OfType<StateRecord>(),
     ];
+
+    /// <summary>Returns the state. It reads most of that at once, and the rest when the older runs can add nothing more.</summary>
+    /// <exception cref="FormatException">The state is damaged, or retention has deleted it.</exception>
+    public async Task<Dictionary<string, byte[]>> LoadAsync(Task olderRunsOver, CancellationToken cancellationToken)
+    {
+        Reading reading = await ReadBackAsync(cancellationToken);
+        await olderRunsOver.WaitAsync(cancellationToken);
+        Cursor end = await FindEndAsync(cancellationToken);
+        if (!reading.End.Covers(end) && !await TryReadOnAsync(reading, end, cancellationToken))
+        {
+            reading = await ReadBackAsync(cancellationToken);
+        }
+
+        return reading.History.IsComplete || (reading.History.Writer is null && !reading.HasGap)
+            ? reading.History.Restore()
+            : throw new FormatException("Retention has deleted its last snapshot.");
+    }
+
+    /// <summary>Returns false if records have been deleted meanwhile.</summary>
+    private async Task<bool> TryReadOnAsync(Reading reading, Cursor end, CancellationToken cancellationToken)
+    {
+        await foreach (TopicEvent next in ReadAsync(reading.End, end, cancellationToken))
+        {
+            if (next.Gaps.Count > 0 || next.Purge?.Streams.Count > 0)
+            {
+                return false;
+            }
+
+            if (next.Batch is { } batch)
+            {
+                RecordsOf(batch).ForEach(reading.History.Add);
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Reads ever further back from the topic's end until it has the newest snapshot, so that a start reads little.</summary>
+    private async Task<Reading> ReadBackAsync(CancellationToken cancellationToken)
+    {
+        Reading reading = new(await FindEndAsync(cancellationToken));
+        HashSet<StreamId> unfinished = [.. reading.End.Positions.Keys];
+        for (ulong depth = 1; unfinished.Count > 0; depth *= DepthFactor)
+        {
+            Cursor start = Before(reading.End, stream => unfinished.Contains(stream) ? depth : 0);
+            Dictionary<StreamId, StateRecord> firsts = [];
+            await foreach (TopicEvent next in ReadAsync(start, reading.End, cancellationToken))
+            {
+                reading.HasGap |= next.Gaps.Count > 0;
+                unfinished.ExceptWith(next.Gaps.Select(gap => gap.Stream));
+                if (next.Batch is { } foreign && !client.IsOwn(foreign.Header.Publisher))
+                {
+                    unfinished.Remove(foreign.Header.Id);
+                }
+                else if (next.Batch is { } batch)
+                {
+                    foreach (StateRecord record in RecordsOf(batch).Where(record => record.HasValues))
+                    {
+                        firsts.TryAdd(batch.Header.Id, record);
+                        reading.History.Add(record);
+                    }
+                }
+            }
+
+            unfinished.RemoveWhere(stream => start.PositionOf(stream).Next.Value == 0
+                || (firsts.TryGetValue(stream, out StateRecord? first) && reading.History.BeginsAfter(first)));
+        }
+
+        return reading;
+    }
+
+    private sealed record Reading(Cursor End)
+    {
+        public StateHistory History { get; } = new();
+
+        public bool HasGap { get; set; }
+    }
 }

@@ -1,6 +1,6 @@
 namespace Bft.Gateway;
 
-/// <summary>Names one process of a gateway. A later one has a higher id.</summary>
+/// <summary>Names a run, which is the time from one claim of a gateway's process to its end. A later one has a higher id.</summary>
 internal readonly record struct RunId(long Counter, long Random)
 {
     public static bool operator <(RunId left, RunId right) =>
@@ -19,6 +19,9 @@ internal enum RecordKind : byte
 
     /// <summary>The values that have changed since the run's previous record.</summary>
     Change = 3,
+
+    /// <summary>A standby asks the newest run to write a record twice a second from now on. It names no run.</summary>
+    Probe = 4,
 }
 
 /// <summary>One message in a gateway's own topic: a record, or a part of one. docs/wire.md has the format.</summary>
@@ -35,6 +38,10 @@ internal sealed record StateRecord(RecordKind Kind, bool IsLast, RunId Run, long
     public int Parts { get; init; } = 1;
 
     public byte[] Content { get; init; } = [];
+
+    public bool HasValues => Kind is RecordKind.Snapshot or RecordKind.Change;
+
+    public bool IsLastPart => Part == Parts - 1;
 
     /// <summary>Returns the messages of a record with these values, of which null is a deletion.</summary>
     public IEnumerable<byte[]> Encode(IEnumerable<KeyValuePair<string, byte[]?>> values, int partBytesMax)

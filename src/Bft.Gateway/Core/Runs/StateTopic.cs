@@ -1,189 +1,165 @@
 using Bft.Client;
 using Bft.Configuration;
+using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Keeps state in the gateway's own topic, so that it survives the gateway's disk.</summary>
-/// <remarks>
-/// As with <see cref="StateStore"/>, each commit holds the state of one moment. One task calls the methods, in the order
-/// in which they stand here.
-/// </remarks>
+/// <summary>Runs a <see cref="RunRole"/> over the gateway's own topic: it searches, reads and writes for it.</summary>
+/// <remarks>Its methods take the state's lock. <see cref="Role"/> and <see cref="Store"/> expect that.</remarks>
 internal sealed class StateTopic
 {
     public const string Restored = "the cluster was restored from backups while the gateway ran. Start the gateway again.";
 
     private const int PartBytesMax = 512 * 1024;
-    private const int ChangeBytesMin = 256 * 1024;
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
 
-    /// <summary>
-    /// A start reads all records since the last snapshot, and each costs about this many bytes beside its content.
-    /// </summary>
-    private const int RecordOverhead = 512;
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    /// <summary>The follower usually has what a search has found within this time, which saves a subscription.</summary>
+    private static readonly TimeSpan FollowerWait = TimeSpan.FromMilliseconds(100);
 
-    private readonly Hub _hub;
+    private readonly GatewayProcess _process;
+    private readonly StateLock _stateLock;
     private readonly StateReader _reader;
-    private readonly CancellationToken _restored;
-    private long _records;
-    private long _changeBytes;
-    private long _snapshotAt;
-    private bool _needsSnapshot = true;
+    private readonly Signal _read = new();
+    private readonly TaskCompletionSource _olderRunsOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<string> _displaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public StateTopic(Hub hub, Topic topic)
+    public StateTopic(GatewayProcess process, StateLock stateLock)
     {
-        (_hub, Topic, _reader) = (hub, topic, new StateReader(hub, topic));
-        _restored = hub.Client.NextRestore;
-        Lease = new RunLease(hub, topic, _reader);
+        _process = process;
+        _stateLock = stateLock;
+        Topic = TopicOf(Client, BuiltInTopics.Gateway);
+        _reader = new StateReader(Client, Topic);
+        Store = new TopicStore(stateLock, process.Monitoring.Log) { BytesMax = BytesMaxOf(Client.Cluster.PolicyFor(Topic)) };
+        Role = new RunRole(Store, Topic, process.Options.IsStandby, Random.Shared.NextInt64());
     }
 
     public Topic Topic { get; }
 
-    public RunLease Lease { get; }
+    public TopicStore Store { get; }
 
-    public StateChanges Changes { get; } = new();
+    public RunRole Role { get; }
 
-    /// <summary>Is set when <see cref="StateChanges.Committed"/> has risen, or the lease was extended.</summary>
-    public Signal Committed { get; } = new();
+    /// <summary>Is set when a fence may have become safe.</summary>
+    public Signal Advanced { get; } = new();
 
-    /// <summary>Completes when a newer process with the same key has taken over.</summary>
-    public Task Superseded => Lease.Superseded;
+    /// <summary>Completes when the store has the state of the last run. <see cref="RunRole.Activate"/> must follow.</summary>
+    public Task Loaded => _loaded.Task;
 
-    /// <summary>U2: the records before this place are replaced by a snapshot. It changes under the state's lock.</summary>
-    public Cursor? BeforeSnapshot { get; private set; }
+    /// <summary>Completes with the reason when the run must stop serving.</summary>
+    public Task<string> Displaced => _displaced.Task;
+
+    /// <summary>Is told why a record could not be written.</summary>
+    public Action<Exception> OnFailed { get; set; } = _ => { };
+
+    private BftClient Client => _process.Bus.Client;
+
+    private TimeProvider Time => _process.Options.Time;
+
+    public static Topic TopicOf(BftClient client, string prefix) => new($"{prefix}{client.Cluster.NameOf(client.Identity)}");
 
     /// <summary>Retention must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
-    public long BytesMax => (Policy?.RetainBytes ?? (1L << 32)) / 4;
+    public static long BytesMaxOf(TopicPolicy? policy) => (policy?.RetainBytes ?? (1L << 32)) / 4;
 
-    /// <summary>A state above its limit leaves less of the retention for the changes between two snapshots.</summary>
-    private long ChangeBytesMax =>
-        Changes.Bytes > BytesMax ? BytesMax / 2 : Math.Max(Math.Min(ChangeBytesMin, BytesMax), Changes.Bytes);
-
-    private TopicPolicy? Policy => _hub.Client.Cluster.PolicyFor(Topic);
-
-    /// <summary>Finds the earlier runs. The next two methods must run from then on.</summary>
-    public Task BeginAsync(CancellationToken cancellationToken) => RetryAsync(Lease.BeginAsync, cancellationToken);
-
-    public Task FollowAsync(CancellationToken cancellationToken) => RetryAsync(Lease.FollowAsync, cancellationToken);
-
-    public async Task KeepLeaseAsync(CancellationToken cancellationToken)
+    /// <summary>Runs until the role has ended, or the token is cancelled.</summary>
+    /// <exception cref="GatewayException">The state is damaged or deleted, or the cluster was restored.</exception>
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
-        while (!Superseded.IsCompleted)
+        // The state has a publisher of its own, because its records must not wait for a turn among the clients' topics.
+        // A stream that another process has used would mix the order of the runs, on which the reader relies.
+        await using PublisherPool publisher = new(Client, _process.PublisherOptions with { ReuseStreams = false }, publishersMax: 1);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        await using ITimer timer = Time.SetEvery(Tick, Store.Wanted);
+        List<Task> calls = [];
+        try
         {
-            await Lease.WhenSearchWantedAsync(cancellationToken);
-            await RetryAsync(Lease.SearchAsync, cancellationToken);
-            Committed.Set();
-        }
-    }
-
-    /// <summary>Makes an older process stop, and returns what the last one has saved.</summary>
-    /// <exception cref="GatewayException">The state is damaged or deleted.</exception>
-    public async Task<Dictionary<string, byte[]>> TakeOverAsync(CancellationToken cancellationToken)
-    {
-        Dictionary<string, byte[]> values = [];
-        await RetryAsync(token => WriteAsync(new(RecordKind.Claim, false, Lease.Run, 0), [], token), cancellationToken);
-        await Lease.HoldsAsync(cancellationToken);
-        await Lease.WaitForOlderAsync(cancellationToken);
-        await RetryAsync(async token => values = await _reader.LoadAsync(token), cancellationToken);
-        return values;
-    }
-
-    /// <summary>Commits until <paramref name="stopping"/> is cancelled, and then once more.</summary>
-    /// <param name="stopping">Asks for the last commit.</param>
-    /// <param name="cancellationToken">Gives up the commit that is under way.</param>
-    public async Task RunAsync(CancellationToken stopping, CancellationToken cancellationToken)
-    {
-        await using Timer timer = new(_ => Changes.Wanted.Set(), null, TimeSpan.Zero, Interval);
-        for (bool isLast = false; !isLast;)
-        {
-            await Changes.Wanted.WaitAsync(stopping).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            isLast = stopping.IsCancellationRequested;
-            await RetryAsync(token => CommitAsync(isLast, token), cancellationToken);
-        }
-    }
-
-    /// <summary>Completes when every later run is sure to load all changes so far. Any task may call it, without the lock.</summary>
-    public Task SaveAsync(CancellationToken cancellationToken)
-    {
-        long commit;
-        using (_hub.State.Enter())
-        {
-            Changes.Request();
-            commit = Changes.Requested;
-        }
-
-        return _hub.State.WaitUntilAsync(Committed, () => Changes.Committed >= commit, cancellationToken);
-    }
-
-    private async Task CommitAsync(bool isLast, CancellationToken cancellationToken)
-    {
-        (long number, List<KeyValuePair<string, byte[]?>> changes) = _hub.State.Locked(Changes.Take);
-        _needsSnapshot |= Lease.TakePurge() || _changeBytes > ChangeBytesMax
-            || _hub.Time.MonotonicMs - _snapshotAt > Policy?.RetainAge?.TotalMilliseconds / 4;
-        if (_needsSnapshot || changes.Count > 0 || isLast)
-        {
-            // If this record fails, it may be missing, and only a snapshot can follow it.
-            (bool isSnapshot, _needsSnapshot) = (_needsSnapshot, true);
-            StateRecord record = new(isSnapshot ? RecordKind.Snapshot : RecordKind.Change, isLast, Lease.Run, ++_records);
-            Cursor? before = isSnapshot ? Lease.Position() : BeforeSnapshot;
-            long bytes = await WriteAsync(record, isSnapshot ? Changes.Values! : changes, cancellationToken);
-            (_changeBytes, _snapshotAt) = isSnapshot ? (0, _hub.Time.MonotonicMs) : (_changeBytes + bytes, _snapshotAt);
-            _needsSnapshot = false;
-            _hub.State.Locked(() => BeforeSnapshot = before);
-        }
-
-        if (!isLast && _hub.State.Locked(() => Changes.Requested > Changes.Committed)
-            && await Lease.HoldsAsync(cancellationToken))
-        {
-            _hub.State.Locked(() => Changes.Committed = number);
-            Committed.Set();
-        }
-    }
-
-    private async Task<long> WriteAsync(
-        StateRecord record, IEnumerable<KeyValuePair<string, byte[]?>> values, CancellationToken cancellationToken)
-    {
-        (List<Task> certified, long bytes) = ([], 0);
-        foreach (byte[] part in record.Encode(values, Math.Min(PartBytesMax, _hub.Client.Cluster.Limits.MessageBytesMax / 2)))
-        {
-            if (_restored.IsCancellationRequested)
+            for (RunPhase phase = RunPhase.Starting; phase != RunPhase.Ended;)
             {
-                throw new GatewayException(Restored);
-            }
+                await ThrowIfFailedAsync(calls);
+                RunPhase before = phase;
+                RunEffects effects = Advance(out phase);
+                if (effects.Search)
+                {
+                    Start(token => SearchAsync(isFirst: before == RunPhase.Starting && phase == before, token));
+                }
 
-            Message message = new(part) { Subject = StateReader.Subject };
-            certified.Add((await _hub.Publishers.EnqueueAsync(Topic, message, cancellationToken)).Certified);
-            bytes += part.Length + RecordOverhead;
-        }
+                if (effects.Write is { } record)
+                {
+                    calls.Add(Task.Run(() => WriteAsync(publisher, record, over.Token), CancellationToken.None));
+                }
 
-        await Task.WhenAll(certified).WaitAsync(cancellationToken);
-        await Lease.WhenReadBackAsync(record.Number, cancellationToken);
-        return bytes;
-    }
+                if (phase != before)
+                {
+                    OnPhaseChanged(before, phase, Start);
+                }
 
-    private async Task RetryAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            try
-            {
-                await work(cancellationToken);
-                return;
-            }
-            catch (FormatException error)
-            {
-                throw Unusable(error);
-            }
-            catch (Exception error) when (error is BftException or IOException or TimeoutException)
-            {
-                _hub.Writer.OnFailed(error);
-                _hub.Monitoring.OnStateTopicFailed(Topic, error.Message);
-                await Task.Delay(RetryDelay, cancellationToken);
+                await (phase == RunPhase.Ended ? ValueTask.CompletedTask : Store.Wanted.WaitAsync(over.Token));
             }
         }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // The host has given up waiting for the last commit.
+        }
+        finally
+        {
+            using (_stateLock.Enter())
+            {
+                Store.Close("The gateway is no longer the active one.");
+                _ended.SetResult();
+            }
+
+            Advanced.Set();
+            await over.CancelAsync();
+            await Task.WhenAll(calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        void Start(Func<CancellationToken, Task> call) => calls.Add(Task.Run(() => RetryAsync(call, over.Token), CancellationToken.None));
+    }
+
+    /// <summary>Makes the last commit, and waits a while for it. The run must give its clients nothing more.</summary>
+    public async Task StopAsync()
+    {
+        bool isActive;
+        using (_stateLock.Enter())
+        {
+            isActive = Role.Phase == RunPhase.Active;
+            Role.Stop();
+        }
+
+        await _ended.Task.WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (isActive && !_stateLock.Locked(() => Role.IsSaved))
+        {
+            _process.Monitoring.Log.LastCommitFailed(Topic.Name);
+        }
+    }
+
+    /// <summary>Completes when every later run is sure to load the commits that have been asked for so far.</summary>
+    public Task WhenCommittedAsync(CancellationToken cancellationToken)
+    {
+        long requested = _stateLock.Locked(() => Store.Requested);
+        return _stateLock.WaitUntilAsync(Advanced, () => Store.Committed >= requested, cancellationToken);
+    }
+
+    /// <summary>Completes when a fence of this moment is safe.</summary>
+    public Task WhenSafeAsync(CancellationToken cancellationToken)
+    {
+        Fence fence = _stateLock.Locked(() => Role.Mark(Time.Moment));
+        return _stateLock.WaitUntilAsync(Advanced, () => Role.IsSafe(fence), cancellationToken);
+    }
+
+    /// <summary>Tells whether the lease covers this moment, and waits for a search if that is not known yet.</summary>
+    public async ValueTask<bool> IsStillActiveAsync(CancellationToken cancellationToken)
+    {
+        Moment now = Time.Moment;
+        bool isCovered = false;
+        await _stateLock.WaitUntilAsync(
+            Advanced, () => (isCovered = Role.Covers(Role.Mark(now).At)) || Role.IsOver || _ended.Task.IsCompleted, cancellationToken);
+        return isCovered;
     }
 
     /// <summary>A start without the state would lose the queues without a word, so the operator has to ask for that.</summary>
@@ -191,4 +167,178 @@ internal sealed class StateTopic
         $"the gateway cannot use its state in the topic '{Topic}'. {cause.Message} To start without exchanges and queues, "
         + $"run `bft topic purge {Topic}`, or give the gateway a key with another name.",
         cause);
+
+    private async Task ThrowIfFailedAsync(List<Task> calls)
+    {
+        if (_process.Restored.IsCancellationRequested)
+        {
+            throw new GatewayException(Restored);
+        }
+
+        foreach (Task ended in calls.FindAll(call => call.IsCompleted))
+        {
+            calls.Remove(ended);
+            await ended;
+        }
+    }
+
+    private RunEffects Advance(out RunPhase phase)
+    {
+        using (_stateLock.Enter())
+        {
+            TopicPolicy? policy = Client.Cluster.PolicyFor(Topic);
+            Store.BytesMax = BytesMaxOf(policy);
+            Role.SnapshotAgeMaxMs = (long?)policy?.RetainAge?.TotalMilliseconds / 4;
+            RunEffects effects = Role.Advance(Time.Moment);
+            phase = Role.Phase;
+            if (Role.IsSuperseded || Role.IsCutOff)
+            {
+                _displaced.TrySetResult(
+                    Role.IsSuperseded ? "another process has taken over" : "it has not reached the witnesses for 5 s");
+            }
+
+            if (effects.HasNews)
+            {
+                Advanced.Set();
+            }
+
+            return effects;
+        }
+    }
+
+    private void OnPhaseChanged(RunPhase before, RunPhase phase, Action<Func<CancellationToken, Task>> start)
+    {
+        if (before == RunPhase.Starting)
+        {
+            start(token => ReadAsync(Position(), end: null, token));
+        }
+
+        if (phase == RunPhase.Waiting)
+        {
+            _process.Monitoring.Log.WaitingAsStandby();
+        }
+        else if (phase == RunPhase.Claiming)
+        {
+            start(LoadAsync);
+            if (_process.Options.IsStandby)
+            {
+                _process.Monitoring.Log.TakingOver();
+            }
+        }
+        else if (phase == RunPhase.Loading)
+        {
+            _olderRunsOver.SetResult();
+        }
+    }
+
+    private Cursor Position() => _stateLock.Locked(Role.Position.Copy);
+
+    /// <summary>Passes an input to the role, and wakes the loop.</summary>
+    private void Tell(Action<Moment> input)
+    {
+        using (_stateLock.Enter())
+        {
+            input(Time.Moment);
+        }
+
+        Store.Wanted.Set();
+    }
+
+    /// <summary>The first search reads only the last batch of each stream, which names that stream's newest run.</summary>
+    private async Task SearchAsync(bool isFirst, CancellationToken cancellationToken)
+    {
+        Cursor end = await _reader.FindEndAsync(cancellationToken);
+        if (!isFirst)
+        {
+            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            limit.CancelAfter(FollowerWait);
+            await _stateLock.WaitUntilAsync(_read, () => Role.Position.Covers(end), limit.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        Cursor start = isFirst ? StateReader.Before(end, _ => 1) : Position();
+        if (!start.Covers(end))
+        {
+            await ReadAsync(start, end, cancellationToken);
+        }
+
+        Tell(now =>
+        {
+            Role.Position.Raise(start);
+            Role.OnSearched(now);
+        });
+    }
+
+    private async Task ReadAsync(Cursor start, Cursor? end, CancellationToken cancellationToken)
+    {
+        await foreach (TopicEvent next in _reader.ReadAsync(start, end, cancellationToken))
+        {
+            if (next.Batch is { } batch)
+            {
+                List<StateRecord> records = _reader.RecordsOf(batch);
+                Tell(now => Role.OnBatch(new Slot(batch.Header.Id, batch.Sequence), records, now));
+            }
+            else if (next.Purge is not null && end is null)
+            {
+                Tell(_ => Role.OnPurged());
+            }
+
+            foreach (SlotsSkipped gap in next.Gaps)
+            {
+                Tell(_ => Role.OnPassed(gap.Stream, gap.Floor));
+            }
+
+            _read.Set();
+        }
+    }
+
+    private async Task LoadAsync(CancellationToken cancellationToken)
+    {
+        Dictionary<string, byte[]> values = await _reader.LoadAsync(_olderRunsOver.Task, cancellationToken);
+        Tell(_ => Store.Restore(values));
+        _loaded.SetResult();
+    }
+
+    private async Task WriteAsync(PublisherPool publisher, OutgoingRecord record, CancellationToken cancellationToken)
+    {
+        bool isCertified = false;
+        try
+        {
+            List<Task> certified = [];
+            foreach (byte[] part in record.Head.Encode(record.Values, Math.Min(PartBytesMax, Client.Cluster.Limits.MessageBytesMax / 2)))
+            {
+                // B5: a record builds on those that the restore has lost.
+                _process.Restored.ThrowIfCancellationRequested();
+                certified.Add((await publisher.EnqueueAsync(Topic, new(part) { Subject = StateReader.Subject }, cancellationToken)).Certified);
+            }
+
+            await Task.WhenAll(certified).WaitAsync(cancellationToken);
+            isCertified = true;
+        }
+        catch (Exception error) when (Retries.IsPassing(error))
+        {
+            Report(error);
+            await Time.PauseAsync(Retries.Delay(), cancellationToken);
+        }
+
+        Tell(now => Role.OnWritten(isCertified, now));
+    }
+
+    private async Task RetryAsync(Func<CancellationToken, Task> call, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Retries.RunAsync(call, Report, Time, cancellationToken);
+        }
+        catch (FormatException error)
+        {
+            throw Unusable(error);
+        }
+    }
+
+    private void Report(Exception error)
+    {
+        OnFailed(error);
+        _process.Monitoring.OnStateTopicFailed(Topic, error.Message);
+    }
 }

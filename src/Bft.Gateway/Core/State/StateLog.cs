@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Text.Json;
 using Bft.Storage;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
 
@@ -48,6 +49,24 @@ internal sealed class StateLog(string folder) : IDisposable
                 values[key] = line.Read(file).AsMemory(line.ValueAt..^2);
                 _liveBytes += line.Length;
             }
+        }
+
+        return values;
+    }
+
+    /// <summary>Works as <see cref="Read"/> does, logs what is damaged, and takes that out of the file.</summary>
+    public Dictionary<string, ReadOnlyMemory<byte>> ReadAndRepair(ILogger log)
+    {
+        Dictionary<string, ReadOnlyMemory<byte>> values = Read();
+        if (DamagedLines > 0)
+        {
+            File.Copy(Path, Path + ".damaged", overwrite: true);
+            log.DamagedLines(DamagedLines, Path);
+            Compact();
+        }
+        else if (UncommittedBytes > 0)
+        {
+            log.StateCutShort(Path, UncommittedBytes);
         }
 
         return values;

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
 
@@ -14,64 +13,40 @@ internal interface ISaved
     void Save();
 }
 
-/// <summary>Owns the lock of the gateway's state, and saves what has changed under it in atomic commits.</summary>
+/// <summary>Keeps what the protocols save, in a file or in the gateway's own topic. Callers must hold the state's lock.</summary>
 /// <remarks>
-/// The disk always holds the state of one moment, at most about a second ago. So after a crash, the positions in the topics
-/// fit the sessions and the retained messages, and reading on from there loses nothing. Callers must hold the lock.
+/// Changes are saved in commits, which are numbered from 1. Each holds all changes up to one moment, and a crash leaves all
+/// of it or none. So the positions in the topics always fit the sessions and queues, and reading on from there loses nothing.
 /// </remarks>
-internal sealed class StateStore(string folder, ILogger log) : IDisposable
+/// <param name="stateLock">Is asserted at each change. It is null where only one thread exists.</param>
+/// <param name="log">Is told of values that cannot be loaded.</param>
+internal abstract class StateStore(StateLock? stateLock, ILogger log)
 {
-    /// <summary>Changes pile up while the disk fails, so the gateway stops at this many.</summary>
-    private const int UnsavedMax = 2_000_000;
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
-    private readonly Lock _lock = new();
-    private readonly StateLog _file = new(folder);
-    private readonly Signal _signal = new();
+    private readonly Queue<(long Commit, TaskCompletionSource Done)> _waiting = new(); // bound: one for each commit under way
     private HashSet<ISaved> _changed = []; // bound: the things that are saved
-    private Dictionary<string, object?> _unsaved = new(StringComparer.Ordinal); // bound: one commit's changes, or UnsavedMax
     private ILookup<string, KeyValuePair<string, ReadOnlyMemory<byte>>>? _loaded;
-    private TaskCompletionSource? _commit;
-    private volatile string? _failure;
+    private IOException? _end;
+    private long _taken;
 
-    /// <summary>The files of the first version, until their content is in the log.</summary>
-    public Version1Files Old { get; } = new(folder, log);
+    /// <summary>The last commit that somebody has asked for.</summary>
+    public long Requested { get; private set; }
+
+    /// <summary>The last commit that every later start is sure to find.</summary>
+    public long Committed { get; private set; }
+
+    public bool IsWanted => Requested > _taken;
+
+    /// <summary>Is set when there is work for the loop that commits.</summary>
+    public Signal Wanted { get; } = new();
 
     /// <summary>Why the last commit failed, or null if it succeeded. Any thread may read it.</summary>
-    public string? Failure => _failure;
+    public virtual string? Failure => null;
 
-    public Lock.Scope Enter() => _lock.EnterScope();
+    /// <summary>Whether further sessions, filters, wills and cursors fit.</summary>
+    public virtual bool HasRoom => true;
 
-    public T Locked<T>(Func<T> work)
-    {
-        using (Enter())
-        {
-            return work();
-        }
-    }
-
-    /// <summary>Waits until a condition holds. It is checked under the lock, at first and whenever the signal is set.</summary>
-    public Task WaitUntilAsync(Signal changed, Func<bool> isMet, CancellationToken cancellationToken) =>
-        changed.WaitUntilAsync(_lock, isMet, cancellationToken);
-
-    /// <summary>Reads the disk. Call it before <see cref="Load"/>.</summary>
-    public void Open()
-    {
-        Dictionary<string, ReadOnlyMemory<byte>> values = _file.Read();
-        if (_file.DamagedLines > 0)
-        {
-            File.Copy(_file.Path, _file.Path + ".damaged", overwrite: true);
-            log.DamagedLines(_file.DamagedLines, _file.Path);
-            _file.Compact();
-        }
-        else if (_file.UncommittedBytes > 0)
-        {
-            log.StateCutShort(_file.Path, _file.UncommittedBytes);
-        }
-
-        Old.AreOutdated = values.Count > 0;
-        _loaded = values.ToLookup(pair => pair.Key.Split('/', 2)[0], StringComparer.Ordinal);
-    }
+    /// <summary>Whether the start has found any value for <see cref="Load"/>.</summary>
+    public bool HasLoaded => _loaded?.Count > 0;
 
     /// <summary>
     /// Passes each saved value of a kind with its key to a function. One that is refused with an exception is deleted.
@@ -82,106 +57,105 @@ internal sealed class StateStore(string folder, ILogger log) : IDisposable
         JsonTypeInfo<T> format = StateJson.Of<T>();
         foreach ((string name, ReadOnlyMemory<byte> json) in _loaded![kind])
         {
+            string key = name[(kind.Length + 1)..];
             try
             {
-                T value = JsonSerializer.Deserialize(json.Span, format) ?? throw new FormatException("It is null.");
-                restore(name[(kind.Length + 1)..], value);
+                restore(key, JsonSerializer.Deserialize(json.Span, format) ?? throw new FormatException("It is null."));
             }
             catch (Exception error) when (error is JsonException or FormatException or ArgumentException)
             {
                 log.DamagedValue(name, error.Message);
-                _unsaved[name] = null;
+                Put(kind, key, null);
             }
         }
     }
 
-    /// <summary>Saves a value within about a second. Null deletes the key.</summary>
-    public void Put(string kind, string key, object? value) => _unsaved[$"{kind}/{key}"] = value;
+    /// <summary>Saves a value as JSON within about a second. Null deletes the key.</summary>
+    public void Put(string kind, string key, object? value)
+    {
+        AssertLocked();
+        PutJson($"{kind}/{key}", value);
+    }
 
-    public void SaveLater(ISaved changed) => _changed.Add(changed);
+    public void SaveLater(ISaved changed)
+    {
+        AssertLocked();
+        _changed.Add(changed);
+    }
 
     public void CancelSave(ISaved removed) => _changed.Remove(removed);
 
-    /// <summary>Completes when all changes so far are on disk. Callers that wait at the same time share one commit.</summary>
-    public Task SaveAsync()
+    /// <summary>Asks for a commit of all changes so far, without the usual delay.</summary>
+    public void Request()
     {
-        _signal.Set();
-        return (_commit ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        AssertLocked();
+        Requested = _taken + 1;
+        Wanted.Set();
     }
 
-    /// <summary>Saves until the token is cancelled, and then once more. The caller must not hold the lock.</summary>
-    /// <exception cref="GatewayException">The last changes could not be saved.</exception>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    /// <summary>Completes when all changes so far are committed. It fails with an <see cref="IOException"/> otherwise.</summary>
+    public Task SaveAsync()
     {
-        _loaded = null;
-        await using Timer timer = new(_ => _signal.Set(), null, TimeSpan.Zero, Interval);
-        for (bool isLast = false; !isLast;)
+        if (_end is not null)
         {
-            await _signal.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            isLast = cancellationToken.IsCancellationRequested;
+            return Task.FromException(_end);
+        }
 
-            // A flush blocks its thread, which the pool's other work must not have to wait for.
-            await Task.Factory.StartNew(Commit, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-            if (_failure is { } failure && (isLast || _unsaved.Count > UnsavedMax))
-            {
-                throw new GatewayException($"the gateway cannot save its state: {failure}");
-            }
+        Request();
+        if (_waiting.Count == 0 || _waiting.Last().Commit < Requested)
+        {
+            _waiting.Enqueue((Requested, new(TaskCreationOptions.RunContinuationsAsynchronously)));
+        }
+
+        return _waiting.Last().Done.Task;
+    }
+
+    public void OnCommitted(long commit)
+    {
+        Committed = commit;
+        while (_waiting.TryPeek(out var next) && next.Commit <= commit)
+        {
+            _waiting.Dequeue().Done.SetResult();
         }
     }
 
-    public void Dispose() => _file.Dispose();
-
-    private void Commit()
+    /// <summary>Fails all who wait for a commit, now and later.</summary>
+    public void Close(string reason)
     {
-        Dictionary<string, object?> changes;
-        TaskCompletionSource? done;
-        using (Enter())
+        _end ??= new IOException(reason);
+        FailUpTo(long.MaxValue, _end);
+    }
+
+    protected abstract void PutJson(string name, object? value);
+
+    protected void AssertLocked() => stateLock?.AssertHeld();
+
+    /// <summary>Takes the JSON of each value that a start has found.</summary>
+    protected void OnLoaded(IEnumerable<KeyValuePair<string, ReadOnlyMemory<byte>>> values) =>
+        _loaded = values.ToLookup(pair => pair.Key.Split('/', 2)[0], StringComparer.Ordinal);
+
+    /// <summary>Lets all that has changed put its values, and returns the number of the commit that must hold them.</summary>
+    protected long BeginCommit()
+    {
+        _loaded = null;
+
+        // Saving one thing may change another, which belongs to the same moment.
+        while (_changed.Count > 0)
         {
             foreach (ISaved changed in Interlocked.Exchange(ref _changed, []))
             {
                 changed.Save();
             }
-
-            (changes, done, _unsaved, _commit) = (_unsaved, _commit, new(StringComparer.Ordinal), null);
         }
 
-        try
-        {
-            if (changes.Count > 0)
-            {
-                _file.Commit(changes.Select(change => KeyValuePair.Create(change.Key, (change.Value as Lazy<JsonObject>)?.Value ?? change.Value)));
-                changes.Clear();
-                Old.Delete();
-            }
-
-            done?.SetResult();
-            if (_file.IsBloated)
-            {
-                _file.Compact();
-            }
-
-            _failure = null;
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            OnFailed(error, changes);
-            done?.TrySetException(new IOException("The gateway cannot write to its disk.", error));
-        }
+        return ++_taken;
     }
 
-    private void OnFailed(Exception error, Dictionary<string, object?> changes)
+    protected void FailUpTo(long commit, IOException error)
     {
-        if (Interlocked.Exchange(ref _failure, error.Message) != error.Message)
+        while (_waiting.TryPeek(out var next) && next.Commit <= commit)
         {
-            log.SaveFailed(error.Message);
-        }
-
-        using (Enter())
-        {
-            foreach ((string key, object? value) in changes)
-            {
-                _unsaved.TryAdd(key, value); // A newer value takes precedence.
-            }
+            _waiting.Dequeue().Done.SetException(error);
         }
     }
 }

@@ -1,15 +1,19 @@
 using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
 
-/// <summary>Collects the changes for the next commit to the gateway's own topic. Callers must hold the state's lock.</summary>
-/// <remarks>Commits are numbered from 1. Each holds all changes up to one moment.</remarks>
-internal sealed class StateChanges
+/// <summary>Holds the values of the gateway's own topic, and collects the changes for its next record.</summary>
+/// <remarks>A key of AMQP begins with its virtual host's topic and a zero. A key with a JSON value begins with the zero.</remarks>
+internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore(stateLock, log)
 {
+    private const string JsonPrefix = "\0";
+
     private readonly Dictionary<string, StrongBox<long>> _bytesByTopic = new(StringComparer.Ordinal); // bound: the virtual hosts
-    private HashSet<ISaved> _changed = []; // bound: the things that are saved
     private Dictionary<string, byte[]?> _unsaved = new(StringComparer.Ordinal); // bound: the saved keys, and the present ones
-    private long _taken;
+    private long _unsavedJsonBytes;
 
     /// <summary>The values as of the last commit that was taken. Only <see cref="Take"/> changes them.</summary>
     public Dictionary<string, byte[]> Values { get; private set; } = new(StringComparer.Ordinal); // bound: their owners' limits
@@ -17,19 +21,17 @@ internal sealed class StateChanges
     /// <summary>About the size of a snapshot.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>How large the state may be, which the retention of the topic decides.</summary>
+    public long BytesMax { get; set; } = long.MaxValue / 4;
+
     /// <summary>The most that growing values will add to <see cref="Bytes"/> at the next commit. Their owners raise it.</summary>
     public long ExpectedBytes { get; set; }
 
-    /// <summary>The last commit that somebody waits for.</summary>
-    public long Requested { get; private set; }
+    /// <summary>The part of <see cref="Bytes"/> that belongs to MQTT and HTTP clients.</summary>
+    public long JsonBytes => BytesUnder("").Value;
 
-    /// <summary>The last commit that every later start is sure to find.</summary>
-    public long Committed { get; set; }
-
-    /// <summary>Is set when a commit is requested.</summary>
-    public Signal Wanted { get; } = new();
-
-    public bool IsWanted => Requested > _taken;
+    /// <summary>MQTT and HTTP clients leave half of the room to the queues.</summary>
+    public override bool HasRoom => JsonBytes + _unsavedJsonBytes < BytesMax / 2 && Bytes < BytesMax;
 
     /// <summary>Takes the saved values, before the first commit.</summary>
     public void Restore(Dictionary<string, byte[]> values)
@@ -39,6 +41,20 @@ internal sealed class StateChanges
         {
             Count(key, BytesOf(key, value));
         }
+
+        OnLoaded(values.Where(pair => pair.Key.StartsWith(JsonPrefix, StringComparison.Ordinal))
+            .Select(pair => KeyValuePair.Create(pair.Key[JsonPrefix.Length..], (ReadOnlyMemory<byte>)pair.Value)));
+    }
+
+    /// <summary>Takes the values of a <see cref="FileStore"/> as if the start had found them here.</summary>
+    public void Import(Dictionary<string, ReadOnlyMemory<byte>> values)
+    {
+        foreach ((string name, ReadOnlyMemory<byte> json) in values)
+        {
+            Put(JsonPrefix + name, json.ToArray());
+        }
+
+        OnLoaded(values);
     }
 
     /// <summary>Returns the running count of <see cref="Bytes"/> for the keys that begin with a topic and a zero.</summary>
@@ -48,6 +64,7 @@ internal sealed class StateChanges
     /// <summary>Saves a value within a second. Null deletes the key.</summary>
     public void Put(string key, byte[]? value)
     {
+        AssertLocked();
         if (value is null && !Values.ContainsKey(key))
         {
             _unsaved.Remove(key);
@@ -58,26 +75,10 @@ internal sealed class StateChanges
         }
     }
 
-    public void SaveLater(ISaved changed) => _changed.Add(changed);
-
-    public void CancelSave(ISaved removed) => _changed.Remove(removed);
-
-    /// <summary>Asks for a commit of all changes so far, without the usual delay.</summary>
-    public void Request()
-    {
-        Requested = _taken + 1;
-        Wanted.Set();
-    }
-
     /// <summary>Ends a commit, and returns its number and the values that differ from the last one's.</summary>
     public (long Number, List<KeyValuePair<string, byte[]?>> Changes) Take()
     {
-        // Saving one thing may change another, which belongs to the same moment.
-        while (_changed.Count > 0)
-        {
-            Interlocked.Exchange(ref _changed, []).ToList().ForEach(changed => changed.Save());
-        }
-
+        long commit = BeginCommit();
         List<KeyValuePair<string, byte[]?>> changes = [];
         foreach ((string key, byte[]? value) in Interlocked.Exchange(ref _unsaved, new(StringComparer.Ordinal)))
         {
@@ -95,7 +96,16 @@ internal sealed class StateChanges
         }
 
         ExpectedBytes = 0;
-        return (++_taken, changes);
+        _unsavedJsonBytes = 0;
+        return (commit, changes);
+    }
+
+    protected override void PutJson(string name, object? value)
+    {
+        value = (value as Lazy<JsonObject>)?.Value ?? value;
+        byte[]? json = value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, value.GetType(), StateJson.Default);
+        _unsavedJsonBytes += BytesOf(name, json);
+        Put(JsonPrefix + name, json);
     }
 
     private static int BytesOf(string key, byte[]? value) => value is null ? 0 : key.Length + value.Length + 4;

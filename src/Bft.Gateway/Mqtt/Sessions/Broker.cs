@@ -27,25 +27,23 @@ internal sealed class Broker
         _expiring = [.. _sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue)];
         Regroup();
         _wills.Load(_sessions.ContainsKey);
-        Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
-        Gauge("bft_gateway_subscriptions", () => _subscriptions.Count, "The filters of all MQTT sessions.");
-        Gauge("bft_gateway_queued_bytes", () => _router.QueuedBytes, "The memory of the messages that wait for MQTT sessions.");
+        hub.Monitoring.Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
+        hub.Monitoring.Gauge("bft_gateway_subscriptions", () => _subscriptions.Count, "The filters of all MQTT sessions.");
+        hub.Monitoring.Gauge(
+            "bft_gateway_queued_bytes", () => _router.QueuedBytes, "The memory of the messages that wait for MQTT sessions.");
         hub.OnRead += (feed, entry) => Messages.ReportLosses(feed, entry, hasSubscribers: _subscriptions.Count > 0);
         hub.OnRead += _router.Route;
         hub.OnGap += _router.OnGap;
         hub.OnPurged += OnPurged;
         hub.Access.Changed += OnUsersChanged;
         hub.OnTopicsChanged += Regroup;
-
-        void Gauge(string name, Func<long> read, string text) =>
-            hub.Monitoring.Meter.CreateObservableGauge(name, read, description: text);
     }
 
     public Hub Hub { get; }
 
     public MessageMap Messages { get; }
 
-    public int WillsSending => Hub.State.Locked(() => _wills.Sending);
+    public int WillsSending => Hub.StateLock.Locked(() => _wills.Sending);
 
     public async Task RunAsync()
     {
@@ -53,7 +51,7 @@ internal sealed class Broker
         for (long tickAt = 0; !Hub.Stopping.IsCancellationRequested;)
         {
             await _due.WaitAsync(Hub.Stopping).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            using (Hub.State.Enter())
+            using (Hub.StateLock.Enter())
             {
                 _subscriptions.Distribute();
                 if (Hub.Time.MonotonicMs >= tickAt)
@@ -77,22 +75,22 @@ internal sealed class Broker
     }
 
     /// <summary>Completes when the wills that are due have been published.</summary>
-    public Task WhenWillsSentAsync() => Hub.State.Locked(() => _wills.Sent);
+    public Task WhenWillsSentAsync() => Hub.StateLock.Locked(() => _wills.Sent);
 
     /// <summary>Saves which wills and QoS 2 messages the journals hold. Call it when the publishers are closed.</summary>
     public async Task SaveUnfinishedAsync(TimeSpan timeout)
     {
-        MqttSession[] sessions = Hub.State.Locked(() => _sessions.Values.Where(one => one.Unreleased.Count > 0).ToArray());
-        Task ended = Hub.State.Locked(() => Task.WhenAll([_wills.Sent, .. sessions.SelectMany(one => one.Unreleased.Values)]));
+        MqttSession[] sessions = Hub.StateLock.Locked(() => _sessions.Values.Where(one => one.Unreleased.Count > 0).ToArray());
+        Task ended = Hub.StateLock.Locked(() => Task.WhenAll([_wills.Sent, .. sessions.SelectMany(one => one.Unreleased.Values)]));
         await ended.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             Array.ForEach(sessions, session => session.OnChanged());
         }
     }
 
     /// <summary>Lets a client's earlier connection read what it has received, and end. Call it before <see cref="Connect"/>.</summary>
-    public Task TakeOverAsync(string clientId, User user) => Hub.State.Locked(() =>
+    public Task TakeOverAsync(string clientId, User user) => Hub.StateLock.Locked(() =>
     {
         Attachment? old = _sessions.GetValueOrDefault(clientId) is { } session && MayTake(session, user) ? session.Client : null;
         old?.Leave(MqttRefusal.TakenOver);
@@ -104,7 +102,7 @@ internal sealed class Broker
     public (bool IsPresent, Task Saved) Connect(
         Attachment client, string clientId, bool isClean, uint expiry, int window, Will? will)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             User user = client.User = Hub.Access.Renew(client.User)
                 ?? throw new MqttRefusal(Reason.BadPassword, "The user has just been changed.");
@@ -114,6 +112,11 @@ internal sealed class Broker
                 throw old is null
                     ? new MqttRefusal(Reason.QuotaExceeded, $"The gateway has {_sessions.Count} sessions. Raise --limit sessions.")
                     : new MqttRefusal(Reason.NotAuthorized, "The client identifier belongs to another user.");
+            }
+
+            if (!Hub.State.HasRoom && (will is not null || (expiry > 0 && old is null)))
+            {
+                throw new MqttRefusal(Reason.QuotaExceeded, Hub.NoRoomForState);
             }
 
             Messages.IsInUse = true;
@@ -150,7 +153,7 @@ internal sealed class Broker
     /// <summary>Sends an answer that has waited for the disk, and lets messages follow it.</summary>
     public void Resume(Attachment client, MqttPacket answer)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             if (!client.IsEnded)
             {
@@ -163,7 +166,7 @@ internal sealed class Broker
     /// <summary>Adds a filter. No message is sent from now until <see cref="Resume"/>, or it would overtake the answer.</summary>
     public MqttSubscribeReasonCode Subscribe(Attachment client, MqttTopicFilter filter, uint id)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             client.IsDelivering = false;
             return _subscriptions.Subscribe(client.Session ?? throw new OperationCanceledException(), filter, id);
@@ -171,16 +174,16 @@ internal sealed class Broker
     }
 
     public bool Unsubscribe(Attachment client, string filter) =>
-        Hub.State.Locked(() => _subscriptions.Unsubscribe(client.Session ?? throw new OperationCanceledException(), filter));
+        Hub.StateLock.Locked(() => _subscriptions.Unsubscribe(client.Session ?? throw new OperationCanceledException(), filter));
 
     /// <summary>Completes when the changes of a durable session would survive a crash.</summary>
     public Task SaveAsync(Attachment client) =>
-        Hub.State.Locked(() => client.Session is { Queue.IsSaved: true } ? Hub.State.SaveAsync() : Task.CompletedTask);
+        Hub.StateLock.Locked(() => client.Session is { Queue.IsSaved: true } ? Hub.State.SaveAsync() : Task.CompletedTask);
 
     /// <summary>Applies an acknowledgement or a release, and answers it.</summary>
     public void Acknowledge(Attachment client, MqttPacketWithIdentifier packet)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             if (client.Session is { } session && AnswerTo(packet, session) is { } answer)
             {
@@ -196,7 +199,7 @@ internal sealed class Broker
     public (byte[]? Origin, Task? Original, int Unreleased, Task Wills)? BeforePublish(
         Attachment client, ushort packetId, string name)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             return client.Session is not { } session ? null : (
                 client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
@@ -209,7 +212,7 @@ internal sealed class Broker
     /// <summary>Notes a message at QoS 2, and returns its session, which must be saved when the message is certified.</summary>
     public MqttSession? AddUnreleased(Attachment client, ushort packetId, Task certified)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             client.Session?.Unreleased[packetId] = certified;
             return client.Session;
@@ -218,7 +221,7 @@ internal sealed class Broker
 
     public void OnCertified(MqttSession session)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             if (session.Client is null)
             {
@@ -230,7 +233,7 @@ internal sealed class Broker
     /// <summary>Adds the client's next messages to a list, until they have this many bytes.</summary>
     public void Take(Attachment client, List<Sending> messages, int bytes)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             if (client is not { IsDelivering: true, Session: { } session })
             {
@@ -258,7 +261,7 @@ internal sealed class Broker
     /// Applies a DISCONNECT packet, which may change the expiry. The task completes when its will is gone from the
     /// disk.
     /// </summary>
-    public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => Hub.State.Locked(() =>
+    public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => Hub.StateLock.Locked(() =>
     {
         if (client.Session is not { } session)
         {
@@ -277,7 +280,7 @@ internal sealed class Broker
     /// <summary>Ends a connection, unless it has ended already.</summary>
     public void End(Attachment? client, MqttRefusal? refusal)
     {
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             if (client is not { IsEnded: false })
             {
@@ -353,7 +356,7 @@ internal sealed class Broker
     private void OnUsersChanged()
     {
         Attachment[] clients;
-        using (Hub.State.Enter())
+        using (Hub.StateLock.Enter())
         {
             Regroup();
             clients = [.. _sessions.Values.Select(session => session.Client).OfType<Attachment>()];
@@ -361,7 +364,7 @@ internal sealed class Broker
 
         foreach (Attachment client in clients)
         {
-            using (Hub.State.Enter())
+            using (Hub.StateLock.Enter())
             {
                 if (client.Session is { } session && Hub.Access.Renew(client.User) is { } user && _subscriptions.Allows(session, user))
                 {

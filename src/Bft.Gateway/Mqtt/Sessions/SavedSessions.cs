@@ -129,9 +129,9 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     private void Migrate()
     {
         Dictionary<string, Cursor[]> groups = new(StringComparer.Ordinal);
-        _hub.State.Old.Load<Version1Group>(
+        _hub.OldFiles.Load<Version1Group>(
             SharedGroup.Kind, saved => groups[saved.Filter.GroupKey] = [.. saved.Cursors.Select(Cursors.Parse)]);
-        _hub.State.Old.Load<Version1Session>(MqttSession.Kind, saved =>
+        _hub.OldFiles.Load<Version1Session>(MqttSession.Kind, saved =>
         {
             Cursor[] positions = [.. saved.Cursors.Select(Cursors.Parse)];
             if (saved.Filters.Any(filter => filter.IsShared && !groups.ContainsKey(filter.GroupKey)))

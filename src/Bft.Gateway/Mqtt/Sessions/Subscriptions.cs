@@ -77,6 +77,7 @@ internal sealed class Subscriptions(Router router, Action wake)
             : !_hub.Topics.AreReady(scope) ? Refuse(Reason.UnspecifiedError, "cannot start, because its topic cannot be read yet")
             : session.Filters.Count >= _hub.Limits.SessionSubscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit session-subscriptions")
             : Count >= _hub.Limits.Subscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit subscriptions")
+            : session.Queue.IsSaved && !_hub.State.HasRoom ? Refuse(Reason.QuotaExceeded, "does not fit the gateway's own topic")
             : null;
         if (refusal is { } code)
         {

@@ -126,7 +126,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     private void After(Task task, Action underLock) => _ = task.ContinueWith(
         _ =>
         {
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 underLock();
             }
@@ -138,6 +138,11 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         try
         {
             await predecessor;
+            if (!await hub.IsStillActiveAsync(hub.Stopped))
+            {
+                return; // The device may be connected to the next run by now, which has the will too.
+            }
+
             for (bool isDone = will.IsLeftOver && (await IsResumedAsync(will) || await IsOutdatedAsync(will)); !isDone;)
             {
                 isDone = await TryPublishAsync(will);
@@ -145,7 +150,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
         catch (PublisherClosedException closed) when (closed.IsKept && hub.Stopped.IsCancellationRequested)
         {
-            using (hub.State.Enter())
+            using (hub.StateLock.Enter())
             {
                 Register(will with { IsInJournal = true, DelaySeconds = 0 });
             }
@@ -161,7 +166,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
             hub.Monitoring.OnRefused($"'{will.ClientId}'", $"Its will was not published. {error.Message}");
         }
 
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             Discard(will);
         }
@@ -220,7 +225,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     {
         string[] topics = hub.Names.Resolve(will.Name) is var (topic, _) ? [topic.Name] : [];
         await hub.Topics.WaitUntilAsync(() => hub.Topics.AreReady(topics), hub.Stopped);
-        using (hub.State.Enter())
+        using (hub.StateLock.Enter())
         {
             return will.IsRetained && hub.Retained.Find(will.Name) is { } status
                 && !hub.IsOwn(status.Publisher) && status.Envelope.Time > will.Since;

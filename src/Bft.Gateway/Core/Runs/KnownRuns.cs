@@ -1,0 +1,38 @@
+namespace Bft.Gateway;
+
+/// <summary>Learns from the records of the gateway's own topic which runs there are, and which of them have stopped.</summary>
+internal sealed class KnownRuns
+{
+    private readonly Dictionary<RunId, bool> _hasStopped = []; // bound: the runs since the last that wrote a state
+
+    public RunId Newest { get; private set; }
+
+    /// <summary>The newest run that has written a state.</summary>
+    public RunId Writer { get; private set; }
+
+    /// <summary>Tells whether each run but one has written its last record.</summary>
+    public bool HaveStoppedExcept(RunId own) => _hasStopped.All(run => run.Value || run.Key == own);
+
+    public void Add(StateRecord record)
+    {
+        if (record.Run > Newest)
+        {
+            Newest = record.Run;
+        }
+
+        if (record.HasValues && record.Run > Writer)
+        {
+            // A run writes a state only after it has waited for all older ones.
+            Writer = record.Run;
+            foreach (RunId older in _hasStopped.Keys.Where(run => run < Writer).ToArray())
+            {
+                _hasStopped.Remove(older);
+            }
+        }
+
+        if (!(record.Run < Writer))
+        {
+            _hasStopped[record.Run] = _hasStopped.GetValueOrDefault(record.Run) || (record.IsLast && record.IsLastPart);
+        }
+    }
+}
